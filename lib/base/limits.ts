@@ -33,7 +33,7 @@ export const CLEANER_LOOKS_MAX = 20_000
 export const IDENTITIES_MAX = 64
 /** Bytes of the password of a remote session, as in ZooKeeper. */
 export const PASSWORD_BYTES = 16
-/** Unanswered requests of one session, and also the outcomes that are kept for it. */
+/** Unanswered requests of one session. Also limits the request outcomes that are stored for the session. */
 export const REQUESTS_PER_SESSION_MAX = 16_384
 /** Bytes of unanswered requests of one View. */
 export const REQUEST_BYTES_IN_FLIGHT_MAX: number = 64 * MIB
@@ -51,18 +51,19 @@ export const LEARNER_WINDOW_BYTES: number = 16 * MIB
 export const LARGE_REQUEST_BYTES: number = 16 * KIB
 /** Guests of one replica: linked members that are not in its list of peers. */
 export const GUESTS_MAX = 255
-/** Bytes that may wait to be sent on one link. Beyond it the link is closed. */
+/** Bytes that may wait to be sent on one link. Above this limit, the link is closed. */
 export const LINK_QUEUE_BYTES_MAX: number = 512 * MIB
 /**
- * Bytes that were sent to one View and not confirmed by it yet. Beyond it the View gets its txns later, from the log.
+ * Bytes that were sent to one View and not confirmed by it yet. Above this limit, the View gets its txns later, from
+ * the log.
  */
 export const VIEW_CREDIT_BYTES: number = 8 * MIB
 /**
- * Batches that were sent to one View and not handled by it yet. Beyond it the View gets no traces and fewer status
- * reports.
+ * Batches that were sent to one View and not handled by it yet. Above this limit, the View gets no traces and fewer
+ * status reports.
  */
 export const VIEW_BATCHES_MAX = 4096
-/** Undecided proposals of a leader. Beyond it, requests wait until a quorum has acknowledged older ones. */
+/** Undecided proposals of a leader. Above this limit, requests wait until a quorum has acknowledged older ones. */
 export const OUTSTANDING_PROPOSALS_MAX = 8192
 /** Bytes of one slice of a snapshot. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KIB
@@ -72,11 +73,11 @@ export const LOG_BYTES_BEFORE_SNAPSHOT: number = 16 * MIB
 export const LOG_BYTES_BEFORE_SNAPSHOT_MAX: number = 32 * MIB
 /** Bytes of log at which a leader stops proposing, until a snapshot makes it possible to trim the log. */
 export const LOG_BYTES_MAX: number = 128 * MIB
-/** Bytes of log that are kept for one slow receiver of a snapshot. Beyond it the receiver must begin again. */
+/** Bytes of log kept for one slow receiver of a snapshot. Above this limit, the receiver must begin again. */
 export const LOG_BYTES_PINNED_MAX: number = 96 * MIB
 /** Bytes of log kept from before a snapshot, so that a member that was away for a short time catches up by DIFF. */
 export const LOG_BYTES_RETAINED: number = 4 * MIB
-/** Epochs whose last zxids a learner sends, so that the leader finds the newest zxid that both logs contain. */
+/** A learner sends the last zxid of at most this many epochs, so that the leader finds where their logs diverge. */
 export const EPOCH_ENDS_MAX = 1024
 /** Bytes of the paths that one remote session watches. */
 export const REMOTE_WATCH_BYTES_MAX: number = 16 * MIB
@@ -85,14 +86,14 @@ export const SESSIONS_RESERVED = 1000
 /** Events buffered by one watch iterator. */
 export const WATCH_EVENTS_BUFFERED_MAX = 10_000
 
-assert(EPHEMERAL_BYTES_MAX * 3 < FRAME_BYTES_MAX, 'the end of a session fits in a frame')
+assert(EPHEMERAL_BYTES_MAX * 3 < FRAME_BYTES_MAX, 'a closeSession txn fits in a frame')
 assert(DATA_BYTES_MAX < REQUEST_BYTES_MAX, 'one znode fits in a request')
 assert(REQUEST_BYTES_MAX * 2 < FRAME_BYTES_MAX, 'a request fits in a frame')
 assert(
   MULTI_OPERATIONS_MAX * ACL_BYTES_MAX + REQUEST_BYTES_MAX + PROPOSAL_BYTES_MAX < FRAME_BYTES_MAX,
   'a multi fits in a frame with all its access control lists',
 )
-assert(LOG_BYTES_PINNED_MAX < LOG_BYTES_MAX, 'no reader of a snapshot stops the writers')
+assert(LOG_BYTES_PINNED_MAX < LOG_BYTES_MAX, 'a slow snapshot receiver cannot block writes')
 assert(LOG_BYTES_MAX * 2 < LINK_QUEUE_BYTES_MAX, 'a whole log fits in the queue of a link')
 assert(FRAME_BYTES_MAX < LINK_QUEUE_BYTES_MAX, 'a frame fits in the queue of a link')
 assert(PROPOSAL_BYTES_MAX + REQUEST_BYTES_MAX < FRAME_BYTES_MAX, 'a proposal fits in a frame')

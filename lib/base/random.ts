@@ -1,6 +1,7 @@
 /**
- * Seeded random numbers. The pure half and the simulator use no others, so that a run can be repeated exactly from its
- * seed. The generator is sfc32. Do not use it for secrets: all numbers follow from the seed.
+ * Seeded random numbers. The deterministic (I/O-free) code and the simulator use no other randomness, so that a run can
+ * be repeated exactly from its seed. The generator is sfc32. Do not use it for secrets: all numbers follow from the
+ * seed.
  */
 import { assert } from './assert.js'
 
@@ -9,7 +10,7 @@ const UINT32_RANGE = 0x1_0000_0000
 
 /**
  * One stream of numbers. The same seed and the same calls give the same numbers on every machine. Each component uses
- * its own `fork`, so that an additional call in one does not change the numbers in another.
+ * its own `fork`, so that an additional call in one component does not change the numbers of another.
  */
 export class Random {
   readonly #seed: number

@@ -35,8 +35,8 @@ export class Admission {
   }
 
   /**
-   * True once the ensemble has changed its voters. Members of releases without such changes are then refused, because
-   * they would count a quorum by the first list.
+   * Records a changed list of voters. From then on, members whose release does not support voter changes are refused,
+   * because they would count a quorum by the original list.
    */
   changed(voterIds: readonly number[]): void {
     this.#voterIds = voterIds
@@ -52,8 +52,9 @@ export class Admission {
   }
 
   /**
-   * Finds another observer with the same id. The existing link stays; otherwise the two would replace each other's link
-   * forever. Voters cannot have this problem, because the list contains their addresses.
+   * Refuses an observer if another database is already linked under the same id. Without this check, the two observers
+   * would replace each other's link forever. Voters cannot have this problem, because the list contains their
+   * addresses.
    *
    * @returns Why the peer is refused; `undefined` if no other database has the id.
    */
@@ -102,8 +103,8 @@ export class Admission {
 }
 
 /**
- * Compares the two members. Members of different clusters are never linked. Only an empty replica may have any cluster
- * id. An interrupted first start can leave such an id, and the leader's NEWLEADER replaces it.
+ * Returns why the two members must not be linked, if there is a reason. Their cluster ids may differ only if one
+ * replica is empty. An interrupted first start can leave a stale id in an empty replica; NEWLEADER replaces that id.
  */
 function judge(own: Member, peer: Member, haveVotersChanged: boolean): Objection | undefined {
   if (peer.replicaId === own.replicaId) {

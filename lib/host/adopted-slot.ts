@@ -11,8 +11,8 @@ const log = createDebug('vivarium:adoption')
 export class AdoptedSlot {
   readonly id: number
   /**
-   * The lock file `N.lent`. It is held while the slot is being opened, so that only one process opens it. Later it is
-   * held while a new process may take the slot back.
+   * The lock file `N.lent`. It is held while the slot is being opened, so that only one process opens it. After that,
+   * holding the lock signals that a new process may ask for the slot.
    */
   readonly #lent: SlotLock
   readonly #thread: ReplicaThread

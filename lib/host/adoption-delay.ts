@@ -3,16 +3,16 @@
 /** A restarted process usually takes its slot within this time. */
 const RESTART_MS = 3000
 /**
- * Applies while there is no quorum, so that writes wait. It is just long enough for a process that is being replaced to
- * take its slot.
+ * The delay while there is no quorum and writes are blocked. It is just long enough for a replacement process to take
+ * the slot.
  */
 const URGENT_MS = 100
 /**
- * After this time without a leader, further votes are needed although enough slots are held: one of the processes is
- * suspended, or its database has no vote. The time is longer than any election.
+ * After this time without a leader, adoption becomes urgent even if a majority of the slots is held. A process that
+ * holds a slot may be suspended, or its database may have no vote. The time is longer than any election.
  */
 const LEADERLESS_MS = 1000
-/** Added for each vote that this process already has. So processes with fewer votes come first. */
+/** Extra delay for each vote that this process already has, so that processes with fewer votes adopt first. */
 const OWN_VOTE_MS = 150
 const JITTER_MS = 100
 
@@ -34,8 +34,8 @@ export interface AdoptionConditions {
 }
 
 /**
- * If a quorum lacks votes, the delay is short in every process. With a leader there is a quorum. Then the delay is
- * longer, and a process that has a vote adopts no other: two votes that are lost together make the ensemble no safer.
+ * Returns how long to wait before adopting a free slot. Without a quorum, the delay is short. With a quorum, it may be
+ * longer, and a process that already votes never adopts: two votes that fail together make the ensemble no safer.
  *
  * The number of held slots can only prove that there is no quorum. Only a leader proves that there is one.
  */

@@ -5,9 +5,9 @@
  *
  * A slot is its database: the process that opens it gets that voter's log, epochs and vote. An adopted replica
  * runs in its own thread, without Views or sessions. This process's own replica does not change. A new process
- * that needs a voting slot gets an adopted one back, the leader's last (lent-slots.ts).
+ * that needs a voting slot gets an adopted slot back (lent-slots.ts). The leader's slot is handed back last.
  *
- * A process that asks for more voting slots hosts those that no process has.
+ * A process that increases the number of voters also hosts the new voting slots that are free.
  */
 import { randomInt } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -31,8 +31,8 @@ const START_MS = 1000
 /** Pause after a failed adoption, because a damaged database does not recover at once. */
 const RETRY_MS = 5000
 /**
- * If a process has got its slot back and died, the next process must wait this long for the slot. The first one may
- * crash repeatedly, and each change costs an election.
+ * After handing a slot back, this process does not offer it again for this time, even if it adopts the slot again. The
+ * slot's own process may be in a crash loop, and each hand-over costs an election.
  */
 const KEEP_MS = 60_000
 const RANDOM_STEPS = 1000
@@ -55,12 +55,12 @@ export class Adoption {
   /** The voters in the log of this process's own replica, including changes that are not decided yet. */
   #logged: readonly number[] = []
   #leader: number | undefined
-  /** The time since which there is no leader and no adoption; `undefined` while there is a leader. */
+  /** When the leader was lost or, if later, when a slot was last adopted; `undefined` while there is a leader. */
   #leaderlessSince: number | undefined = performance.now()
   #changedAt: number = performance.now()
   /** True if a leader has served this replica before. */
   #hasServed = false
-  /** While `replica.reconfigure` makes the number of voting slots greater: the number that it wants. Otherwise 0. */
+  /** The target number of voting slots while `replica.reconfigure` grows the ensemble; 0 at all other times. */
   #wantedSize = 0
   readonly #onVacant: () => void
   /** True if the process that waits for a slot was already given one. */
@@ -135,7 +135,7 @@ export class Adoption {
     return ensemble.kind === 'shared' || ensemble.id === id
   }
 
-  /** Hosts the slots with ids up to `size` that no process has, so that they can become voters. `grow(0)` ends this. */
+  /** Runs replicas in the free slots with ids up to `size`, so that they can become voters. `grow(0)` cancels this. */
   grow(size: number): void {
     this.#wantedSize = this.#isShared ? size : 0
     this.#changed()
@@ -160,7 +160,7 @@ export class Adoption {
     const isGrowing = this.#slots.voterIds.length < this.#wantedSize
     const isBusy = this.#adopted.size > 0 || isGrowing || !this.#isLed
     if (!isBusy && this.#unreached().length === 0) {
-      // All other voters are connected. `onStatus` is called when one is not.
+      // All other voters are connected, so no timer is needed. `onStatus` restarts the checks if a voter disconnects.
       this.#freeSince.clear()
       return
     }
@@ -215,8 +215,8 @@ export class Adoption {
   }
 
   /**
-   * True if a new process may take this slot. The leader's slot is given back only if this process has another vote. An
-   * election interrupts all members, and is worth that only if it separates votes that one process has.
+   * True if a new process may take this slot. The leader's slot is given back only if this process has another vote.
+   * Moving the leader causes an election, which is worthwhile only if it spreads the votes over more processes.
    */
   #isSpare(id: number): boolean {
     const handedBackAt = this.#handedBackAt.get(id) ?? -Infinity
@@ -254,8 +254,8 @@ export class Adoption {
       ownVotes,
       random: this.#random,
       leaderlessMs: now - (this.#leaderlessSince ?? now),
-      // Listed members may be deployed one right after the other. While the next machine restarts, this one must have
-      // its vote again. So there is no time for a restarted process.
+      // Only a shared directory waits for a restarted process. In a rolling deployment of listed members, the next
+      // machine may restart at once, so this machine must get its vote back quickly.
       isAwaited: this.#isShared,
     })
     return free.find((id) => {
@@ -287,12 +287,12 @@ export class Adoption {
         this.#adopted.delete(id)
         this.#notBefore.set(id, performance.now() + RETRY_MS)
       })
-      // Another process was faster.
+      // Another process is already adopting the slot.
       if (slot === undefined) return
       log('replica %d hosts slot %d', this.#ownId, id)
       this.#adopted.set(id, slot)
-      // If a process still waits for a slot now, it did not take this one while it was free. So it is blocked, and gets
-      // no other.
+      // A process that still waits for a slot did not take this slot while it was free. That process must be blocked,
+      // so no slot is handed back to it.
       this.#isServed = isLocked(this.#slots.wantedPath)
       if (this.#leaderlessSince !== undefined) this.#leaderlessSince = performance.now()
     } catch (error) {

@@ -2,8 +2,8 @@
  * The port through which another thread of the application attaches its own View to the replica of its process. One end
  * goes to the replica's thread. The application sends the other end to the thread of its choice.
  *
- * A ticket, the first message, waits in the port from the start. With it, the receiver checks at once that this is an
- * attach port.
+ * A first message, the `Ticket`, is queued when the port is created. The receiving thread reads the ticket
+ * synchronously to verify that the port is an attach port.
  */
 import { readFileSync } from 'node:fs'
 import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
@@ -16,7 +16,7 @@ interface Ticket {
   readonly kind: 'vivarium ticket'
   /** The version of this package. Another version may not understand the messages. */
   readonly version: string
-  /** Shared memory. Its element 0 is not 0 after the replica has released its database. */
+  /** Shared memory. Element 0 becomes 1 when the replica has released its database. */
   readonly gone: Int32Array
   /** Shared memory. It counts the batches that this View has received. */
   readonly taken: Int32Array
@@ -37,11 +37,11 @@ export type ToAttached = ArrayBuffer | CloseMessage
 export interface AttachMessage {
   readonly kind: 'attach'
   readonly port: MessagePort
-  /** The same memory as in the ticket. */
+  /** Counts the batches that the View has received. The same shared memory as `Ticket.taken`. */
   readonly taken: Int32Array
 }
 
-/** `replica.reconfigure` wants `size` voting slots; 0 when it has ended. */
+/** `replica.reconfigure` asks for `size` voting slots. It sends `size` 0 when it has finished. */
 export interface GrowMessage {
   readonly kind: 'grow'
   readonly size: number

@@ -26,8 +26,8 @@ export class AttachedViews {
   /** The attached Views by their numbers. */
   readonly #views = new Map<number, { readonly port: MessagePort; readonly lane: ViewSender }>()
   /**
-   * The newest number of a View. No number is used twice, because the origin of a session contains it. The main
-   * thread's View has the number 0.
+   * The last number given to a View. Numbers are never reused, because they identify the View in a `SessionOrigin`. The
+   * main thread's View has the number 0.
    */
   #newest = 0
   #isClosing = false
@@ -45,7 +45,7 @@ export class AttachedViews {
     port.on('message', (message: FromAttached) => {
       if (view !== undefined) this.#onMessage(view, message)
       else if (message === GREETING) view = this.#attach(port, taken)
-      // Before a View has taken the port, the application could have sent any message through it.
+      // A first message other than the greeting comes from application code, not from a View.
       else port.close()
     })
     port.on('close', () => {
@@ -61,8 +61,8 @@ export class AttachedViews {
   /**
    * Asks all Views to end their sessions. Resolves when they have done so, or after the timeout.
    *
-   * A View that is blocked has not heard of this and still trusts its lease. So its port stays open until the shared
-   * flag `gone` has ended all leases (`end`).
+   * A View in a blocked thread misses the request and still trusts its lease. So its port stays open here. `end` closes
+   * the port later, after the shared flag `gone` has ended all leases.
    */
   async close(timeoutMs: number): Promise<void> {
     this.#isClosing = true

@@ -17,7 +17,7 @@ export class BackupFeed {
     this.#origin = origin
   }
 
-  /** Returns the frames for one input. If a snapshot begins again, the frames before it do not count any more. */
+  /** Returns the frames for one input. If a snapshot begins again, the receiver discards the earlier frames. */
   *framesOf(input: ViewInput): Generator<Uint8Array> {
     const encoder = this.#encoder
     if (input.kind === 'snapshotBegin') {
@@ -47,7 +47,7 @@ function* chunksOf(entries: Entries): Generator<Entries> {
   if (chunk.length > 0) yield chunk
 }
 
-/** True if the input uses up credit, which the receiver must return. */
+/** True if the input uses up flow-control credit, which the receiver must return. */
 export function isCounted({ kind }: ViewInput): boolean {
   return kind === 'txns' || kind.startsWith('snapshot')
 }

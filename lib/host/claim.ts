@@ -36,8 +36,8 @@ export function claimDirectory(dir: string): () => void {
  * The key of the set of claimed paths, which all copies of this package in a thread share.
  *
  * The claims are needed because file locks belong to a process. If two copies of the native addon are loaded, they do
- * not exclude each other by locks. Each thread of the application has its own set. Replicas that two threads start are
- * kept apart only if both use the same copy of the addon.
+ * not exclude each other by locks. Each thread of the application has its own set. So replicas started by different
+ * threads exclude each other only if the threads use the same copy of the addon.
  */
 const KEY = Symbol.for('vivarium.slots')
 

@@ -30,8 +30,8 @@ export function makeDirectory(dir: string): string {
 }
 
 /**
- * The option `recursive` of Node.js is not used, because it never returns where the system refuses a new entry with
- * ENOENT, as in /proc.
+ * Creates a directory and its missing parents. `mkdirSync` with `recursive` is not used, because it never returns where
+ * the system refuses a new entry with ENOENT, as in /proc.
  */
 function makeWithParents(path: string, mode: number): void {
   if (isMade(path, mode)) return
@@ -59,7 +59,7 @@ function isMade(path: string, mode: number): boolean {
  * @throws ZooKeeperError STORAGE if a new ensemble would start in a directory that all users share, such as /tmp.
  */
 export function exposureOf(dir: string, isShared: boolean): string | undefined {
-  // Windows has no such modes.
+  // Windows has no POSIX permission bits.
   if (process.geteuid === undefined) return undefined
   const { mode } = statSync(dir)
   if ((mode & EVERYBODY_WRITES) === 0) return undefined

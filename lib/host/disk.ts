@@ -3,7 +3,7 @@
  *
  * It combines the writes of one turn into one transaction. It measures the time of that transaction, and reports it
  * while there is a listener. Between turns it runs maintenance, such as deleting old log entries. After a disk error it
- * opens the storage again. The storage itself has no turns, tickets or clocks.
+ * opens the storage again. So `Storage` needs no knowledge of turns or clocks.
  */
 import { assert } from '../base/assert.js'
 import type { Ticket } from '../replica/input.js'
@@ -24,8 +24,8 @@ const ZNODE_BYTES = 100
 const MAINTENANCE_MS = 4
 const MAINTENANCE_PAUSE_MS = 20
 /**
- * Errors that may be temporary. SLOT_TAKEN is one: this process has the slot's lock, so only a tool such as a backup
- * can have locked the database.
+ * Errors that may be temporary. SLOT_TAKEN is included because this process has the slot's lock, so only a tool such as
+ * a backup can have locked the database.
  */
 const TEMPORARY: ReadonlySet<StorageErrorCode> = new Set(['STORAGE', 'SLOT_TAKEN'])
 
@@ -35,7 +35,7 @@ export interface DiskOptions {
   readonly create: () => Storage
   /** Runs a function outside of a turn and handles its errors. */
   readonly guard: (run: () => void) => void
-  /** Called when `reload` should be called. */
+  /** Called when the delay after a disk error is over. It must call `Disk.reload`. */
   readonly load: () => void
 }
 
@@ -87,7 +87,7 @@ export class Disk {
   /**
    * Writes everything that was requested since the last call, in one transaction.
    *
-   * @returns The tickets that are now on the disk.
+   * @returns The tickets (ids of `persist` effects) whose writes are now on the disk.
    * @throws StorageError
    */
   flush(): readonly Ticket[] {
@@ -115,7 +115,7 @@ export class Disk {
   }
 
   /**
-   * If the error may be temporary and there were not too many, closes the disk and schedules another load.
+   * Closes the disk and schedules another load, if the error may be temporary and attempts are left.
    *
    * @returns `undefined` if there is no further attempt.
    */

@@ -36,7 +36,7 @@ const FILE = 'ensemble.json'
 const VERSION = 1
 /** The format version while the databases of the directory are incomplete. */
 const INCOMPLETE_VERSION = 2
-/** The format version after the size has changed. Earlier releases refuse it. They could not read the logs. */
+/** The format version after the size has changed. Earlier releases refuse it, as they cannot read such logs. */
 const RESIZED_VERSION = 3
 
 interface EnsembleFile {
@@ -131,7 +131,7 @@ export function agreeOn(dir: string, size: number): string | undefined {
   return outsideOf(dir, read(dir))
 }
 
-/** Makes the directory that of a listed member, unless processes still share it. */
+/** Deletes `ensemble.json` so that a listed member can use the directory, unless a process still holds a slot. */
 export function unshare(dir: string): void {
   if (existsSync(join(dir, FILE)) && !isInhabited(dir)) rmSync(join(dir, FILE), { force: true })
 }
@@ -145,7 +145,7 @@ export function sizeOf(dir: string): number | undefined {
   return read(dir)?.size
 }
 
-/** All sizes with which processes may still be started, the present one too; empty if the directory is not shared. */
+/** The present and former sizes, all valid as the `size` option; empty if the directory is not shared. */
 export function sizesOf(dir: string): readonly number[] {
   const found = read(dir)
   return found === undefined ? [] : [...found.formerSizes, found.size]
@@ -172,13 +172,13 @@ export function recordSize(dir: string, size: number, resizedAt: Zxid): number {
   return size
 }
 
-/** Returns the content of the file. Until the size changes, it is the same as that of earlier releases. */
+/** Returns the content of the file. The format of earlier releases is kept until the size first changes. */
 function formatted({ formerSizes, resizedAt, ...common }: EnsembleFile): object {
   if (resizedAt === 0) return { version: VERSION, ...common }
   return { version: RESIZED_VERSION, ...common, formerSizes, resizedAt }
 }
 
-/** Returns the same as `agreeOn`, for a process that only reads. */
+/** Returns the directory outside of `dir` where processes of an earlier release listen, if any. Writes nothing. */
 export function outsidePlaceOf(dir: string): string | undefined {
   try {
     return outsideOf(dir, read(dir))

@@ -3,8 +3,8 @@
  * to the replica and executes the effects: one frame per peer, one transaction, one message per View. While the disk is
  * busy, the inputs of the next turn collect. This is group commit without a timer.
  *
- * After a disk error the host loads the disk again, a limited number of times. After that, or after a broken invariant,
- * it ends the replica, but never the process.
+ * After a disk error the host loads the disk again, a limited number of times. When the attempts are used up, or an
+ * invariant is broken, the host ends the replica, but never the process.
  */
 import createDebug from 'debug'
 import { unreachable } from '../base/assert.js'
@@ -55,7 +55,7 @@ interface HostOptions {
   }) => Transport
   /** Called with each decided list of voters. Returns the same voters with the addresses at which to dial them. */
   readonly onVoters: (voters: readonly ListedVoter[], decidedAt: Zxid) => readonly ListedVoter[]
-  /** Returns the voters of a newer list than that of this replica. Called while there is no leader. */
+  /** Returns a voter list that is newer than this replica's, if one is known. Called while there is no leader. */
   readonly newerVoters?: (() => readonly ListedVoter[] | undefined) | undefined
   /** Sends a batch of inputs to a View. */
   readonly toView: (view: number, inputs: readonly ViewInput[]) => void
@@ -69,7 +69,7 @@ const log = createDebug('vivarium:host')
 
 /** Node.js timers count whole milliseconds, and may fire this much too early. */
 const TIMER_EARLY_MS = 1
-/** Most messages move the deadline a little. The timer stays as it is while it is less than this too early. */
+/** Most messages postpone the replica's deadline a little. The timer is not reset for a delay shorter than this. */
 const TIMER_KEPT_MS = 100
 
 export class Host {
@@ -151,7 +151,7 @@ export class Host {
   attachView(view: number, creditBytes?: number): void {
     this.#views.attach(view)
     if (this.#isOver) return
-    // Before `start`, if that still waits: then the View loads the state while this thread does.
+    // Queued ahead of a pending `start` input, so that the View and this thread load the state in parallel.
     this.#inbox.unshift({ kind: 'viewAttached', view, creditBytes })
     this.#scheduleTurn()
   }
@@ -246,7 +246,7 @@ export class Host {
     this.#take(inputs)
     if (this.#isDue) this.#timeout()
     if (this.#isOver) return
-    // The frames are sent before the write, so that the disks of the peers and this one work at the same time.
+    // The frames are sent before the write, so that the peers' disks and the local disk work in parallel.
     this.#flushUrgent()
     this.#flushWrites()
     this.#flushUrgent()
@@ -256,7 +256,7 @@ export class Host {
     this.#scheduleTimeout()
   }
 
-  /** The Views come first, because the application waits for decided txns. */
+  /** Sends the messages that must not wait. Views come before peers, because the application awaits decided txns. */
   #flushUrgent(): void {
     const views = this.#views
     if (views.hasUnsent && !this.#pacing.mayWait(mono(), 'views', views))
@@ -264,7 +264,7 @@ export class Host {
     this.#peers.flushUrgent()
   }
 
-  /** Also sends the messages that may wait (pacing.ts). */
+  /** Sends all queued messages to Views and peers, including the messages that `Pacing` has delayed. */
   #flush(): void {
     clearTimeout(this.#paceTimer)
     this.#paceTimer = undefined
@@ -330,9 +330,9 @@ export class Host {
   }
 
   /**
-   * Stores a changed identity, and closes the links that do not fit it. If the database has a new id, the peers know
-   * only the old one. And while this replica was empty, it may have accepted peers of another cluster than the one that
-   * it has joined since.
+   * Stores a changed identity, and closes the links that do not fit it. A new database id closes all links, because the
+   * peers know only the old id. A replica that was empty and has now joined a cluster closes its links to members of
+   * other clusters.
    */
   #identify(identity: DatabaseIdentity): void {
     const isRenamed = identity.databaseId !== this.#identity.databaseId
@@ -348,7 +348,7 @@ export class Host {
     }
   }
 
-  /** Adds facts that only the host knows: disk, links and refused members. */
+  /** Adds to a status the facts that only the host knows: disk counters, link counters and refused members. */
   #explained(input: ViewInput): ViewInput {
     if (input.kind !== 'status') return input
     return { kind: 'status', status: this.#explainedStatus(input.status) }
@@ -372,8 +372,8 @@ export class Host {
   }
 
   /**
-   * Ends the replica if a majority of the voters refuses it because its directory has data of another cluster. Once a
-   * leader has served it, members of other clusters are just refused.
+   * Ends the replica if so many voters belong to another cluster that no quorum can form. The check applies only until
+   * the replica first has a leader. After that, members of other clusters are just refused.
    */
   #checkCluster(): void {
     if (this.#hasServed) return
@@ -400,7 +400,7 @@ export class Host {
 
   #setVoters(voters: readonly ListedVoter[]): void {
     this.#admission.changed(voters.map(({ id }) => id))
-    // The addresses in a shared directory are valid only in this process, so the others do not get them.
+    // Handshakes omit the socket addresses of a shared directory, because they are valid only in this process.
     if (this.#options.place.address !== undefined)
       this.#identity = { ...this.#identity, voterAddresses: voterAddressesOf(voters) }
     this.#transport.setPeers(this.#voters.decided(voters))
@@ -433,8 +433,8 @@ export class Host {
   }
 
   /**
-   * Replaces everything in memory by the data on the disk. For the ensemble this is the same incarnation. So its
-   * sessions continue, and the other members do not take the database for a copy.
+   * Replaces everything in memory by the data on the disk. The replica keeps its incarnation number and key, unlike
+   * after a restart. So its sessions continue, and the other members do not mistake the database for a copy.
    */
   #load(): void {
     const recovered = continued(this.#disk.reload(), this.#identity)
@@ -443,12 +443,12 @@ export class Host {
   }
 
   /**
-   * Schedules another load after a disk error. As after a crash, unacknowledged writes may be on the disk or not.
-   * `Storage.open` makes those that it finds durable, so they may be acknowledged then.
+   * Tells the replica and the Views that the disk has failed and will be loaded again. As after a crash, unacknowledged
+   * writes may be on the disk or not. `Storage.open` makes the surviving writes durable, so they may be acknowledged.
    */
   #onRefusal(reason: string, retry: Retry): void {
     log('loading from the disk again in %d ms: %s', retry.delayMs, reason)
-    // The inbox may still contain the data of the last load. The storage of that load is closed now.
+    // Drops a pending `start` input, because its data comes from the storage that was just closed.
     this.#inbox = this.#inbox.filter(({ kind }) => kind !== 'start')
     this.#take([{ kind: 'diskFailed', reason }])
     for (const view of this.#views.ids) this.#views.push(view, { kind: 'retry', ...retry, reason })
@@ -471,7 +471,7 @@ export class Host {
   #fail(code: ErrorCode, reason: string): void {
     if (this.#isOver) return
     this.#stop()
-    // This call comes first, so that `alive` is false before another process can take the slot.
+    // Reported first, so that `session.alive` is false before another process can take the slot.
     this.#options.failed(code, reason)
     this.#letGo()
     for (const view of this.#views.ids) {

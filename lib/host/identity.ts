@@ -7,7 +7,7 @@ import type { ReplicaOptions } from '../replica/options.js'
 /** The fields that can change while the replica runs. */
 export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'>
 
-/** The addresses by which other members reach the replica. */
+/** Where the replica runs: its address and, for an adopted slot, the id of the replica whose process hosts it. */
 export type Place = Pick<Member, 'address' | 'adopter'>
 
 export function identityOf(
@@ -34,7 +34,7 @@ export function identityOf(
   }
 }
 
-/** Returns an object with only these fields. */
+/** Returns an object with only the fields of `DatabaseIdentity`. */
 export function databaseIdentityOf(source: DatabaseIdentity): DatabaseIdentity {
   const { clusterId, databaseId, empty } = source
   return { clusterId, databaseId, empty }

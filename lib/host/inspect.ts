@@ -57,7 +57,7 @@ export interface DatabaseInspection {
   readonly acceptedEpoch?: number | undefined
   readonly currentEpoch?: number | undefined
   readonly registry?: readonly RegisteredVoter[] | undefined
-  /** True if the database was closed in order, and not by a crash. */
+  /** True if the database was closed cleanly; false after a crash. */
   readonly clean?: boolean | undefined
   /** The reason why an earlier database of this replica was given up. */
   readonly damage?: string | undefined
@@ -196,8 +196,8 @@ async function inspected<T>(
   if (socket !== undefined) {
     return `${path} is held by a living process, which answers on ${socket}`
   }
-  // This claim fails if this process itself has a replica in the directory. If the file were opened and closed here,
-  // the system would release the replica's locks.
+  // This claim fails if this process itself has a replica in the directory. That protects the replica: opening and
+  // closing its files here would release its POSIX locks.
   const release = claimDirectory(dir)
   try {
     return inspectDatabase(path, lockPath, look)

@@ -27,8 +27,8 @@ export class KnownVoters {
   }
 
   /**
-   * Adds the addresses that linked voters have sent. Those of other members are ignored, because they could make this
-   * replica dial any address.
+   * Adds the addresses that linked voters have sent. Addresses from non-voters are ignored, because a non-voter could
+   * otherwise make this replica dial any address.
    *
    * @returns All addresses to dial; `undefined` if none is new.
    */

@@ -2,16 +2,16 @@
  * How a new process gets back a voting slot that another process has adopted (adoption.ts).
  *
  * The two processes communicate by locks and not by the content of files. A lock ends with its owner, so no message of
- * a dead process remains. While a process would give back slot N, it holds the lock `N.lent`. A process that waits for
- * such a slot holds the lock at `wantedPath`.
+ * a dead process remains. While a process offers to give back slot N, it holds the lock `N.lent`. A process that waits
+ * for such a slot holds the lock at `wantedPath`.
  */
 import { join } from 'node:path'
 import { SlotLock, isLocked } from '../storage/slot-lock.js'
 import type { Slots } from './slots.js'
 
 /**
- * How long a new process waits for a slot. Handing one back takes as long as closing a replica. If the host is blocked,
- * the start must not wait forever.
+ * How long a new process waits for a slot. Handing one back takes as long as closing a replica. The wait is limited
+ * because the process that hosts the slot may be blocked.
  */
 const PATIENCE_MS = 3000
 const PAUSE_MS = 10
@@ -38,8 +38,8 @@ export async function openLentSlot<T>(
   const end = performance.now() + PATIENCE_MS
   while (lentSlots(slots).length > 0 && performance.now() < end) {
     await waitForFreeSlot(slots, end)
-    // This is tried even if no slot is lent any more, because the last one may have just been handed back. Another
-    // process may be faster.
+    // Tries to open a slot even if none is lent any more, because the last lent slot may have just been handed back.
+    // Another process may take that slot first.
     const opened = await open(slots.localVoterIds)
     if (opened !== undefined) return opened
   }
@@ -47,8 +47,8 @@ export async function openLentSlot<T>(
 }
 
 /**
- * Waits until one of the slots is free. The lock `wanted` is held only meanwhile. If it were held longer, another slot
- * would be handed back that no process takes.
+ * Waits until one of the slots is free. The lock `wanted` is held only during the wait. If it were held longer, another
+ * slot would be handed back that no process takes.
  */
 async function waitForFreeSlot(slots: Slots, end: number): Promise<void> {
   const isFree = (id: number): boolean => !isLocked(slots.slot(id).lockPath)

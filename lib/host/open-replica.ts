@@ -9,14 +9,14 @@ import type { Slot, Slots } from './slots.js'
 import type { ThreadOptions } from './thread-options.js'
 
 /**
- * How long to wait for the address of a process that is ending. It releases its files first and its address right
- * after.
+ * How long to wait for an exiting process to free its listen address. Such a process releases its file locks shortly
+ * before its address.
  */
 const LEAVING_MS = 2000
 const PAUSE_MS = 20
 
 export interface OpenedReplica extends OpenedSlot {
-  /** Close it after the host. */
+  /** The caller must close `slots` after closing `host`. */
   readonly slots: Slots
 }
 

@@ -60,7 +60,7 @@ export async function openSlot(
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
     const opened = { storage, recovered: storage.open() }
-    // The options of a member that was away may name voters of which its log does not know. It must not count by them.
+    // After downtime, the options may name voters that the log lacks. Quorums must then use the database's list.
     const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
     // If the database is lost while the replica runs, the new one must be made for the same voters.
     identity = { ...identity, voterIds: counted }

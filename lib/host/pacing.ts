@@ -7,8 +7,8 @@
  * - learners that have sent a request recently get everything (the leader's own Views count as one learner);
  * - the quickest voters that make a quorum with the leader get the proposals, but not the commits.
  *
- * The others get many txns together. For the replicas this is only a slower link, so no guarantee depends on it. If a
- * chosen voter stalls, another one acknowledges the txns after the delay, and is then the quickest.
+ * All other learners get their txns in batches. To a replica the delay looks like a slow link, so it affects no
+ * guarantee. If a chosen voter stalls, another one acknowledges the txns after the delay, and is then the quickest.
  */
 import type { Zxid } from '../protocol/zxid.js'
 import type { LinkNumber } from '../replica/input.js'
@@ -21,7 +21,7 @@ export const PACE_MS = 5
 export const BURST_PROPOSALS = 16
 /** After a request, its learner gets all messages at once for this time. */
 const REQUESTER_MS = 250
-/** This many txns are worth a message, and do not wait for more. */
+/** A batch with this many txns is sent without further delay. */
 const TXNS_MAX = 32
 
 /** A peer, or the Views of this process. */
@@ -38,7 +38,7 @@ export class Pacing {
   /** The number of voters, the leader included. */
   voters = 1
   readonly #requestedAt = new Map<Receiver, number>()
-  /** The newest ack of each voter. The greatest zxid comes first, and of equal ones the earliest. */
+  /** The newest ack of each voter. Sorted by descending zxid, then by time of arrival. */
   #acks: { readonly link: LinkNumber; readonly zxid: Zxid }[] = []
   #proposed: Zxid = 0
   #proposedAt = -Infinity
@@ -85,7 +85,7 @@ export class Pacing {
   }
 
   #isNeeded(link: LinkNumber): boolean {
-    // With the leader, this many make a majority.
+    // The number of followers that form a majority together with the leader.
     const needed = Math.floor(this.voters / 2)
     const rank = this.#acks.findIndex((ack) => ack.link === link)
     return this.#acks.length < needed || (rank >= 0 && rank < needed)

@@ -1,8 +1,8 @@
 /**
- * Collects the messages to one peer until they are sent. Consecutive messages of one lane are sent as one frame. A later
- * commit or ack replaces an earlier one, and consecutive proposals become one message.
+ * Collects the messages to one peer until they are sent. Consecutive messages of one lane (priority class) are sent as
+ * one frame. A later commit or ack replaces an earlier one, and consecutive proposals become one message.
  *
- * Proposals may pass a commit. The learner sees the same order if the quorum is slower. No other message passes one.
+ * Only proposals may overtake a queued commit. That is safe, because a slower quorum would produce the same order.
  */
 import { laneOf } from '../replica/lane.js'
 import type { Message } from '../replica/message.js'
@@ -19,7 +19,7 @@ export class PeerBatch {
   /** True if there are only proposals and commits. */
   isBroadcast = true
   #runs: Run[] = []
-  /** The commit that follows the runs. It includes all earlier ones. */
+  /** The newest commit, to be sent after the messages in `#runs`. It implies all earlier commits. */
   #commit: Message | undefined
 
   get isEmpty(): boolean {

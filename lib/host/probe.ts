@@ -10,12 +10,12 @@ import { connect } from 'node:net'
 import { parseAddress } from '../transport/address.js'
 
 /**
- * A local process answers at once. If the address is wrong, the start must not wait for long: listening on it fails
- * later with a clear error.
+ * The timeout of the probe. A local process answers at once. A wrong address must not delay the start for long;
+ * listening on that address fails later with a clear error.
  */
 const ANSWER_MS_MAX = 500
 
-/** Rejects only for a malformed address. If the result is unclear, it is false. */
+/** True if a process listens at the address; false if not, or if unclear. Rejects only for a malformed address. */
 export async function isAnswered(listen: string): Promise<boolean> {
   const address = parseAddress(listen)
   if (address.kind === 'unix' && !existsSync(address.path)) return false

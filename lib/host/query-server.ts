@@ -19,7 +19,7 @@ import { SharedDirectory } from './shared-directory.js'
 
 const log = createDebug('vivarium:query')
 
-/** The number of the first View that is a backup. Lower numbers belong to threads of the application. */
+/** Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the application. */
 export const FIRST_BACKUP_VIEW: number = 2 ** 40
 
 /**
@@ -51,7 +51,7 @@ export class QueryServer {
     this.#backups.get(view)?.send(inputs)
   }
 
-  /** Removes the socket before it returns, if there is one. */
+  /** Closes all connections and the listener. The socket file, if any, is removed before the call returns. */
   async close(): Promise<void> {
     this.#isClosed = true
     for (const socket of this.#sockets) socket.destroy()
@@ -102,8 +102,8 @@ export class QueryServer {
   }
 
   /**
-   * Answers the queries one by one. Each answer waits until the system has taken the one before, so a slow reader uses
-   * little memory.
+   * Answers the queries one by one. Each answer waits until the kernel has accepted the previous answer, so a slow
+   * reader uses little memory.
    *
    * @returns true if a backup was requested.
    */
@@ -111,7 +111,7 @@ export class QueryServer {
     for (const line of lines) {
       if (socket.destroyed) return false
       const query = queryOf(Buffer.from(line, 'latin1').toString())
-      const answer = query === undefined ? { error: 'unknown question' } : this.#answerTo(query)
+      const answer = query === undefined ? { error: 'unknown query' } : this.#answerTo(query)
       await written(socket, `${JSON.stringify(answer)}\n`)
       if (!('backup' in answer) || socket.destroyed) continue
       this.#sendBackup(socket)
@@ -153,8 +153,8 @@ export class QueryServer {
   }
 
   /**
-   * Attaches the connection to the replica like a View. The steps are so small that writes hardly have to wait for
-   * them.
+   * Streams a backup by attaching the connection to the replica as a View. The replica sends the state in steps of
+   * `STEP_BYTES`, so the backup hardly delays writes.
    */
   #sendBackup(socket: Socket): void {
     const view = this.#next
@@ -193,7 +193,7 @@ class BackupStream {
     this.#end = end
   }
 
-  /** Sends the frames of one step. When the system has taken them, the replica gets credit for the next step. */
+  /** Sends the frames of one step. When the kernel has accepted them, the replica gets credit for the next step. */
   send(inputs: readonly ViewInput[]): void {
     for (const input of inputs) {
       if (input.kind === 'failed') return void this.#socket.destroy()
@@ -212,7 +212,7 @@ class BackupStream {
     })
   }
 
-  /** Sends the log. Each frame waits until the system has taken the one before, because the log may be long. */
+  /** Sends the log. Each frame waits until the kernel has accepted the previous frame, because the log may be long. */
   async #finish(frames: Iterable<Uint8Array>): Promise<void> {
     for (const frame of frames) {
       if (this.#socket.destroyed) return
@@ -222,7 +222,7 @@ class BackupStream {
   }
 }
 
-/** Resolves when the system has taken the bytes, or the socket is closed. */
+/** Resolves when the kernel has accepted the bytes, or the socket is closed. */
 function written(socket: Socket, bytes: string | Uint8Array): Promise<void> {
   return new Promise((resolve) => {
     socket.write(bytes, () => resolve())

@@ -92,7 +92,7 @@ export async function restoreBackup(
   }
 }
 
-/** Databases of an interrupted restore do not count. */
+/** Throws NOT_EMPTY if the directory contains a database, unless an interrupted restore left that database. */
 function checkEmpty(dir: string): void {
   const incomplete = incompleteIn(dir)
   const found = readdirSync(dir).find((name) => {
@@ -104,7 +104,7 @@ function checkEmpty(dir: string): void {
   throw new ZooKeeperError('NOT_EMPTY', message)
 }
 
-/** If its database was deleted, a replica continues to run. It would keep the restored database from being opened. */
+/** Throws if a replica still runs in `dir`, even with its database deleted. It would block the restored database. */
 function checkUnused(dir: string): void {
   if (!isInhabited(dir)) return
   throw new ZooKeeperError('SLOT_TAKEN', `a living process uses ${dir}: close it first`)
@@ -137,7 +137,7 @@ async function load(file: string, { onProgress, signal }: RestoreOptions): Promi
   const { tree } = restoration
   if (origin === undefined || end === undefined) throw damaged(file, 'a part is missing')
   if (tree.isFuzzy || tree.lastZxid !== end.zxid || tree.digest !== end.digest) {
-    throw damaged(file, 'the digest of its state differs from the one that it contains')
+    throw damaged(file, 'the restored state does not match the digest stored in the backup')
   }
   let ephemerals = 0
   for (const session of tree.sessions.values()) ephemerals += session.ephemerals.size
@@ -162,8 +162,8 @@ interface NewDatabase {
 }
 
 /**
- * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts with a part of them.
- * The files of an interrupted restore are replaced.
+ * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts on partly written
+ * data. The files of an interrupted restore are replaced.
  */
 async function writeDatabases(
   dir: string,
@@ -177,14 +177,14 @@ async function writeDatabases(
   const databases: NewDatabase[] = []
   try {
     for (const lock of locks.values()) lock.acquire()
-    // Since the mark was set, no replica can create a database in this directory. So this check is final.
+    // Checks again with the locks held, because no replica can now create a database in these slots.
     checkEmpty(dir)
     try {
       markIncomplete(dir, ids)
       removeDatabases(dir, ids)
       for (const id of voterIds) databases.push(createDatabase(dir, id, voterIds, locks.get(id)))
       const clusterId = await fill(databases, tree, epoch, signal)
-      // Without a recorded size, the option of the first process would decide it.
+      // Records the ensemble's size, so that the `size` option of the first process to start does not decide it.
       const areSlots = voterIds.every((id) => id <= voterIds.length)
       markComplete(dir, areSlots ? voterIds.length : undefined)
       return clusterId
@@ -248,7 +248,7 @@ async function fill(
   return clusterId
 }
 
-/** Closing a database moves its write-ahead log into it. If the disk is full, a part stays in the log. */
+/** Throws if the write-ahead log still exists. Closing merges that log into the database, unless the disk is full. */
 function checkWhole(path: string): void {
   if (!existsSync(walPathOf(path))) return
   throw new ZooKeeperError('STORAGE', `${path} cannot be completed: make room on its disk`)

@@ -1,7 +1,7 @@
 /**
  * Decides when to load the disk again after an error: first soon, then after growing delays, and a limited number of
- * times. Some errors are temporary, such as a full disk or a lost network mount. The others need the supervisor of the
- * process or a person.
+ * times. Some errors are temporary, such as a full disk or a lost network mount. Lasting errors are left to the process
+ * supervisor or an operator.
  */
 
 const DELAY_MS_MIN = 100

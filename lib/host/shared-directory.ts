@@ -41,7 +41,7 @@ export class SharedDirectory {
     }
   }
 
-  /** The path of the directory. If the directory was moved, it is the new one, where the system provides it. */
+  /** The current path of the directory. Where /proc is available, the path is correct even after a move. */
   get path(): string {
     return this.#descriptor === undefined ? this.#path : readlinkSync(this.shortName)
   }
@@ -78,7 +78,7 @@ function linkTo(path: string): string {
 }
 
 /**
- * True if both names refer to the same directory. False if the system does not provide this, for example because /proc
+ * True if both names refer to the same directory. False if a name cannot be resolved, for example because /proc
  * is hidden.
  */
 function isSameDirectory(name: string, path: string): boolean {

@@ -21,14 +21,14 @@ import type { Ensemble } from './thread-options.js'
 const log = createDebug('vivarium:slots')
 
 /**
- * The number of slots of a shared directory. Further processes are refused, because a voter accepts no more guests than
- * this.
+ * The number of slots of a shared directory. Further processes are refused, because a voter accepts at most this many
+ * links from members outside its list of peers.
  */
 export const SLOTS_MAX: number = GUESTS_MAX
 
 /**
- * The ids of configured members are lower than this. Further processes of a member have its id plus a multiple of this
- * number.
+ * The ids of configured members are lower than this. Each additional process in a member's directory gets the member's
+ * id plus a multiple of this number.
  */
 export const LISTED_IDS = 0x1_0000
 /** The range of ports without registered services (RFC 6335). */
@@ -52,7 +52,7 @@ export interface Slot {
   readonly announced: string | undefined
   /** The addresses of all voters by id. */
   readonly peers: ReadonlyMap<number, string>
-  /** True if databases may have been created for other voters. */
+  /** True if the directory was resized, so its databases may have been created for another list of voters. */
   readonly haveVotersChanged: boolean
   /** Call it with each decided list of voters. Returns the same voters with the addresses at which to dial them. */
   readonly onVoters: (voters: readonly ListedVoter[], decidedAt: Zxid) => readonly ListedVoter[]
@@ -173,9 +173,9 @@ export class SharedSlots implements Slots {
   }
 
   /**
-   * Records the size in the file, unless another process has recorded a newer one. Returns the newest. If the file cannot be
-   * written, the replica continues: its log contains the list. The size is recorded again when the leader is lost, and
-   * after the next start.
+   * Records the size in the file, unless another process has recorded a newer one. Returns the newest size. If the file
+   * cannot be written, the replica continues: its log contains the list. The size is recorded again when the leader is
+   * lost, and after the next start.
    */
   #record(size: number): number {
     try {
@@ -214,7 +214,7 @@ export class ListedSlots implements Slots {
     return this.voterIds.filter((id) => id === this.#id)
   }
 
-  /** The ids are greater than all configured ones, and differ between the members. */
+  /** This member's id if it does not vote, then ids for additional processes, which no other member can have. */
   get observerIds(): number[] {
     const own = this.voterIds.includes(this.#id) ? [] : [this.#id]
     const beside = Array.from({ length: SLOTS_MAX }, (_, index) => {
@@ -256,7 +256,7 @@ export class ListedSlots implements Slots {
   }
 
   close(): void {
-    // This kind of slots has no open files.
+    // `ListedSlots` keeps no files open.
   }
 }
 

@@ -27,7 +27,7 @@ export interface ThreadOptions {
   readonly secret: Uint8Array | undefined
   readonly insecure: boolean
   readonly tls: CheckedTls | undefined
-  /** Limits for tests. They make events frequent that are rare in production. */
+  /** Limits for tests. Low values trigger events that are rare in production. */
   readonly bounds: Partial<ReplicaBounds>
   readonly timing: Partial<ReplicaTiming>
 }
@@ -63,7 +63,7 @@ export type FromThread =
   /** The replica cannot start. Its files and sockets are closed. */
   | { readonly kind: 'refused'; readonly code: ErrorCode; readonly reason: string }
   | { readonly kind: 'failed'; readonly code: ErrorCode; readonly reason: string }
-  /** The requested slot belonged to another process, which ended before this replica served anything. */
+  /** The requested slot, which another process held, is free now, and this replica has not served yet. */
   | { readonly kind: 'vacant' }
   /** The voters in the log of a hosted replica, including changes that are not decided yet. */
   | { readonly kind: 'voters'; readonly voterIds: readonly number[] }

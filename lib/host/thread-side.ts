@@ -94,7 +94,7 @@ export class ThreadSide {
     }
   }
 
-  /** The replica has failed. The application gets a message and then closes the rest. */
+  /** Reports that the replica has failed. The application's thread responds with a `close` message. */
   failed(code: ErrorCode, reason: string): void {
     Atomics.store(this.#flags, FLAG_GONE, 1)
     this.#post({ kind: 'failed', code, reason })
@@ -105,8 +105,7 @@ export class ThreadSide {
     Atomics.store(this.#flags, FLAG_GONE, 1)
     this.#host?.release()
     void this.#queryServer?.close()
-    // The main thread also gets a message, and would close the Views then. But it may be blocked, so they are closed
-    // here.
+    // Closes the Views of other threads without waiting for a `close` message, because the main thread may be blocked.
     void this.#attached.end()
   }
 
@@ -129,7 +128,7 @@ export class ThreadSide {
     this.#isEnding = true
     // If the replica has failed, its Views know that already.
     if (Atomics.load(this.#flags, FLAG_GONE) === 0) await this.#attached.close(timeoutMs)
-    // The flag is set first, so that `alive` is false before another process can take the slot.
+    // The flag is set first, so that `session.alive` is false before another process can take the slot.
     Atomics.store(this.#flags, FLAG_GONE, 1)
     const opened = await this.#opening.catch(() => undefined)
     await this.#attached.end()
@@ -141,8 +140,8 @@ export class ThreadSide {
   }
 
   /**
-   * Releases the databases because the process exits. Its main thread blocks until the flag is set, so this function
-   * must be synchronous.
+   * Releases the databases because the process exits. Its main thread blocks until `FLAG_RELEASED` is set, so this
+   * function must be synchronous.
    */
   #exit(): void {
     this.#isEnding = true

@@ -28,14 +28,14 @@ export interface ThreadEvents {
   batch(batch: ArrayBuffer): void
   /** The replica has stopped for good by itself. */
   failed(error: ZooKeeperError): void
-  /** The requested slot belonged to another process, which ended before this replica served anything. */
+  /** The requested slot, which another process held, is free now, and this replica has not served yet. */
   vacant?(): void
-  /** Only for a hosted replica: called with the voters in its log, including changes that are not decided yet. */
+  /** Only for the replica of an adopted slot: called with the voters in its log, including undecided changes. */
   voters?(voterIds: readonly number[]): void
 }
 
 export class ReplicaThread {
-  /** Shared memory. Its element 0 is not 0 after the replica has released its database or its thread has ended. */
+  /** Shared memory. Element 0 becomes 1 when the replica has released its database or its thread has ended. */
   readonly gone: Int32Array
   /** The directory of the replica's files. */
   readonly dir: string
@@ -112,7 +112,7 @@ export class ReplicaThread {
     })
   }
 
-  /** Hosts the slots with ids up to `size` that no process has, so that they can become voters. `grow(0)` ends this. */
+  /** Runs replicas in the free slots with ids up to `size`, so that they can become voters. `grow(0)` cancels this. */
   grow(size: number): void {
     if (!this.#isClosing && !this.#isGone) this.#post({ kind: 'grow', size })
   }
@@ -157,14 +157,14 @@ export class ReplicaThread {
 
   /**
    * Reports a failure. Before the replica is ready, the promise of `start` rejects. Later the event `failed` is called,
-   * unless the application has asked for the end.
+   * unless the application has already called `close`.
    */
   #fail(code: ErrorCode, reason: string, cause?: unknown): void {
     Atomics.store(this.gone, FLAG_GONE, 1)
     const error = new ZooKeeperError(code, reason, { cause })
     const isAsked = this.#isClosing
     this.#isClosing = true
-    // This is needed also if the replica never was ready. It may listen already, and would not end by itself.
+    // Even a replica that never became ready must be closed: it may be listening, and would not end by itself.
     if (!isAsked) this.#post({ kind: 'close', timeoutMs: 0 })
     if (this.#settle !== undefined) return this.#settled(error)
     if (!isAsked) this.#events.failed(error)

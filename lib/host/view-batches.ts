@@ -38,8 +38,8 @@ export class ViewBatches {
   }
 
   /**
-   * The receiver of reports about disk transactions; `undefined` while no View wants them. The replica itself has no
-   * such reports.
+   * The receiver of reports about disk transactions; `undefined` while no View wants them. These reports come from
+   * `Disk`, not from the replica.
    */
   get fsyncListener(): ((trace: FsyncTrace) => void) | undefined {
     return this.#fsyncListeners.size === 0 ? undefined : this.#onFsync

@@ -1,10 +1,10 @@
 /**
- * Sends batches from a replica to a View in another thread of its process. That thread can be blocked for days, or be
- * slower than the writes of others.
+ * Sends batches from a replica to a View in another thread of its process. That thread can be blocked for days, or fall
+ * behind the writes of other clients.
  *
- * The replica sends txns and snapshots only while the View has credit (replica/view-feed.ts). Reports are dropped here
- * while too many batches are unread: all traces, and each status while an earlier one is unread. After the View has
- * read that status, it soon gets the newest one.
+ * The replica sends txns and snapshots only while the View has credit (replica/view-feed.ts). While too many batches
+ * are unread, this class drops all traces. It also drops a status if an earlier status is still unread. After the View
+ * has read the earlier status, it soon gets a current status.
  */
 import { VIEW_BATCHES_MAX } from '../base/limits.js'
 import type { ViewInput } from '../replica/view-message.js'
@@ -47,7 +47,7 @@ export class ViewSender {
     return inputs.filter(({ kind }) => kind !== 'trace' && !(kind === 'status' && isTold))
   }
 
-  /** True if the View's thread must receive at least `by` more batches until it has received `batch`. */
+  /** True if batch number `batch` is at least `by` ahead of the last batch that the View's thread has received. */
   #isAhead(batch: number, by: number): boolean {
     // Both counters overflow in the same way, so their difference stays correct.
     return ((batch - Atomics.load(this.#taken, 0)) | 0) >= by

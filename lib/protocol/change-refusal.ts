@@ -1,7 +1,7 @@
 /**
  * The error codes of refused changes of the voters. A refusal is a txn, and members of the last release cannot read the
- * newer codes. So the log contains an older code instead. A change of the voters fails with that code for no other
- * reason, so the newer code can be found again.
+ * newer codes. So the log contains an older code instead. A voter change never fails with that older code for any other
+ * reason, so `refusalOf` can map it back.
  */
 import type { ErrorCode, TxnErrorCode } from './error-code.js'
 

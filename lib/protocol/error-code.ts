@@ -28,7 +28,7 @@ export const ERRNO = {
   RECONFIG_DISABLED: -123,
   /** The write would exceed the hard limit of a quota, or the limit for the ephemerals of one session. */
   QUOTA_EXCEEDED: -125,
-  /** It can no longer be found out whether a write took effect. Promise P3 lists the only cases. */
+  /** The write may or may not have taken effect. Promise P3 in docs/promises.md lists the only cases. */
   OUTCOME_UNKNOWN: -901,
   /** The data is over the limit. The request was not sent. */
   DATA_TOO_LARGE: -902,
@@ -62,7 +62,7 @@ export const ERRNO = {
   OLDER_FORMAT: -916,
   /** The replica was removed from the voters. */
   MEMBER_REMOVED: -918,
-  /** A program that `vivarium/cluster` started ends again and again. */
+  /** A program that `vivarium/cluster` started keeps exiting. */
   WORKER_FAILED: -917,
 } as const
 

@@ -19,15 +19,15 @@ export interface Incarnation {
   readonly incarnation: number
   /**
    * Random uint32 of this opening. It distinguishes openings of two copies of the same file, which can have the same
-   * number.
+   * `incarnation`.
    */
   readonly incarnationKey: number
 }
 
 export interface Member extends Incarnation {
-  /** Newest version of the members' protocol that it supports. */
+  /** Newest version of the members' protocol that this member supports. */
   readonly protocol: number
-  /** Oldest version that it supports; `undefined` if it supports only one. */
+  /** Oldest protocol version that this member supports; `undefined` if it supports only one. */
   readonly oldestProtocol?: number | undefined
   /** Empty while the database belongs to no cluster yet. */
   readonly clusterId: string
@@ -43,21 +43,21 @@ export interface Member extends Incarnation {
   /** `undefined` if the platform cannot identify processes (other than Linux). */
   readonly process: ProcessIdentity | undefined
   /**
-   * The address of a guest (a member that is not in the others' lists): `tcp://host:port` or `unix:/path`. `undefined`
-   * for listed members.
+   * The address at which peers can dial this member if it is not in their lists: `tcp://host:port` or `unix:/path`.
+   * `undefined` in a shared directory, where the address follows from the id.
    */
   readonly address: string | undefined
   /**
-   * Set if this replica was adopted: its own process has ended, and the process of the replica with this id runs it.
+   * Set if this replica's own process has ended and another process runs it: the id of that process's replica.
    */
   readonly adopter?: number | undefined
-  /** [id, address] of the voters, once they have changed: the other side may have missed that. */
+  /** [id, address] of each voter. Sent once the voters have changed, because the peer may have missed the change. */
   readonly voterAddresses?: readonly (readonly [number, string])[] | undefined
 }
 
 /** Newest version of the members' protocol that this release supports. */
 export const PROTOCOL_VERSION = 4
-/** Oldest version that it supports: that of the last release, so that members can be upgraded one by one. */
+/** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 
 /** From this version on, members understand changes of the voters. */

@@ -8,7 +8,7 @@ import { PATH_BYTES_MAX } from '../base/limits.js'
 const SLASH = 0x2f
 const DOT = 0x2e
 
-/** The digits that stand for the sequence number when its path is checked. The number has at least ten. */
+/** A placeholder for the sequence number (at least ten digits) when a sequential path is validated. */
 const SEQUENCE_DIGITS = '0000000000'
 
 /**
@@ -51,7 +51,7 @@ export function validateSequentialPath(path: string): string | undefined {
   return validatePath(path + SEQUENCE_DIGITS)
 }
 
-/** The same as `path.lastIndexOf('/')`, which V8 does not compile. */
+/** The same as `path.lastIndexOf('/')`, but as a loop that V8 can optimize. */
 export function lastSlashOf(path: string): number {
   let index = path.length - 1
   while (index >= 0 && path.charCodeAt(index) !== SLASH) index -= 1
@@ -81,7 +81,7 @@ function componentFault(path: string, start: number, end: number): string | unde
   return 'a path must not have a component . or ..'
 }
 
-/** Controls, surrogates, the private use area and the specials. */
+/** True for control characters, surrogates, and Unicode's Private Use Area and Specials block. */
 function isForbidden(unit: number): boolean {
   if (unit < 0x20) return true
   if (unit < 0xd800) return unit >= 0x7f && unit <= 0x9f

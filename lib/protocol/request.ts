@@ -70,7 +70,7 @@ export interface SetAclOperation {
   readonly version: number
 }
 
-/** Is broadcast and decided like a write, but changes nothing. */
+/** A sync is broadcast and decided like a write, but changes nothing. */
 export interface SyncOperation {
   readonly kind: 'sync'
 }
@@ -148,8 +148,8 @@ export interface CreateSessionRequest {
 }
 
 /**
- * A remote session, and its last attachment that the requesting View knows. If the session was attached again since,
- * the request is ignored.
+ * Names the remote session to attach, and the session's latest attachment as the requesting View knows it. If the
+ * session has been attached again since then, the request is ignored.
  */
 export interface Attachment {
   readonly session: SessionId

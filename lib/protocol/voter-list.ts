@@ -9,17 +9,17 @@
  */
 import type { Zxid } from './zxid.js'
 
-/** The znode with the list. It is empty until the first change. */
+/** The znode that contains the list of voters. It is empty until the voters first change. */
 export const CONFIG_PATH = '/zookeeper/config'
 
-/** Above any sensible ensemble. */
+/** The greatest number of voters; more than any sensible ensemble has. */
 export const VOTERS_MAX = 64
 
 export interface ListedVoter {
   readonly id: number
   /** `tcp://host:port` or `unix:/path`; '' for a slot of a shared directory, or if the leader did not know it. */
   readonly address: string
-  /** Where it serves clients of ZooKeeper: `port` or `host:port`. */
+  /** Where this voter serves ZooKeeper clients: `port` or `host:port`. */
   readonly client?: string | undefined
 }
 
@@ -30,7 +30,7 @@ const UNIX = /^(unix:\/.*?)(?::participant)?$/i
 const TCP = /^((?:\[[\da-f:.]+\]|[^\s:[\]/?#@]+):(\d{1,5})):(\d{1,5})(?::participant)?$/i
 const CLIENT = /^(?:(?:\[[\da-f:.]+\]|[^\s:[\]/?#@;,]+):)?(\d{1,5})$/i
 
-/** @param version  zxid of the txn that makes it the current list. */
+/** @param version  zxid of the txn that makes `voters` the current list. */
 export function encodeVoterList(voters: readonly ListedVoter[], version: Zxid): Uint8Array {
   const lines = [...voters.map(encodeVoter), `version=${version.toString(16)}`]
   return new TextEncoder().encode(lines.join('\n'))

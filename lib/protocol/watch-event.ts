@@ -6,7 +6,7 @@ import type { Zxid } from './zxid.js'
  *
  * `child`: one-shot, set by getChildren; fires when a child is created or deleted, or the znode is deleted.
  *
- * `persistent`: both, repeatedly.
+ * `persistent`: fires for the events of both `data` and `child`, repeatedly.
  *
  * `persistentRecursive`: creation, data and deletion of the path and its whole subtree, repeatedly.
  */

@@ -15,7 +15,7 @@ export type Epoch = number
 
 const COUNTERS = 2 ** 32
 
-/** The first epoch that would not give exact zxids. */
+/** The first epoch whose zxids would not be safe integers. */
 export const EPOCH_MAX: Epoch = 2 ** 21
 
 /** Last counter of an epoch; a leader that reaches it resigns instead of proposing. */
