@@ -20,7 +20,7 @@ const DIGEST = 'digest'
 const SASL = 'sasl'
 const IP = 'ip'
 
-/** No id may begin with it. Some text decoders remove it, so replicas could read different ids. */
+/** No id may begin with a byte order mark. Some text decoders remove the mark, so replicas could read different ids. */
 const BYTE_ORDER_MARK = '\ufeff'
 const LONE_SURROGATE = /\p{Surrogate}/u
 
@@ -78,7 +78,7 @@ export function expandAcl(
   return isOpen(kept) ? OPEN_ACL : kept
 }
 
-/** The list as these identities may see it: password hashes are hidden, unless they may set the list. */
+/** Returns the list with its password hashes hidden, unless the identities in `auth` have the ADMIN permission. */
 export function maskAcl(
   acl: readonly Acl[],
   auth: readonly Identity[] | undefined,
@@ -129,7 +129,7 @@ function isEverybody({ scheme, id }: Identity): boolean {
 function isValid(entry: Acl): boolean {
   if (entry.id.length > IDENTITY_UNITS_MAX || LONE_SURROGATE.test(entry.id)) return false
   if (entry.id.startsWith(BYTE_ORDER_MARK)) return false
-  // Any 32 bits, as in ZooKeeper. Bits that stand for no permission have no effect.
+  // `perms` may be any int32, as in ZooKeeper. Bits that stand for no permission have no effect.
   if ((entry.perms | 0) !== entry.perms) return false
   switch (entry.scheme) {
     case WORLD:
@@ -145,7 +145,7 @@ function isValid(entry: Acl): boolean {
   }
 }
 
-/** `user:hash`. As in Java's split, colons at the end do not count. */
+/** True if `id` has the form `user:hash`. As in Java's split, colons at the end do not count. */
 function isDigest(id: string): boolean {
   const parts = id.replace(/:+$/, '').split(':')
   return parts.length === 2

@@ -10,23 +10,23 @@ import { isOpen } from './access.js'
 interface Entry {
   readonly key: string
   readonly acl: readonly Acl[]
-  /** The number of znodes that use it. */
+  /** The number of znodes that use this list. */
   count: number
 }
 
 export class AclTable {
   readonly #byKey: Map<string, Entry> = new Map()
   /**
-   * The same entries, found by the list object. That is faster than by content, and most callers pass a shared list.
+   * The entries of `#byKey`, keyed by the list object. This lookup is faster, and most callers pass a shared list.
    */
   readonly #byList: Map<readonly Acl[], Entry> = new Map()
 
-  /** The number of lists, without the open one. */
+  /** The number of lists, not counting `OPEN_ACL`. */
   get size(): number {
     return this.#byKey.size
   }
 
-  /** Counts one more znode with a list equal to `acl`. @returns The shared list for that znode. */
+  /** Increments the reference count of the list equal to `acl`. @returns The shared list, to store in the znode. */
   retain(acl: readonly Acl[]): readonly Acl[] {
     if (isOpen(acl)) return OPEN_ACL
     const known = this.#byList.get(acl) ?? this.#byKey.get(keyOf(acl))
@@ -40,7 +40,7 @@ export class AclTable {
     return acl
   }
 
-  /** Counts one znode less with `acl`, a list that `retain` returned. */
+  /** Decrements the reference count of `acl`, which must be a list that `retain` returned. */
   release(acl: readonly Acl[]): void {
     if (acl === OPEN_ACL) return
     const entry = this.#byList.get(acl)

@@ -2,8 +2,8 @@
  * Applies a txn strictly: if the state does not fit the txn, an assertion fails and the state must not be used any
  * more.
  *
- * The same code runs on the tree and on the overlay, which compare the digests afterwards. While a fuzzy snapshot is
- * made exact, replay.ts is used instead.
+ * The same code runs on the tree and on the overlay, and each then compares its digest with the txn's. Txns that are
+ * replayed over a fuzzy snapshot use replay.ts instead.
  */
 import { assert, unreachable } from '../base/assert.js'
 import { ERRNO } from '../protocol/error-code.js'
@@ -156,7 +156,7 @@ function applyCreate(store: Store, zxid: Zxid, time: number, txn: CreateTxn): Zn
   assert(parent !== undefined, 'a znode is created under an existing parent')
   assert(parent.owner === 0, 'an ephemeral has no children')
   assert(parent.created + 1 === txn.parentCreated, 'a parent counts every child it gets')
-  assert(store.get(path) === undefined, 'a znode is created where there is none')
+  assert(store.get(path) === undefined, 'a znode to create does not exist yet')
   assert(owner === 0 || store.hasSession(owner), 'an ephemeral belongs to a session')
 
   const rest = subtractDigest(store.digest, parent.hash)
@@ -172,7 +172,7 @@ function applyDelete(store: Store, zxid: Zxid, path: string): void {
   const znode = store.get(path)
   const parent = store.change(parentPath)
   assert(path !== '/', 'the root is never deleted')
-  assert(znode !== undefined, 'a znode is deleted where there is one')
+  assert(znode !== undefined, 'a znode to delete exists')
   assert(parent !== undefined, 'every znode but the root has a parent')
   assert(znode.numChildren === 0, 'a znode with children is not deleted')
 
@@ -184,7 +184,7 @@ function applyDelete(store: Store, zxid: Zxid, path: string): void {
 
 function applySetData(store: Store, zxid: Zxid, time: number, txn: SetDataTxn): Znode {
   const znode = store.change(txn.path)
-  assert(znode !== undefined, 'data is set where there is a znode')
+  assert(znode !== undefined, 'data is set only on an existing znode')
   assert(txn.version === nextVersion(znode.version), 'versions are counted one by one')
   return replaceData(store, zxid, time, znode, txn)
 }
@@ -213,7 +213,7 @@ function replaceData(
 
 function applySetAcl(store: Store, txn: SetAclTxn): Znode {
   const znode = store.change(txn.path)
-  assert(znode !== undefined, 'an ACL is set where there is a znode')
+  assert(znode !== undefined, 'an ACL is set only on an existing znode')
   assert(txn.aversion === nextVersion(znode.aversion), 'versions are counted one by one')
 
   const rest = subtractDigest(store.digest, znode.hash)

@@ -1,10 +1,10 @@
 /**
- * A queue of changed items, each with the zxid of the txn that changed it. The overlay uses it to find the changes that
- * the tree has applied since.
+ * A queue of changed items, each with the zxid of the txn that changed it. The overlay uses it to find and drop its
+ * changes once the tree has applied them.
  */
 import type { Zxid } from '../protocol/zxid.js'
 
-/** Consumed entries are removed from the arrays once there are this many and they are half of all. */
+/** The arrays are compacted once all entries are consumed, or at least this many and at least half of them. */
 const CONSUMED_MIN = 1024
 
 /** Items must be pushed in the order of their zxids. Each operation takes amortized O(1). */

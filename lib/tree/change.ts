@@ -39,7 +39,7 @@ export function changeOf(
 }
 
 export interface Applied {
-  /** Empty in fuzzy replay: a snapshot's state must not be visible before its end. */
+  /** Empty in fuzzy replay: the state must stay hidden until the replay reaches the snapshot's end zxid. */
   readonly changes: readonly Change[]
   /** The outcome of the request that the txn answers; `undefined` if it answers none, and in fuzzy replay. */
   readonly outcome: Outcome | undefined

@@ -1,4 +1,4 @@
-/** Checks a tree by recounting its znodes, sessions and members. For tests and the simulator. */
+/** Checks a tree by recounting its znodes, sessions and members. For tests, the simulator and host/inspect.ts. */
 import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -49,12 +49,12 @@ export function checkTree(tree: Tree): void {
   assert(ephemerals === 0, 'every ephemeral is owned by one session')
 
   for (const member of tree.members.values()) digest = addDigest(digest, hashMember(member))
-  assert(digest === tree.digest, 'the running digest is that of a recount')
+  assert(digest === tree.digest, 'the running digest equals the recomputed digest')
 }
 
 function checkZnode(tree: Tree, path: string, znode: Znode): void {
   assert(validatePath(path) === undefined, 'a znode has a valid path')
-  assert(znode.numChildren === (znode.children?.size ?? 0), 'children are counted by their names')
+  assert(znode.numChildren === (znode.children?.size ?? 0), 'numChildren is the number of names')
   assert(znode.created >= counted(path, znode), 'every existing child is counted as created')
   assert(
     (znode.acl === OPEN_ACL) === isOpen(znode.acl),
@@ -103,7 +103,7 @@ function checkAcls(tree: Tree): void {
   }
   assert(
     counts.size === tree.acls.size,
-    'equal access control lists share one entry, which ends with their last znode',
+    'equal access control lists share one entry, which is removed with their last znode',
   )
   for (const [acl, count] of counts) {
     assert(tree.acls.countOf(acl) === count, 'a list is counted for each znode that has it')
@@ -112,7 +112,7 @@ function checkAcls(tree: Tree): void {
 
 function checkQuotas(tree: Tree): void {
   const recount = countQuotas(tree).all
-  assert(recount.size === tree.quotas.all.size, 'each znode that sets a quota has one')
+  assert(recount.size === tree.quotas.all.size, 'there is one quota for each limits znode')
   for (const [path, { count, bytes, limits }] of tree.quotas.all) {
     const expected = recount.get(path)
     assert(expected?.count === count, 'the znodes of a quota are counted')
@@ -133,7 +133,7 @@ function checkSession(tree: Tree, session: SessionState): void {
   assert(tree.sessionByOrigin(session.origin) === session, 'a session is found by its origin')
   let cxid = session.settled
   for (const kept of session.outcomes) {
-    assert(kept.cxid > cxid, 'outcomes are kept in order, above what is settled')
+    assert(kept.cxid > cxid, 'outcomes are kept in order, above the settled cxid')
     cxid = kept.cxid
   }
   assert(cxid <= session.lastCxid, 'no outcome is newer than the last request')
@@ -149,7 +149,7 @@ function recount(path: string, znode: Znode): Digest {
   return addDigest(hash, hashAccess(identity, znode))
 }
 
-/** The children that txns created. System znodes do not count. */
+/** The number of the znode's children, without system znodes, which no txn created. */
 function counted(path: string, znode: Znode): number {
   const always = SYSTEM_RECORDS.filter(
     (record) => record.path !== '/' && parentOf(record.path) === path,

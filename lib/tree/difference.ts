@@ -1,7 +1,7 @@
 /**
  * Fires watches after a snapshot from the leader has replaced the state by a newer one. The txns between the two states
  * are unknown, so the events follow from a comparison of the states: at most one event per path and kind, all with the
- * later state's zxid. If a znode has another czxid than before, it was deleted and created again.
+ * later state's zxid. If a znode's czxid has changed, the znode was deleted and created again.
  */
 import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
@@ -45,7 +45,7 @@ export function difference<W>(
   for (const path of interestingPaths(before, after, watches)) {
     compare(path, before.get(path), after.get(path), losses, news)
   }
-  // A child is created after its parent, or in the same txn with a longer path.
+  // Path length breaks ties, because one multi can create a parent and its child with the same zxid.
   losses.sort((left, right) => right.at - left.at || right.path.length - left.path.length)
   news.sort((left, right) => left.at - right.at || left.path.length - right.path.length)
 
@@ -77,7 +77,7 @@ function compare(
   if (old !== undefined && !survived) losses.push({ at: old.czxid, path })
   if (now === undefined) return
   if (!survived) news.push({ at: now.czxid, kind: 'created', path })
-  // A new znode starts with three equal zxids, so this also finds later changes of a new znode.
+  // At creation, mzxid and pzxid equal czxid. So for a new znode, a comparison with czxid finds any later change.
   const base = survived ? old : { mzxid: now.czxid, pzxid: now.czxid }
   if (now.mzxid !== base.mzxid) news.push({ at: now.mzxid, kind: 'data', path })
   if (now.pzxid !== base.pzxid) news.push({ at: now.pzxid, kind: 'children', path })

@@ -75,7 +75,7 @@ export function hashZnode(
   return hashNumbers(ZNODE, identity, content, pzxid, created)
 }
 
-/** The rarer properties of a znode. */
+/** The properties that most znodes leave at their defaults. */
 interface Access {
   readonly acl: readonly Acl[]
   readonly aversion: number
@@ -83,8 +83,8 @@ interface Access {
 }
 
 /**
- * Hash of the rarer properties of a znode, 0 for the defaults: an ACL other than the open one, its version, a retention.
- * It is added to the znode's hash. It includes `identity`, so that equal properties of two znodes have different hashes.
+ * Hash of a znode's ACL, ACL version and retention; 0 if all three have their defaults. The result is added to the
+ * znode's hash. It includes `identity`, so that equal properties of two znodes have different hashes.
  */
 export function hashAccess(identity: Digest, { acl, aversion, retention }: Access): Digest {
   if (acl === OPEN_ACL && aversion === 0 && retention === KEPT) return 0
@@ -95,7 +95,7 @@ export function hashAccess(identity: Digest, { acl, aversion, retention }: Acces
   return hashNumbers(ACCESS, identity, list, aversion, retention)
 }
 
-/** Hash of the part of a session that never changes. */
+/** Hash of a session's id, timeout and origin. */
 export function hashSessionIdentity(
   id: SessionId,
   timeoutMs: number,

@@ -9,7 +9,7 @@ import type { Tree } from './tree.js'
 import type { Znode } from './znode.js'
 
 /**
- * True for a container that had children and has none now, and for a TTL znode without children whose time has passed
+ * True for a container that had children and has none now, and for a TTL znode without children whose TTL has passed
  * since its data was last set. `wall` is ms since 1970.
  */
 export function isExpired(
@@ -27,7 +27,7 @@ export function isExpired(
 export class ExpiredWalk {
   readonly #tree: Tree
   readonly #containerIntervalMs: number
-  /** Monotonic ms from which the next round includes containers. */
+  /** A round over the znodes includes containers only if it starts at or after this time (monotonic ms). */
   #containersAt: number
   #takesContainers: boolean = false
   #paths: Iterator<string> | undefined = undefined

@@ -2,7 +2,7 @@
  * Matches IPv4 and IPv6 addresses against ranges with a prefix length, for the scheme `ip` of access control lists. It
  * resolves no names.
  *
- * An IPv4 address equals its mapped form `::ffff:1.2.3.4`, because a socket that listens to both reports that form.
+ * An IPv4 address equals its mapped form `::ffff:1.2.3.4`, because a dual-stack socket reports that form.
  */
 
 /** The eight 16-bit groups of an address. */
@@ -64,7 +64,7 @@ function groupsOf(address: string): Groups | undefined {
   return tail && [0, 0, 0, 0, 0, MAPPED_GROUP, ...tail]
 }
 
-/** The address in its mapped form. */
+/** Parses a dotted IPv4 address into two 16-bit groups. */
 function groupsOfV4(address: string): Groups | undefined {
   const parts = address.split('.')
   if (parts.length !== 4) return undefined

@@ -108,16 +108,16 @@ export class OverlaySession implements SessionSlot {
   }
 
   /**
-   * Subtracts the hashes of the dropped outcomes from the digest. An outcome whose txn the tree has applied is found in
-   * the tree's session, any other one in `#proposed`. The tree's session still has all of them, because the overlay
-   * drops outcomes first.
+   * Drops the outcomes up to the cxid `settled`, and subtracts their hashes from the digest. The hashes come from
+   * `#proposed` for txns that the tree has not applied yet, and from the tree's session for applied txns. The tree's
+   * session still has these outcomes, because the overlay always drops an outcome before the tree does.
    */
   forget(settled: number): void {
     if (settled <= this.#settled) return
     const applied = this.#tree.lastZxid
     const committed = this.#tree.sessions.get(this.id)
-    // If the session was attached since, the tree's session still has the outcomes for the former View. These do not
-    // count.
+    // If a proposed txn has moved the session to another View, the tree still has the outcomes for the former View.
+    // They must not be subtracted, because `attach` has already reset `#outcomesDigest`.
     const isSame = committed?.attached === this.#attached
     const inTree = isSame ? committed.digestBetween(this.#settled, settled) : 0
     let dropped = inTree

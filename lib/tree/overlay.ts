@@ -26,16 +26,16 @@ import type { Znode } from './znode.js'
 interface ProposedZnode {
   /** A copy of the tree's znode with the proposed changes; `undefined` if a proposed txn deletes it. */
   znode: Znode | undefined
-  /** The last txn that changed it. */
+  /** zxid of the last proposed txn that changed the path. */
   zxid: Zxid
   /**
-   * Number of the savepoint after which this copy was made. A change after a later savepoint makes another copy,
-   * because a rollback needs this one.
+   * Number of the latest savepoint when `znode` was copied. While a newer savepoint is active, a change goes to a new
+   * copy, so that a rollback can restore this entry unchanged.
    */
   readonly savepoint: number
 }
 
-/** What the overlay contained for a path at the savepoint. */
+/** The overlay's entry for a path as of the savepoint. A rollback restores this entry. */
 interface Undo {
   readonly path: string
   readonly before: ProposedZnode | undefined
@@ -72,7 +72,7 @@ export class Overlay implements Store {
 
   /** Starts without proposed txns. */
   constructor(tree: Tree) {
-    assert(!tree.isFuzzy, 'an overlay lies over an exact state')
+    assert(!tree.isFuzzy, 'the tree of an overlay is not fuzzy')
     this.tree = tree
     this.digest = tree.digest
     this.quotas = new Quotas(tree.quotas.all)
@@ -84,7 +84,7 @@ export class Overlay implements Store {
     return this.#lastZxid
   }
 
-  /** Number of changed paths, sessions and members that it stores, for metrics and tests. */
+  /** Number of changed paths, sessions and members in the overlay, for metrics and tests. */
   get size(): number {
     return this.#znodes.size + this.#sessions.size + this.#members.size
   }
@@ -188,8 +188,8 @@ export class Overlay implements Store {
     if (proposed === undefined) {
       const committed = this.tree.get(path)
       if (committed === undefined) return undefined
-      // Checked before the change. Otherwise a bit that has flipped in this leader's memory would get into the txn, and
-      // so into every replica.
+      // Verify the znode against its hash before copying it. Without this check, a bit that has flipped in this
+      // leader's memory would get into the txn, and so into every replica.
       committed.prove(path, this.tree.lastZxid)
       return this.#propose(path, committed.copy(), undefined)
     }
@@ -246,7 +246,7 @@ export class Overlay implements Store {
     this.quotas.limit(path, znode.data, this.#usageOf)
   }
 
-  /** Counts the tree's znodes below the path, corrected by the proposed txns. */
+  /** Counts the znodes and data bytes of the subtree at `root` as they will be after all proposed txns. */
   readonly #usageOf = (root: string): Usage => {
     let { count, bytes } = countUsage(this.tree, root)
     for (const [path, { znode }] of this.#znodes) {

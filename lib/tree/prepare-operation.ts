@@ -71,7 +71,7 @@ function prepareCreate(
   if (parent === undefined) return 'NO_NODE'
   if (!mayDo(parent.acl, PERMS.CREATE, auth)) return 'NO_AUTH'
   const path = operation.sequential ? operation.path + sequence(parent.created) : operation.path
-  // Checked only now, so that a bad path without a parent gives NO_NODE.
+  // The path is validated after the parent lookup, so that an invalid path with a missing parent gives NO_NODE.
   if (validatePath(path) !== undefined) return 'BAD_ARGUMENTS'
   if (overlay.get(path) !== undefined) return 'NODE_EXISTS'
   if (parent.owner !== 0) return 'NO_CHILDREN_FOR_EPHEMERALS'
@@ -118,13 +118,13 @@ function prepareSetData(
   if (!mayDo(znode.acl, PERMS.WRITE, auth)) return 'NO_AUTH'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
   const bytes = (data?.length ?? 0) - (znode.data?.length ?? 0)
-  // Checked before the version, as in ZooKeeper.
+  // The quota is checked before the version, as in ZooKeeper.
   if (isOverQuota(overlay, path, 0, bytes, auth)) return 'QUOTA_EXCEEDED'
   if (!isVersion(operation.version, znode.version)) return 'BAD_VERSION'
   return { kind: 'setData', path, data, version: nextVersion(znode.version) }
 }
 
-/** The txn of a setACL, or the code of its error. It cannot be part of a multi. */
+/** The txn of a setACL, or the code of its error. A setACL cannot be part of a multi. */
 export function prepareSetAcl(
   overlay: Overlay,
   operation: SetAclOperation,
@@ -178,7 +178,7 @@ function isVersion(wanted: number, found: number): boolean {
 
 /**
  * The sequence number of a new child: the number of children that were ever created under the parent. So the parent
- * never uses a number twice. A number above ten digits gets longer instead of starting again.
+ * never uses a number twice. The number grows beyond ten digits instead of wrapping around.
  */
 function sequence(created: number): string {
   return String(created).padStart(SEQUENCE_DIGITS_MIN, '0')

@@ -35,7 +35,7 @@ const SYNC: TxnBody = Object.freeze({ kind: 'sync' })
 
 /**
  * True if the request must be ignored:
- * - It was prepared before. Its txn answers it, or the stored outcome.
+ * - It was prepared before. The earlier txn or its stored outcome answers the request.
  * - Its session has ended or belongs to another View. The txn that closed or attached the session answers it.
  * - It asks for a session that exists already.
  * - The session's request before it is missing. After a replica has left this leader and come back, its old requests
@@ -49,7 +49,10 @@ export function isDuplicate(overlay: Overlay, request: Request): boolean {
   return request.cxid <= lastCxid || request.cxid > lastCxid + 1
 }
 
-/** An attach is also ignored if the session was attached by another request since, or is not a remote session. */
+/**
+ * True if this request has already created or attached its session. For a request to attach, also true if the session
+ * is gone, is not remote, or was attached by another request since `attach.from`.
+ */
 function isOpened(overlay: Overlay, { origin, attach }: CreateSessionRequest): boolean {
   if (overlay.hasOrigin(origin)) return true
   if (attach === undefined) return false
@@ -62,7 +65,8 @@ export function prepare(overlay: Overlay, request: SessionRequest, zxid: Zxid, w
 }
 
 /**
- * Makes the txn that answers a request to change the voters. `body` is the decision about it (replica/voter-change.ts).
+ * Makes the txn that answers a request to change the voters. `body` is the accepted change or the refusal, as decided
+ * by replica/voter-change.ts.
  */
 export function prepareReconfigure(
   overlay: Overlay,
@@ -139,9 +143,9 @@ export function prepareDeleteExpired(
 }
 
 /**
- * Makes the txn that registers an incarnation. It ends the sessions of the formerly registered incarnation if that
- * was of the same database, because then its process is certainly gone. An incarnation of another database does not
- * prove that.
+ * Makes the txn that registers an incarnation. If the replica's previous incarnation used the same database, the
+ * previous process is certainly gone, so the txn ends its sessions (except remote ones). If the database differs, the
+ * previous process may still be running, so its sessions stay.
  */
 export function prepareRegister(
   overlay: Overlay,

@@ -1,7 +1,7 @@
 /**
  * Quotas limit the number of znodes and the bytes of data in a subtree. As in ZooKeeper, znodes below {@link
- * QUOTA_PATH} set them. The usage is counted as txns are applied. It follows from the znodes, so it is neither stored
- * nor part of the digest.
+ * QUOTA_PATH} set them. The usage is counted as txns are applied. The usage can be recomputed from the znodes, so it is
+ * neither stored nor part of the digest.
  *
  * A quota counts its whole subtree, including the top znode. Nested quotas all apply (ZooKeeper checks only the lowest
  * one, and its tools refuse nested ones).
@@ -35,7 +35,7 @@ interface Undo {
 }
 
 export class Quotas {
-  /** By the top path of the subtree. */
+  /** The quotas, keyed by the root path of their subtree. */
   readonly #quotas: Map<string, Quota>
   #undo: Undo[] | undefined = undefined
 
@@ -43,7 +43,7 @@ export class Quotas {
     this.#quotas = new Map(quotas)
   }
 
-  /** By the top path of the subtree, in no particular order. */
+  /** The quotas, keyed by the root path of their subtree, in no particular order. */
   get all(): ReadonlyMap<string, Quota> {
     return this.#quotas
   }
@@ -52,7 +52,7 @@ export class Quotas {
     return this.#quotas.get(path)
   }
 
-  /** Updates the quota that the znode at `path` sets, if it sets one. `usageOf` counts a subtree. */
+  /** Sets a quota's limits from `data` if `path` is its `zookeeper_limits` znode. `usageOf` counts a subtree. */
   limit(path: string, data: Uint8Array | undefined, usageOf: (root: string) => Usage): void {
     const root = quotaRoot(path, LIMITS)
     if (root === undefined) return
@@ -131,8 +131,8 @@ export interface CountedTree {
 }
 
 /**
- * The data that readers get for the znode at `path` if it shows the usage of a quota: the counted values, not the data
- * that was written there. `undefined` for every other znode.
+ * If `path` is the `zookeeper_stats` znode of a quota, returns the quota's current usage as text. Readers get this text
+ * instead of the znode's stored data. Returns `undefined` for every other znode.
  */
 export function quotaStatsData(tree: CountedTree, path: string): Uint8Array | undefined {
   if (tree.quotas.all.size === 0) return undefined
@@ -149,8 +149,8 @@ export function isQuotaData(path: string, data: Uint8Array | undefined): boolean
 }
 
 /**
- * True if `Session.setQuota` has set the quota of that path: it leaves the znode for the usage without data, while
- * ZooKeeper's tools write some.
+ * True if `Session.setQuota` has set the quota of `root`. That method leaves the quota's `zookeeper_stats` znode
+ * without data, whereas ZooKeeper's tools write data there.
  */
 export function isSetBySession(tree: Pick<CountedTree, 'get'>, root: string): boolean {
   const stats = tree.get(QUOTA_PATH + root + STATS)
@@ -195,7 +195,7 @@ function* subtree(
   }
 }
 
-/** The path to which a quota znode with the given name applies; never the root. */
+/** Maps `/zookeeper/quota/a/b` + `name` to `/a/b`. `undefined` for a path of another form; `/` cannot have a quota. */
 function quotaRoot(path: string, name: string): string | undefined {
   if (!path.startsWith(PREFIX) || !path.endsWith(name)) return undefined
   const root = path.slice(QUOTA_PATH.length, -name.length)
@@ -217,7 +217,7 @@ export const NO_LIMITS: QuotaLimits = Object.freeze({
   byteHardLimit: -1,
 })
 
-/** A longer text is not a quota. */
+/** `parseLimits` rejects a text with more bytes than this. */
 const TEXT_BYTES_MAX = 1024
 
 /**

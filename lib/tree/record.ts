@@ -36,7 +36,7 @@ export interface SessionRecord {
   readonly lastCxid: number
   /** Set for remote sessions. */
   readonly password?: Uint8Array | undefined
-  /** zxid of the txn that gave the session to its present View. Absent: the txn that created it. */
+  /** zxid of the txn that gave the session to its present View. Absent if the session has never moved. */
   readonly attached?: Zxid | undefined
   readonly outcomes: readonly KeptOutcome[]
 }
@@ -66,7 +66,7 @@ export interface RecoveredSnapshot {
   readonly tail: SnapshotTail
   /** Batches of znodes, parents first; read once. */
   readonly nodes: Iterable<readonly ZnodeRecord[]>
-  /** Their number, if it is known. */
+  /** The number of batches in `nodes`, if known. */
   readonly batches?: number | undefined
 }
 
@@ -77,7 +77,7 @@ export type SnapshotWrite =
       readonly snapshot: number
       readonly nodes: readonly ZnodeRecord[]
     }
-  /** Recovery starts from this snapshot from now on. All others may be deleted later, in slices. */
+  /** Recovery starts from this snapshot from now on. All other snapshots may be deleted later, in slices. */
   | { readonly kind: 'snapshotComplete'; readonly snapshot: number; readonly tail: SnapshotTail }
   | { readonly kind: 'snapshotAbort'; readonly snapshot: number }
   /** Deletes every log entry up to `upTo`. A complete snapshot with start ≥ upTo exists. */

@@ -1,6 +1,6 @@
 /**
- * Applies a txn over a fuzzy snapshot: one that was written while txns went on, so that each of its znodes shows
- * another moment of (start, end].
+ * Applies a txn over a fuzzy snapshot: a snapshot that was written while txns were being applied. Each of its znodes
+ * may show the state at a different zxid between the snapshot's `start` and `end`.
  *
  * The state may already include this txn or later ones, so nothing is asserted. Txns hold absolute values. So after the
  * txn at `end` every znode is exact. Sessions, outcomes and members are not changed: the snapshot's tail holds them as
@@ -77,8 +77,9 @@ function replayOperation(tree: Tree, zxid: Zxid, time: number, operation: Operat
 }
 
 /**
- * Replaces an existing znode and drops its children. Children that exist at the snapshot's end were created after this
- * txn, so the log creates them again. The new znode is last in the tree's map, which must keep the order of creation.
+ * If the znode exists already, replaces it by one without children. Children that exist at the snapshot's end were
+ * created after this txn, so the log creates them again. The new znode is last in the tree's map, which must keep the
+ * order of creation.
  */
 function replayCreate(tree: Tree, zxid: Zxid, time: number, txn: CreateTxn): void {
   const parentPath = parentOf(txn.path)
@@ -89,7 +90,7 @@ function replayCreate(tree: Tree, zxid: Zxid, time: number, txn: CreateTxn): voi
   const znode = createZnode(txn, zxid, time)
   tree.insert(txn.path, znode, parentPath, parent)
   tree.digest = addDigest(tree.digest, znode.hash)
-  // A missing parent was deleted before the walk reached it. Then the log also deletes this child.
+  // If the parent is missing, it was deleted before the snapshot reached it. A later txn then deletes this child too.
   if (parent !== undefined) countHashed(tree, parent, txn.parentCreated, zxid)
 }
 
@@ -98,7 +99,7 @@ function replayDelete(tree: Tree, zxid: Zxid, path: string): void {
   const parent = tree.get(parentPath)
   const znode = tree.get(path)
   if (znode !== undefined) removeHashed(tree, path, znode, parentPath, parent)
-  // Counted even if the znode was missing, because the parent's row may be older than this delete (ZOOKEEPER-3125).
+  // Set the parent's pzxid even if the znode is missing: the parent's row may predate this delete (ZOOKEEPER-3125).
   if (parent !== undefined) countHashed(tree, parent, parent.created, zxid)
 }
 

@@ -17,15 +17,17 @@ import type { KeptOutcome, SessionRecord } from './record.js'
 import type { SessionSlot } from './store.js'
 import type { Digest } from './txn.js'
 
-/** Dropped outcomes are removed from the array once there are this many and they are half of it. */
+/**
+ * `#kept` is compacted once at least this many of its outcomes are dropped and they fill at least half of the array.
+ */
 const DROPPED_MIN = 64
 
 export class SessionState implements SessionSlot {
   readonly id: SessionId
   readonly timeoutMs: number
-  /** Set for a remote session: a client that knows the password can attach it. */
+  /** Set for a remote session (of a gateway's client). With the password, the client can move it to another View. */
   readonly password: Uint8Array | undefined
-  /** Paths of the ephemerals it owns. */
+  /** Paths of the ephemerals that the session owns. */
   readonly ephemerals: Set<string> = new Set()
   lastCxid: number = 0
   /** Outcomes up to this cxid have been dropped. */
@@ -60,7 +62,7 @@ export class SessionState implements SessionSlot {
     return this.#origin
   }
 
-  /** zxid of the txn that gave the session to that View. */
+  /** zxid of the txn that gave the session to its current View. */
   get attached(): Zxid {
     return this.#attached
   }
@@ -165,7 +167,7 @@ export function sessionFromRecord(record: SessionRecord): SessionState {
   return session
 }
 
-/** Hash of the part of a session that changes only when it is attached. */
+/** Hash of the session fields that change only when the session moves to another View. */
 export function identityOf(
   id: SessionId,
   timeoutMs: number,
@@ -177,7 +179,7 @@ export function identityOf(
   return password === undefined ? identity : hashRemote(identity, attached, password)
 }
 
-/** A unique key for each origin, to find a session by it. */
+/** A unique string for each origin, used as a map key to find the origin's session. */
 export function originKey(origin: SessionOrigin): string {
   return `${origin.replica} ${origin.incarnationKey} ${origin.view} ${origin.number}`
 }

@@ -1,6 +1,6 @@
 /**
  * The interface of a state to which txns are applied. The tree (committed txns) and the overlay (all proposed txns)
- * implement it. So the leader computes the result of a txn with the same code that every replica applies it with.
+ * implement it. So the leader computes the result of a txn with the same code that replicas use to apply the txn.
  */
 import type { Acl } from '../protocol/acl.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
@@ -9,11 +9,11 @@ import type { MemberRecord } from './record.js'
 import type { Digest } from './txn.js'
 import type { Znode } from './znode.js'
 
-/** A session as the applying code sees it. */
+/** The part of a session that apply.ts uses. */
 export interface SessionSlot {
   readonly id: SessionId
   readonly origin: SessionOrigin
-  /** True if a client of a gateway has the session. */
+  /** True if the session belongs to a client of a gateway. */
   readonly isRemote: boolean
   readonly lastCxid: number
   /** The session's part of the digest, including its kept outcomes. */
@@ -51,7 +51,7 @@ export interface Store {
 
   hasSession(id: SessionId): boolean
   changeSession(id: SessionId): SessionSlot | undefined
-  /** With a password it becomes a remote session. */
+  /** Creates a session. A session with a password is a remote session. */
   openSession(
     id: SessionId,
     timeoutMs: number,

@@ -63,7 +63,7 @@ export class Tree implements Store {
   /** Containers and znodes with a time to live. */
   readonly #retained: Set<string> = new Set()
   #quotas: Quotas = new Quotas()
-  /** False from the start of loading a snapshot until its end is reached. Then all quotas are counted at once. */
+  /** False while a snapshot is loaded and the log is replayed to its end zxid. Then all quotas are counted at once. */
   #countsQuotas: boolean = true
   #lastZxid: Zxid = 0
   #bytes: number = 0
@@ -72,8 +72,8 @@ export class Tree implements Store {
   /** The changes of the current txn. */
   #changes: Change[] = []
   /**
-   * The tail of the snapshot that the tree was loaded from. Until the txn at `tail.end` is applied, the znodes show
-   * different moments.
+   * The tail of the snapshot that the tree was loaded from. Until the txn at `tail.end` is applied, each znode may show
+   * the state at a different zxid.
    */
   #tail: SnapshotTail | undefined = undefined
 
@@ -98,7 +98,7 @@ export class Tree implements Store {
     return this.#bytes
   }
 
-  /** True if it was loaded from a snapshot and has not reached its end. Such a state must not be shown. */
+  /** True if the tree was loaded from a snapshot and is still before its end zxid. Clients must not see this state. */
   get isFuzzy(): boolean {
     return this.#tail !== undefined && this.#lastZxid < this.#tail.end
   }
@@ -126,7 +126,7 @@ export class Tree implements Store {
     return this.#quotas
   }
 
-  /** The access control lists of its znodes, each once. */
+  /** The distinct access control lists of the tree's znodes. */
   get acls(): AclTable {
     return this.#acls
   }
@@ -156,7 +156,8 @@ export class Tree implements Store {
     assert(!this.isFuzzy, 'a snapshot is exact only at its end')
     const outcome = applyTxn(this, zxid, txn)
     const changes = this.#takeChanges()
-    // Set only now, because all operations of a multi have the same zxid (ZOOKEEPER-3127).
+    // `#lastZxid` advances only after the whole txn, because all operations of a multi have the same zxid
+    // (ZOOKEEPER-3127).
     this.#lastZxid = zxid
     if (this.digest !== txn.digest) throw new DivergenceError(zxid, txn.digest, this.digest)
     return { changes, outcome, session: sessionOf(zxid, txn.body), closed: closedBy(txn.body) }
@@ -241,7 +242,7 @@ export class Tree implements Store {
     for (const session of this.#sessions.values()) {
       this.digest = addDigest(this.digest, session.hash)
     }
-    // An ephemeral without a session is deleted by the replay, and needs no owner until then.
+    // Link each ephemeral to its session. If the session is missing, the replay will delete the ephemeral.
     for (const [path, znode] of this.#znodes) {
       if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
     }
@@ -381,7 +382,7 @@ export class Tree implements Store {
   }
 }
 
-/** True if `parent` is the path of the parent, which is not the root. */
+/** True if `path` is a direct child of `parent`. Always false if `parent` is the root. */
 function isChild(path: string, parent: string): boolean {
   return parent.length > 1 && lastSlashOf(path) === parent.length && path.startsWith(parent)
 }

@@ -9,7 +9,7 @@ import type { Acl } from '../protocol/acl.js'
 import type { Incarnation, ProcessIdentity } from '../protocol/member.js'
 import type { SessionId, SessionOrigin, ZnodeProperties } from '../protocol/request.js'
 
-/** Sum over the replicated state, modulo 2^52 (see digest.ts). */
+/** Checksum of the replicated state: the sum of the hashes of its items, modulo 2^52 (see digest.ts). */
 export type Digest = number
 
 export interface CreateTxn extends ZnodeProperties {
@@ -17,7 +17,7 @@ export interface CreateTxn extends ZnodeProperties {
   /** Final path, sequence number included. */
   readonly path: string
   readonly data: Uint8Array | undefined
-  /** Session that owns it, 0 for a persistent znode. */
+  /** The session that owns the ephemeral; 0 for a persistent znode. */
   readonly owner: SessionId
   /** The number of children ever created under the parent, including this one. */
   readonly parentCreated: number
@@ -36,7 +36,7 @@ export interface SetDataTxn {
   readonly version: number
 }
 
-/** Sets an ACL. `acl` has no entry with `auth` any more. */
+/** Sets an ACL. The leader has already replaced entries of the scheme `auth` by the requester's identities. */
 export interface SetAclTxn {
   readonly kind: 'setAcl'
   readonly path: string
@@ -74,7 +74,7 @@ export interface CreateSessionTxn {
   readonly kind: 'createSession'
   readonly timeoutMs: number
   readonly origin: SessionOrigin
-  /** Set for a remote session, which other Views may attach. */
+  /** Set for a remote session: the session of a gateway's client, which may move to another View. */
   readonly password?: Uint8Array | undefined
 }
 
@@ -152,6 +152,6 @@ export interface Txn {
   /** Digest of the whole state after this txn. */
   readonly digest: Digest
   readonly body: TxnBody
-  /** Set if it is known without a look at the body. */
+  /** Approximate size of the txn. Set if the size is known without decoding the body, as for a `StoredTxn`. */
   readonly approximateBytes?: number
 }

@@ -1,8 +1,8 @@
 /**
  * Walks over a tree that keeps changing, and yields the znodes of a fuzzy snapshot in slices. The order is that of
- * creation. The walk skips znodes that are deleted before it reaches them and znodes created after its start. It takes
- * each znode in its state at the moment when it is reached. A replay of the log from the start to the end of the walk
- * corrects all of that (replay.ts).
+ * creation. The walk skips znodes that are deleted before it reaches them and znodes created after its start. It copies
+ * each znode's state on reaching that znode. Replaying the txns that were applied during the walk makes the snapshot
+ * consistent (replay.ts).
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -14,7 +14,7 @@ import type { Znode } from './znode.js'
 const RECORD_BYTES = 100
 
 export class Walk {
-  /** Position of the tree when the walk began. */
+  /** The tree's last zxid when the walk began. */
   readonly start: Zxid
   readonly #znodes: Iterator<[string, Znode]>
   #done: boolean = false
@@ -41,7 +41,7 @@ export class Walk {
     let bytes = 0
     while (!this.#done && bytes < bytesMax) {
       const step = this.#znodes.next()
-      // Znodes are in the order of their zxids, so all znodes after the first newer one are newer too.
+      // The map is ordered by czxid, so the walk can stop at the first znode that was created after `start`.
       if (step.done === true || step.value[1].czxid > this.start) {
         this.#done = true
         break
@@ -55,7 +55,7 @@ export class Walk {
   }
 }
 
-/** Most znodes have no ACL of their own. */
+/** Bytes of the ACL in the znode's row. The open ACL, which most znodes have, is not stored. */
 function sizeOfAcl({ acl }: Znode): number {
   return acl === OPEN_ACL ? 0 : bytesOfAcl(acl)
 }

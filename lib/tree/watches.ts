@@ -1,7 +1,7 @@
 /**
- * The table of watches: like ZooKeeper's, two tables with one-shot, persistent and persistent recursive watches. The
- * owner of the table chooses the type `W` of a watcher. A watcher has at most one entry per path and table, which holds
- * all its modes there. Nothing is called from here: `trigger` returns the watchers and their events.
+ * Stores one-shot, persistent and persistent recursive watches in a data table and a child table, like ZooKeeper. The
+ * caller chooses the type `W` of a watcher. A watcher has at most one entry per path and table, which holds all its
+ * modes there. This module calls no watcher: `trigger` returns the watchers and their events.
  *
  * @see org.apache.zookeeper.server.watch.WatchManager, ZOOKEEPER-4466, 4471, 4475
  */
@@ -34,7 +34,7 @@ export class WatchTable<W> {
   readonly #child: Table<W> = new Map()
   /** The paths of each watcher, in either table. */
   readonly #pathsOf: Map<W, Set<string>> = new Map()
-  /** The number of recursive watches at each path. While it is empty, ancestors need no check. */
+  /** The number of recursive watches at each path. While this map is empty, `fireData` skips a path's ancestors. */
   readonly #recursive: Map<string, number> = new Map()
 
   /** The number of pairs of a path and a watcher, in any modes. */
@@ -65,7 +65,7 @@ export class WatchTable<W> {
     return this.#pathsOf.has(watcher)
   }
 
-  /** Registering a watch again changes nothing, not even the order. */
+  /** Adding an existing watch again changes nothing, not even the order in which watchers are notified. */
   add(path: string, kind: WatchKind, watcher: W): void {
     switch (kind) {
       case 'data':
@@ -161,7 +161,7 @@ export class WatchTable<W> {
     }
   }
 
-  /** Appends the events for the deletion of a path: one for a watcher that watches both its data and its children. */
+  /** Appends the events for the deletion of a path. A watcher with a data and a child watch gets only one event. */
   fireDeleted(path: string, zxid: Zxid, readers: Readers, firings: Firing<W>[]): void {
     const start = firings.length
     this.fireData('NodeDeleted', path, zxid, readers, firings)

@@ -1,6 +1,6 @@
 /**
- * One znode in memory. It keeps two hashes, so that its part of the digest is quick to update. It does not know its
- * path or its watchers. In an overlay it is a copy that has only the number of its children, not their names.
+ * One znode in memory. It caches partial hashes, so that its part of the digest is quick to update. It does not know
+ * its path or its watchers. In an overlay it is a copy that has only the number of its children, not their names.
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -26,20 +26,20 @@ export class Znode {
   /** The access control list. The default is the object {@link OPEN_ACL} itself. */
   acl: readonly Acl[]
   #stat: Stat | undefined = undefined
-  /** Belongs to the present data. New data needs a new object. */
+  /** Caches the decoded forms of `data`. `setData` discards this object. */
   decoded: DecodedData | undefined = undefined
   data: Uint8Array | undefined
   readonly czxid: Zxid
   readonly ctime: number
-  /** Session that owns it; 0 for a persistent znode. */
+  /** The session that owns the ephemeral; 0 for a persistent znode. */
   readonly owner: SessionId
-  /** Its retention, if no session owns it. */
+  /** `CONTAINER`, a time to live in ms, or `KEPT` for any other znode, including an ephemeral. */
   readonly retention: Retention
   mzxid: Zxid
   mtime: number
   pzxid: Zxid
   version: number
-  /** Number of children ever created, which numbers the next sequential child. */
+  /** Number of children ever created. This is also the sequence number of the next sequential child. */
   created: number
   /** Version of `acl`. */
   aversion: number
@@ -77,7 +77,7 @@ export class Znode {
     this.#hash = this.#count()
   }
 
-  /** The stat as ZooKeeper shows it. Frozen, one object per state, made at the first request. */
+  /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
   get stat(): Stat {
     this.#stat ??= Object.freeze({
       czxid: this.czxid,
@@ -86,7 +86,7 @@ export class Znode {
       ctime: this.ctime,
       mtime: this.mtime,
       version: this.version,
-      // Every child ever created was either deleted or still exists.
+      // cversion counts creations plus deletions of children, and deletions = created − numChildren.
       cversion: 2 * this.created - this.numChildren,
       aversion: this.aversion,
       ephemeralOwner: this.owner,
@@ -121,7 +121,7 @@ export class Znode {
     return this.#access === 0 ? hash : addDigest(hash, this.#access)
   }
 
-  /** `acl` must be the shared list object for equal lists. */
+  /** `acl` must come from `Store.replaceAcl`, so that znodes with equal lists share one object. */
   setAcl(acl: readonly Acl[], aversion: number): void {
     this.acl = acl
     this.aversion = aversion
@@ -141,7 +141,7 @@ export class Znode {
     this.#stat = undefined
   }
 
-  /** The txn at `zxid` created or deleted a child. `created` is the new count. */
+  /** Records that the txn at `zxid` created or deleted a child. `created` counts all children ever created. */
   childrenChanged(created: number, zxid: Zxid): void {
     this.created = created
     this.pzxid = zxid

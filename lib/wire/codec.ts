@@ -1,7 +1,7 @@
 /**
  * Defines a format once for both directions: encoder and decoder follow from one list of fields, which the compiler
- * checks against the type. Txns, requests and znodes are often read in large numbers. So they have their own code,
- * which is faster.
+ * checks against the type. Txns, requests and znodes are often read in large numbers. So they have faster, hand-written
+ * codecs.
  */
 import { codeOf, fieldsOf, listOf, optionalOf, unexpected, wordOf } from './field.js'
 import type { Packable } from './pack.js'
@@ -12,7 +12,7 @@ export interface Codec<T> {
   readonly decode: (value: unknown) => T
 }
 
-/** How a field is written and read. If it is only a decoder, the field is written as it is. */
+/** How a field is written and read. A plain function is the decoder, and the value is then written unchanged. */
 export type Field<T> = Codec<T> | ([T] extends [Packable] ? (value: unknown) => T : never)
 
 /** The fields of `T` in their order on the wire. */
@@ -26,7 +26,7 @@ export type Variants<T extends { readonly kind: string }> = {
   ]
 }
 
-/** A field whose type the compiler has checked. */
+/** A field and its name, with the value type erased. The compiler has already checked that type through `Fields<T>`. */
 type NamedField = readonly [name: string, field: AnyField]
 type NamedFields = Readonly<Record<string, AnyField>>
 type AnyField =

@@ -1,7 +1,7 @@
 /**
- * Decodes the txns of which a log consists almost entirely: create, setData and delete of one znode, without rare
- * properties. It reads the bytes once, in a quarter of the time that the general decoder takes. It accepts nothing that
- * the general decoder refuses, and leaves everything else to it.
+ * A fast decoder for the most common txns: create, setData and delete of one znode, with the default ACL and retention.
+ * It reads the bytes once, in a quarter of the time that the general decoder (txn-fields.ts) takes. It accepts nothing
+ * that the general decoder refuses, and leaves everything else to it.
  */
 import { REQUEST_BYTES_MAX } from '../base/limits.js'
 import type { Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
@@ -12,20 +12,20 @@ const NIL = 0xc0
 /** Digests are sums modulo 2^52. */
 const DIGEST_END = 2 ** 52
 const INT32_MAX = 2 ** 31 - 1
-/** Longer paths, and those with other characters than ASCII, are left to the general decoder. */
+/** Longer paths, and paths with non-ASCII characters, are left to the general decoder. */
 const PATH_BYTES_MAX = 128
 
 const double = new DataView(new ArrayBuffer(8))
 /** Reused arrays for the character codes of a path: one for each length, because resizing an array is slow. */
 const unitsByLength: number[][] = []
 
-/** The next byte to be read. */
+/** Offset of the next byte to read. */
 let at = 0
 
-/** Returns a part of some bytes as the data of a znode: a view or a copy. */
+/** Extracts a znode's data from `bytes`, as a view or as a copy. */
 export type Part = (bytes: Uint8Array, begin: number, end: number) => Uint8Array
 
-/** Reads the txn between two positions. Returns `undefined` if it is of another kind, or not valid. */
+/** Decodes the txn from `begin` to `end`. Returns `undefined` if the txn is invalid or needs the general decoder. */
 export function readCommonTxn(
   bytes: Uint8Array,
   begin: number,
@@ -45,14 +45,14 @@ export function readCommonTxn(
   return { time, origin, digest, body }
 }
 
-/** The code of the body of the txn at that position; `undefined` if only the general decoder can tell. */
+/** Reads the kind code (such as `CREATE`) of the txn at `begin`; `undefined` if only the general decoder can tell. */
 export function readBodyCode(bytes: Uint8Array, begin: number): number | undefined {
   at = begin + 1
   if (readNumber(bytes) === undefined || readNumber(bytes) === undefined) return undefined
   return readOrigin(bytes) === null ? undefined : bytes[at + 1]
 }
 
-/** `null` if it is not valid. */
+/** Returns `undefined` if the txn has no origin, and `null` if the bytes are invalid. */
 function readOrigin(bytes: Uint8Array): TxnOrigin | undefined | null {
   const token = bytes[at]
   at += 1
@@ -85,7 +85,7 @@ function readBody(bytes: Uint8Array, end: number, part: Part): TxnBody | undefin
   return { kind: 'create', path, data, owner, parentCreated }
 }
 
-/** A number that is not negative. */
+/** Reads a MessagePack unsigned integer of up to 32 bits, or a finite float 64. `undefined` for any other value. */
 function readNumber(bytes: Uint8Array): number | undefined {
   const token = bytes[at]
   if (token === undefined || token < 0x80) {
@@ -124,7 +124,7 @@ function readPath(bytes: Uint8Array, end: number): string | undefined {
   return String.fromCharCode.apply(undefined, units)
 }
 
-/** `null` if it is not valid. */
+/** Returns `undefined` if the znode has no data, and `null` if the bytes are invalid. */
 function readData(bytes: Uint8Array, end: number, part: Part): Uint8Array | undefined | null {
   const token = bytes[at]
   at += 1

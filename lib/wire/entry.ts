@@ -1,5 +1,5 @@
 /**
- * Encodes log entries: a zxid and the txn's bytes. A registration follows from its txn, so it is not stored separately.
+ * Encodes log entries: a zxid and the txn's bytes. `Entry.registration` is derived from the txn, so it is not stored.
  */
 import type { Zxid } from '../protocol/zxid.js'
 import type { Txn } from '../tree/txn.js'
@@ -9,7 +9,7 @@ import { bytesOf, fieldsOf, txnZxidOf } from './field.js'
 import type { Scratch } from './scratch.js'
 import { StoredTxn, decodePart, decodeTxn, encodeTxn } from './txn.js'
 
-/** Makes a log entry of a txn, with the registration that the txn may contain. */
+/** Makes a log entry of a txn. Sets `registration` for a `register` or `reconfigure` txn. */
 export function entryOf(zxid: Zxid, txn: Txn): Entry<Txn> {
   const { body } = txn
   if (body.kind === 'reconfigure') {
@@ -22,7 +22,7 @@ export function entryOf(zxid: Zxid, txn: Txn): Entry<Txn> {
   return { zxid, txn, registration: { replica, databaseId, incarnation, incarnationKey, vote } }
 }
 
-/** Makes a log entry of a txn that is a part of `run`. */
+/** Makes a log entry of the encoded txn in `run` from `begin` to `end`. The txn is decoded only when needed. */
 export function storedEntry(zxid: Zxid, run: Uint8Array, begin: number, end: number): Entry<Txn> {
   const txn = new StoredTxn(run, begin, end)
   return txn.mayRegister ? entryOf(zxid, txn) : { zxid, txn }
@@ -36,11 +36,11 @@ export const ENTRY: Codec<Entry<Txn>> = {
   },
 }
 
-/** In a run, the zxid of an entry as a double, and the length of its txn. */
+/** Size of the header that `packRun` writes before each txn: the zxid as a double, and the txn's length as a uint32. */
 const RUN_HEADER_BYTES = 12
 
 /**
- * Encodes entries for a View of this process: one after the other, with the bytes of each txn as they are.
+ * Encodes entries for a View of this process as a "run": one buffer with a header and the encoded txn per entry.
  */
 export function packRun(entries: readonly Entry<Txn>[], scratch: Scratch): Uint8Array {
   const txns = entries.map(({ txn }) => encodeTxn(txn))

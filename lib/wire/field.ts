@@ -20,11 +20,11 @@ import { EPOCH_MAX } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import { WireError } from './wire-error.js'
 
-/** UTF-16 units of a path; a sequence number may follow a path of full length. */
+/** Maximum length of a path in UTF-16 units. The extra 10 leave room for a sequence number. */
 const PATH_UNITS_MAX = PATH_BYTES_MAX + 10
-/** UTF-16 units of an id or a name. */
+/** Maximum length of an id or a name, in UTF-16 units. */
 const NAME_UNITS_MAX = IDENTITY_UNITS_MAX
-/** UTF-16 units of a text for users. */
+/** Maximum length of a text for users, in UTF-16 units. */
 const TEXT_UNITS_MAX = 65_536
 const UINT32_MAX = 2 ** 32 - 1
 const INT32_MAX = 2 ** 31 - 1
@@ -73,7 +73,7 @@ export function booleanOf(value: unknown): boolean {
   return value
 }
 
-/** A safe integer from 0. */
+/** A non-negative safe integer. */
 export function countOf(value: unknown): number {
   if (!Number.isSafeInteger(value) || (value as number) < 0) throw unexpected('a count', value)
   return value as number
@@ -85,7 +85,9 @@ export function uint32Of(value: unknown): number {
   return count
 }
 
-/** The version of a znode. −1 means any version. Others can be negative after an overflow. */
+/**
+ * A signed 32-bit integer, such as a znode's version: −1 means any version, and an overflow makes a version negative.
+ */
 export function int32Of(value: unknown): number {
   if (!Number.isInteger(value)) throw unexpected('an int32', value)
   const integer = value as number
@@ -123,7 +125,7 @@ export function encodeAcl(acl: readonly Acl[]): (number | string)[] {
   return acl.flatMap(({ perms, scheme, id }) => [perms, scheme, id])
 }
 
-/** 0 and −1 have a special meaning; other values are a time to live. */
+/** 0 means an ordinary znode, −1 a container; a positive value is a time to live in ms. */
 export function retentionOf(value: unknown): Retention {
   if (typeof value !== 'number' || !isRetention(value)) throw unexpected('a retention', value)
   return value
@@ -183,8 +185,8 @@ export function dataOf(value: unknown): Uint8Array | undefined {
 }
 
 /**
- * Data of a znode as a view of the decoded bytes. Use it only if these contain little else, because all of them stay in
- * memory.
+ * Data of a znode as a view of the decoded bytes. The view keeps their whole buffer in memory, so use this function
+ * only if the buffer contains little besides the data.
  */
 export function dataViewOf(value: unknown): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined
@@ -246,7 +248,7 @@ function stringOf(value: unknown, unitsMax: number): string {
  * memory.
  */
 const SLAB_BYTES = 8192
-/** Longer strings get their own buffer. */
+/** A byte string longer than this gets its own buffer. */
 const SHARED_BYTES_MAX = SLAB_BYTES / 4
 
 /** Above this many bytes a call of `set` costs less than a loop. */
@@ -256,14 +258,14 @@ let slab = new ArrayBuffer(SLAB_BYTES)
 let used = 0
 
 /**
- * Copies bytes into a buffer that may contain other strings too. So the result must not be transferred to another
+ * Copies bytes into a buffer that may contain other copies too. So the result must not be transferred to another
  * thread.
  */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   return copyOfPart(bytes, 0, bytes.length)
 }
 
-/** Copies the bytes between two positions, without a view on them if they are few. */
+/** Like `copyOf`, for the bytes from `begin` to `end`. Copies a short range in a loop, to avoid creating a subarray. */
 export function copyOfPart(bytes: Uint8Array, begin: number, end: number): Uint8Array {
   const length = end - begin
   if (length > SHARED_BYTES_MAX) return new Uint8Array(bytes.subarray(begin, end))

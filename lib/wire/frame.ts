@@ -1,7 +1,7 @@
 /**
  * Frames on a byte stream: a length of four bytes, big endian, then that many bytes. Every handshake begins with
- * frames, and links with members of protocol version 3 consist of them. The reader gets data from untrusted peers:
- * it checks a length before it allocates memory.
+ * frames. A link to a member of protocol version 3 keeps using frames afterwards. The reader gets data from untrusted
+ * peers: it checks a length before it allocates memory.
  */
 import { assert } from '../base/assert.js'
 
@@ -9,7 +9,7 @@ export const FRAME_HEADER_BYTES = 4
 
 export type FrameErrorCode = 'FRAME_DAMAGED' | 'FRAME_EMPTY' | 'FRAME_TOO_LARGE'
 
-/** Thrown if a stream contains no valid frames. It cannot be read any further. */
+/** Thrown if a stream contains no valid frames. The stream cannot be read any further. */
 export class FrameError extends Error {
   override readonly name = 'FrameError'
   readonly code: FrameErrorCode
@@ -65,8 +65,8 @@ export class FrameReader {
   }
 
   /**
-   * Delivers every frame that `chunk` completes, in order. Returns how many bytes it took: all, unless it was
-   * stopped. A frame is valid only during the call.
+   * Delivers every frame that `chunk` completes, in order. Returns the number of bytes consumed: the whole chunk,
+   * unless the reader was stopped. A frame is valid only during the call.
    *
    * Throws `FrameError` for a length of 0 or above `frameBytesMax`. The reader is stopped then.
    */
@@ -110,7 +110,7 @@ export class FrameReader {
 
   #checkedLength(): number {
     const [a, b, c, d] = this.#header as unknown as [number, number, number, number]
-    // Calculated without a shift, because a length of 2^31 or more would become negative and pass the check.
+    // The top byte is multiplied: with a shift, a length of 2^31 or more would become negative.
     const length = a * 0x100_0000 + (b << 16) + (c << 8) + d
     if (length > 0 && length <= this.#frameBytesMax) return length
     this.stop()

@@ -41,7 +41,7 @@ const VOTERS: Codec<readonly RegistryRow[]> = list(
   VOTERS_MAX,
 )
 
-/** Once the voters have changed, it has a third field with their ids. */
+/** A registry is encoded as `[asOf, voters]`. After the first change of the voters, `voterIds` is a third field. */
 export const REGISTRY: Codec<Registry> = {
   encode: ({ asOf, voters, voterIds }) => {
     const fields = [asOf, VOTERS.encode(voters)]

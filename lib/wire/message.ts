@@ -1,5 +1,6 @@
 /**
- * Converts messages between members to frames and back. A frame holds all messages of one turn to one peer, in order.
+ * Converts messages between members to frames and back. A frame holds the messages that are sent to one peer together,
+ * in order.
  *
  * Decoding any bytes gives messages whose fields all have valid types and ranges, or a `WireError`, which ends the
  * peer's link. The meaning of a message is not checked here.
@@ -17,7 +18,7 @@ import { REQUEST } from './request.js'
 import { SESSION, SNAPSHOT_TAIL, ZNODES } from './snapshot.js'
 import { ZAB_MESSAGES } from './zab-message.js'
 
-/** Sessions in one report. A replica may serve several Views. */
+/** Maximum number of sessions in one report. A replica may serve several Views. */
 const SESSIONS_PER_REPORT_MAX = 100 * SESSIONS_PER_VIEW_MAX
 
 export const SESSION_REPORT: Codec<SessionReport> = list(
@@ -47,7 +48,7 @@ const MESSAGE = union<SentMessage>({
 })
 
 /**
- * A frame that has reached this size is followed by another one, so that the receiver can handle the first part
+ * Target size of a frame. Further messages go into the next frame, so that the receiver can handle the first messages
  * earlier.
  */
 const FRAME_BYTES_WANTED = 1024 * 1024

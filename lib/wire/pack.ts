@@ -5,8 +5,8 @@
  * A view would keep all of it in memory, and posting a view to another thread would copy all of it. So results are
  * copied at once, and the next call uses the buffer from its beginning.
  *
- * `msgpackr/pack` does not load msgpackr's native addon. The addon decodes strings as parts of longer ones. As keys of
- * a `Map`, such strings are slow, and paths are keys.
+ * `msgpackr/pack` does not load msgpackr's native addon. The addon returns strings as slices of longer strings. Such
+ * slices are slow as `Map` keys, and the tree uses decoded paths as keys.
  */
 import { Buffer } from 'node:buffer'
 import { RESET_BUFFER_MODE, Packr, addExtension } from 'msgpackr/pack'
@@ -42,8 +42,8 @@ export function pack(value: Packable): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * Encodes a value. Small results share Node's buffer pool. That is several times faster for many small results that are
- * used for a similar time. They must not be transferred to another thread.
+ * Encodes a value. Small results share Node's buffer pool. That is several times faster for many small results with
+ * similar lifetimes. They must not be transferred to another thread.
  */
 export function packPooled(value: Packable): Uint8Array {
   return Buffer.from(packr.pack(value, RESET_BUFFER_MODE))

@@ -1,6 +1,7 @@
 /**
- * Splits the messages of a turn into pieces of limited size before they are encoded, so that frames do not exceed their
- * limit. Only two kinds of messages are split: a proposal between its entries, and a forward between its requests.
+ * Splits the messages for a peer into pieces of limited size before they are encoded, so that frames do not exceed
+ * their limit. Only two kinds of messages are split: a proposal between its entries, and a forward between its
+ * requests.
  */
 import type { Identity } from '../protocol/acl.js'
 import type { Operation, Request, RequestBody, SetAclOperation } from '../protocol/request.js'

@@ -39,7 +39,7 @@ import { REQUEST } from './request.js'
 import { Scratch } from './scratch.js'
 import { SNAPSHOT_TAIL, packZnodes, unpackOwnZnodes } from './snapshot.js'
 
-/** The runs of one batch, until `pack` has copied them. */
+/** Temporary memory for the log entries that `packRun` encodes. Each call of `encodeViewInputs` reuses it. */
 const runs = new Scratch()
 
 const RUN: Codec<readonly Entry<Txn>[]> = {

@@ -1,4 +1,4 @@
-/** The format of the rare properties of a znode, in requests, txns and snapshots. Most znodes have the defaults. */
+/** The format of a znode's ACL and retention in requests, txns and snapshots. Most znodes have the defaults. */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { ZnodeProperties } from '../protocol/request.js'
 import type { ZnodeRecord } from '../tree/record.js'
@@ -16,19 +16,19 @@ import type { Packable } from './pack.js'
 
 const FIELDS = 2
 
-/** Adds two fields to those of a create if the ACL or the retention differs from the default. */
+/** Appends the ACL and the retention to the fields of a create, if either differs from the default. */
 export function addProperties(fields: Packable[], { acl, retention }: ZnodeProperties): Packable[] {
   if (acl !== undefined || retention !== undefined) fields.push(acl && encodeAcl(acl), retention)
   return fields
 }
 
-/** The fields of a create that has `count` fields besides the properties. */
+/** Checks that an encoded create has `count` fields, or two more for ACL and retention, and returns the fields. */
 export function createFieldsOf(value: unknown, count: number): Fields {
   const isPlain = Array.isArray(value) && value.length === count
   return fieldsOf(value, isPlain ? count : count + FIELDS)
 }
 
-/** The result of a create with the properties that follow its own `count` fields. */
+/** Returns `create` with the ACL and retention added, if `fields` has them after its first `count` items. */
 export function withProperties<T extends ZnodeProperties>(
   create: T,
   fields: Fields,
@@ -43,7 +43,7 @@ export function withProperties<T extends ZnodeProperties>(
   return { ...create, acl, retention }
 }
 
-/** One field of a znode in a snapshot, which most znodes omit. */
+/** Encodes a znode's ACL, ACL version and retention as one snapshot field; `undefined` if all are the defaults. */
 export function encodeRecordProperties({
   acl,
   aversion = 0,

@@ -56,7 +56,7 @@ function encodeRequest(request: Request): Packable {
   }
 }
 
-/** Adds two fields if the request has identities, or if the session was attached. */
+/** Writes five fields, and appends `auth` and `attached` if either is set. */
 function encodeSessionRequest(request: SessionRequest): Packable {
   const { session, cxid, settled, body, auth, attached } = request
   const fields: Packable[] = [SESSION_REQUEST, session, cxid, settled, encodeBody(body)]
@@ -92,7 +92,7 @@ function identityOf(value: unknown): Identity {
   return { scheme: nameOf(fields[0]), id: nameOf(fields[1]) }
 }
 
-/** A wrong timeout is refused here, before it can get into a txn: every leader would fail on that session. */
+/** Rejects a timeout that is out of range. If it got into a txn, every leader would fail on that session. */
 function timeoutOf(value: unknown): number {
   const timeoutMs = countOf(value)
   if (timeoutMs < 1 || timeoutMs > SESSION_TIMEOUT_MS_LIMIT)
@@ -191,7 +191,7 @@ function decodeBody(value: unknown): RequestBody {
       return decodeReconfigure(value)
     default: {
       const operation = decodeOperation(value)
-      // Valid only inside a multi (ZOOKEEPER-2623).
+      // A check is valid only inside a multi (ZOOKEEPER-2623).
       if (operation.kind === 'check') throw unexpected('a request', CHECK)
       return operation
     }

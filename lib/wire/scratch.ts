@@ -1,6 +1,6 @@
 /**
  * Memory for bytes that are needed only for a moment. V8 starts a full garbage collection after 64 MiB of new buffers, so
- * a buffer for each message would cause several each second.
+ * a buffer for each message would cause several full collections per second.
  */
 import { Buffer } from 'node:buffer'
 
@@ -10,7 +10,7 @@ export class Scratch {
   #memory: Buffer | undefined
   #usedBytes = 0
 
-  /** Returns bytes with any content. They are valid until `reset`. */
+  /** Returns `length` uninitialized bytes. They are valid until `reset`. */
   take(length: number): Buffer {
     const begin = this.#usedBytes
     if (begin + length > SCRATCH_BYTES) return Buffer.allocUnsafe(length)

@@ -8,7 +8,7 @@
  */
 import { WireError } from './wire-error.js'
 
-/** Depth of nested arrays. The deepest valid message has 9 (the stat of a multi in an outcome of a snapshot). */
+/** Maximum nesting of arrays. Valid messages need 9 levels at most, for a stat in a multi's outcome in a snapshot. */
 const DEPTH_MAX = 16
 
 /** Number of items left on each level of nesting. Only one check runs at a time, so all can share this array. */
@@ -73,7 +73,7 @@ function arrayLength(bytes: Uint8Array, token: number, position: number): number
   return -1
 }
 
-/** Returns the position after a value that is no array and whose first byte, `token`, was read. */
+/** Returns the position after a value that is not an array. `token` is the value's first byte, already read. */
 function skip(bytes: Uint8Array, token: number, position: number): number {
   if (token >= 0xa0 && token < 0xc0) return position + (token & 0x1f)
   const lengthBytes = lengthBytesOf(token)

@@ -1,6 +1,6 @@
 /**
  * Encodes snapshots: batches of znodes, and the tail with everything else. The format is the same on disk, between
- * members and for Views. Like that of txns it is part of the disk format.
+ * members and for Views. So a change here changes the disk format, as for txns.
  *
  * A batch is one flat array with the fields of all znodes. That takes half the time of an array per znode.
  */
@@ -34,7 +34,7 @@ import { encodeRecordProperties, withRecordProperties } from './properties.js'
 
 const ZNODE_FIELDS = 11
 
-/** The bytes of batches that were decoded, so that a batch from the disk goes to a View as it is. */
+/** The original bytes of each decoded batch, so that a batch from the disk goes to a View without re-encoding. */
 const known = new WeakMap<readonly ZnodeRecord[], Uint8Array>()
 
 /** Encodes a batch of znodes. Do not change or transfer the result. */
@@ -49,7 +49,7 @@ export function unpackZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   return nodes
 }
 
-/** Decodes a batch from this process. */
+/** Decodes a batch that this process has encoded, and so skips `checkShape`. */
 export function unpackOwnZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   return ZNODES.decode(unpackOwn(bytes))
 }

@@ -1,4 +1,4 @@
-/** The fields of txns, for the general encoder and decoder. txn.ts says what the format is for. */
+/** Converts txns of every kind to arrays of fields and back. txn.ts says where the format is used. */
 import { unreachable } from '../base/assert.js'
 import { MULTI_OPERATIONS_MAX } from '../base/limits.js'
 import { ERRNO } from '../protocol/error-code.js'

@@ -52,8 +52,8 @@ export function encodeTxn(txn: Txn): Uint8Array {
 }
 
 /**
- * Decodes a txn. The result does not refer to `bytes`: they are copied once. The copy is cached for `encodeTxn`
- * and contains the data of the znode, except for a multi.
+ * Decodes a txn. The result does not refer to `bytes`: they are copied once. The copy is cached for `encodeTxn`. The
+ * txn's znode data is a view of that copy; only a multi copies its data again.
  *
  * @throws WireError
  */
@@ -64,7 +64,7 @@ export function decodeTxn(bytes: Uint8Array): Txn {
   return txn
 }
 
-/** Decodes the txn between two positions. The result does not refer to `run`. */
+/** Decodes the txn in the bytes of `run` from `begin` to `end`. The result shares no memory with `run`. */
 export function decodePart(run: Uint8Array, begin: number, end: number): Txn {
   return (
     readCommonTxn(run, begin, end, copyOfPart) ?? txnOf(unpack(run.subarray(begin, end)), dataOf)
@@ -82,9 +82,9 @@ let newest: StoredTxn | undefined
 let decoded: Txn | undefined
 
 /**
- * A txn that stays in the bytes of which it is a part, and is decoded when it is used. Only the newest one stays decoded. Most txns
- * of a log are used once and then only kept for other members. As objects they take several times as much memory and
- * garbage collection.
+ * A txn that stays encoded inside a larger buffer and is decoded on access. Only the most recently decoded txn is
+ * cached. Most txns of a log are used once and then only kept for other members. As decoded objects they would cost
+ * several times as much memory and garbage collection.
  */
 export class StoredTxn implements Txn {
   readonly #run: Uint8Array
@@ -106,7 +106,7 @@ export class StoredTxn implements Txn {
     return ENTRY_BYTES + this.#end - this.#begin
   }
 
-  /** False for most txns, without decoding them. */
+  /** True if this may be a `register` or `reconfigure` txn. Reads only the first bytes, without decoding the txn. */
   get mayRegister(): boolean {
     const code = readBodyCode(this.#run, this.#begin)
     return code === undefined || code === REGISTER || code === RECONFIGURE
