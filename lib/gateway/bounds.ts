@@ -18,7 +18,8 @@ export const FRAME_BYTES_LIMIT: number = REQUEST_BYTES_MAX
 /** The limit for the first frame of a connection in bytes. A connect request has 45 bytes and a password. */
 export const CONNECT_BYTES_MAX: number = KIB
 /**
- * The limit for the answer to one multiRead, in bytes of data and names. A client must read more with several requests.
+ * The limit for the answer to one multiRead, in bytes of data and names. To read more, a client must send several
+ * requests.
  */
 export const MULTI_READ_BYTES_MAX: number = 16 * MIB
 /**
@@ -26,26 +27,26 @@ export const MULTI_READ_BYTES_MAX: number = 16 * MIB
  * `globalOutstandingLimit`.
  */
 export const OUTSTANDING_REQUESTS_MAX = 1000
-/** The bytes of the unanswered requests of one connection at which the gateway stops reading from it. */
+/** The gateway stops reading from a connection when its unanswered requests reach this many bytes. */
 export const OUTSTANDING_BYTES_MAX: number = 4 * MIB
-/** The bytes of output that wait for a client, at which the gateway stops reading from it. */
+/** The gateway stops reading from a client when this many bytes of output are waiting to be sent to the client. */
 export const OUTPUT_BYTES_MAX: number = 4 * MIB
 /**
- * The bytes of output that wait for a client, at which its connection is closed. This is more than OUTPUT_BYTES_MAX,
- * because requests that were already read are still answered, and events follow.
+ * A connection is closed when its unsent output exceeds this many bytes. The limit is above OUTPUT_BYTES_MAX, because
+ * answers and watch events still add output after reading has stopped.
  */
 export const OUTPUT_BYTES_LIMIT: number = 64 * MIB
-/** Output of this size is written at once. Less output waits for the end of the turn. */
+/** Buffered output above this size is written to the socket at once. Smaller output is written in a microtask. */
 export const WRITE_BYTES: number = 256 * KIB
-/** The number of znodes that are examined when a client returns, to find the changes for its recursive watches. */
+/** The maximum number of znodes that are checked for missed changes when a client restores its recursive watches. */
 export const CATCH_UP_NODES_MAX = 10_000
 /** The time in ms after which a connection without a connect request is closed. */
 export const GREETING_MS_MAX = 10_000
-/** The time in ms after which a connection is closed if the client takes none of its waiting output. */
+/** The time in ms after which a connection is closed if the client reads none of its pending output. */
 export const STALLED_MS_MAX = 30_000
 /** The interval in ms between two checks of all connections. */
 export const SWEEP_MS = 100
-/** The time in ms that a client has to take its last answers before its connection is closed. */
+/** The time in ms that a client has to read its last answers before its connection is closed. */
 export const LINGER_MS_MAX = 2000
-/** The same time while the whole gateway closes. */
+/** The time in ms that clients have to read their last answers when the whole gateway closes. */
 export const CLOSE_MS_MAX = 500

@@ -3,8 +3,8 @@
  * once. The other znodes are watched again.
  *
  * One-shot watches work exactly as in ZooKeeper (DataTree.setWatches). For persistent and recursive watches, ZooKeeper
- * loses the changes that happened meanwhile. Here the client gets those that the stats of the znodes show. They do not
- * show which znodes were deleted: see docs/gateway.md.
+ * loses the changes that happened meanwhile. Here the client gets the changes that can be inferred from the znodes'
+ * stats. The stats do not show which znodes were deleted: see docs/gateway.md.
  */
 import type { Stat } from '../protocol/stat.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
@@ -31,7 +31,8 @@ const HIDDEN = 'hidden'
  * between.
  *
  * @param zxid  The last zxid of this replica. All events have this zxid, because one event may stand for several txns.
- * @returns false if the recursive watches cover too many znodes. Those watches got no events then.
+ * @returns false if the recursive watches cover too many znodes. Changes to znodes beyond CATCH_UP_NODES_MAX are then
+ *   not reported.
  */
 export function catchUp(
   session: RemoteSession,
@@ -101,7 +102,7 @@ class CatchUp {
     if (stat === HIDDEN) return
     if (stat === undefined) return this.#missing(path)
     this.#node(path, stat)
-    // If the znode is new, its creation has set the stat. Only later changes of the stat are changes of the znode.
+    // Creating a znode sets its pzxid to its czxid. So only a pzxid above czxid means that its children have changed.
     const seen = Math.max(this.#since, stat.czxid)
     if (stat.pzxid > seen) this.#once('NodeChildrenChanged', path)
   }
@@ -131,8 +132,8 @@ class CatchUp {
   }
 
   /**
-   * Reports a deletion if the znode may have been deleted while the client was away. If no child of its nearest
-   * existing ancestor was created or deleted since, it was missing before.
+   * Reports a deletion if the znode may have been deleted while the client was away. If the children of its nearest
+   * existing ancestor did not change in that time, the znode was already missing, and nothing is reported.
    */
   #missing(path: string): void {
     const stat = this.#nearestAbove(path)

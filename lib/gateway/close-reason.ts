@@ -28,7 +28,7 @@ export type CloseReason =
   | 'AUTH_FAILED'
   /** A request came before the client had proved an identity, and `requiredAuth` demands one. */
   | 'AUTH_REQUIRED'
-  /** The client has taken none of its waiting output for too long. */
+  /** The client has not read any of its pending output for too long. */
   | 'STALLED'
   /** Too much output waits for the client. */
   | 'OUTPUT_OVERFLOW'

@@ -2,8 +2,8 @@
  * The socket of one client. request-processor.ts interprets the requests. Invalid input ends only this connection. No
  * error is thrown to the callers, which are the socket, a timer and the replica while it applies txns.
  *
- * Reading stops while the client must wait: until its session is open, its requests are answered, and it has taken its
- * answers. The answers and events of a turn are collected and written together.
+ * Reading from the socket pauses while the session is being opened, while too many requests are unanswered, and while
+ * too much output is unsent. Answers and events are buffered and written together in a microtask.
  */
 import type { Socket } from 'node:net'
 import createDebug from 'debug'
@@ -68,7 +68,9 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   #phase: Phase = 'greeting'
   /** The time at which the phase began. */
   #since: number
-  /** The number of unfinished writes, and the latest time at which a write was finished or there was none. */
+  /**
+   * The number of unfinished socket writes. `#progressAt` is when a write last finished, or began on an idle socket.
+   */
   #writes = 0
   #progressAt: number
   #isPumping = false
@@ -176,7 +178,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.counters.sent += 1
     this.gateway.counters.sent += 1
     if (this.#waiting > OUTPUT_BYTES_LIMIT)
-      this.#abort('OUTPUT_OVERFLOW', 'the client does not take its output')
+      this.#abort('OUTPUT_OVERFLOW', 'the client does not read its output')
     else if (this.#writer.length > WRITE_BYTES) this.#flush()
     else this.#turnLater()
   }
@@ -225,8 +227,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /**
-   * Called at intervals. Closes the connection if something has taken too long. Continues to read if reading was
-   * paused.
+   * Called at intervals. Closes the connection if the connect request, the shutdown or a socket write has timed out.
+   * Continues to read if reading was paused.
    */
   sweep(now: number): void {
     const lasted = now - this.#since
@@ -235,13 +237,13 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     } else if (this.#phase === 'ending' && lasted > LINGER_MS_MAX) {
       this.#socket.destroy()
     } else if (this.#writes > 0 && now - this.#progressAt > STALLED_MS_MAX) {
-      this.#abort('STALLED', 'the client takes none of its waiting output')
+      this.#abort('STALLED', 'the client reads none of its pending output')
     } else if (this.#isHeld) {
       this.#turnLater()
     }
   }
 
-  /** The number of bytes that the client has not taken yet. */
+  /** The number of output bytes that are still buffered, here or in the socket. */
   get #waiting(): number {
     return this.#writer.length + this.#socket.writableLength
   }
@@ -271,7 +273,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   /**
    * Reads one frame or four-letter word.
    *
-   * @returns true if there was one.
+   * @returns true if a frame was read. After a four-letter word the connection ends, so the result is false.
    */
   #step(): boolean {
     const word = this.#phase === 'greeting' ? this.#cutter.word() : undefined
@@ -357,7 +359,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     else this.refuse(code === 'SESSION_MOVED' ? code : 'SESSION_UNAVAILABLE', detail)
   }
 
-  /** At the end of this turn, continues to read if that is allowed, and sends the output. */
+  /** Schedules one microtask, which resumes reading if allowed and sends the buffered output. */
   #turnLater(): void {
     if (this.#isTurnDue) return
     this.#isTurnDue = true

@@ -1,9 +1,9 @@
 /**
  * The server's side of a SASL login with DIGEST-MD5, which ZooKeeper's clients use for passwords. The client's first
- * token is empty and requests a challenge. The second token answers it.
+ * token is empty and requests a challenge. The second token answers the challenge.
  *
- * The login encrypts nothing, and a process that reads the messages can try passwords on them. Like the other passwords
- * of ZooKeeper, it protects against mistakes, not against attacks.
+ * The login encrypts nothing, and an eavesdropper can test guessed passwords against the messages. Like ZooKeeper's
+ * other password checks, the login protects against mistakes, not against attacks.
  *
  * @see RFC 2831
  */
@@ -47,16 +47,17 @@ export class DigestMd5Login {
 
   #check(token: Uint8Array): LoginStep {
     const answer = token.length > TOKEN_BYTES_MAX ? undefined : parseDirectives(token)
-    if (answer === undefined) return refused('its answer is not a list of directives')
+    if (answer === undefined) return refused('the response is not a list of directives')
     const user = answer.get('username') ?? ''
     const expected = { realm: REALM, nonce: this.#nonce, nc: '00000001', 'digest-uri': SERVICE }
     for (const [name, value] of Object.entries(expected)) {
-      if (answer.get(name) !== value) return refused(`its answer has a wrong ${name}`)
+      if (answer.get(name) !== value) return refused(`the response has a wrong ${name}`)
     }
-    if (!answer.has('cnonce')) return refused('its answer has no cnonce')
+    if (!answer.has('cnonce')) return refused('the response has no cnonce')
     if ((answer.get('qop') ?? 'auth') !== 'auth')
-      return refused('it asks for more than authentication')
-    if ((answer.get('authzid') ?? user) !== user) return refused('it asks to act as another user')
+      return refused('the client asks for more than authentication')
+    if ((answer.get('authzid') ?? user) !== user)
+      return refused('the client asks to act as another user')
     const password = this.#users.get(user)
     if (password === undefined) return refused(`there is no user ${JSON.stringify(user)}`)
     for (const encoding of ENCODINGS) {
@@ -68,7 +69,7 @@ export class DigestMd5Login {
   }
 }
 
-/** Clients for Java hash names and passwords as Latin-1 if possible, those for Python as UTF-8. So both are tried. */
+/** Both encodings are tried: Java clients hash names and passwords as Latin-1 if possible, Python clients as UTF-8. */
 const ENCODINGS = ['latin1', 'utf8'] as const
 
 type Directives = ReadonlyMap<string, string>

@@ -98,7 +98,7 @@ function hashText({ sessions }: GatewayReport): string {
 
 const MIB = 1024 * 1024
 
-/** Answers `envi`. Where ZooKeeper has the same value, the name is the same. */
+/** Answers `envi`. A value that ZooKeeper also reports has ZooKeeper's key. */
 function environmentText(version: string): string {
   const { heapTotal, heapUsed } = process.memoryUsage()
   const lines = [
@@ -130,7 +130,7 @@ function userName(): string {
   }
 }
 
-/** The directory may have been removed. */
+/** process.cwd() throws if the working directory has been removed. */
 function workingDirectory(): string {
   try {
     return process.cwd()

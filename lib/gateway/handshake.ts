@@ -18,7 +18,7 @@ const NO_PASSWORD = new Uint8Array(PASSWORD_BYTES)
 
 /** A client that waits for the answer to its connect request. */
 export interface ConnectingClient extends RemoteClient {
-  /** False once its connection has ended. */
+  /** False once the client's connection has ended. */
   readonly isGreeted: boolean
 }
 
@@ -36,7 +36,8 @@ export class ConnectRefused extends Error {
 /**
  * Opens a new session, or attaches the session that the client asks for.
  *
- * @throws ZooKeeperError `SESSION_EXPIRED`: tell the client that its session has ended. ConnectRefused.
+ * @throws ZooKeeperError `SESSION_EXPIRED` if the client must be told that its session has ended; ConnectRefused if the
+ *   connection must be closed without an answer.
  */
 export async function admit(
   asked: ConnectRequest,
@@ -53,7 +54,7 @@ export async function admit(
   if (asked.password === undefined) throw expired('the client sent no password')
   // The password is copied. Otherwise it would keep the whole received chunk in memory.
   const password = Uint8Array.from(asked.password)
-  // The session id is compared too, because it is the zxid that created the session.
+  // A session id is the zxid of the txn that created the session, so this replica must have reached that zxid too.
   const newest = Math.max(sessionId, Number(asked.lastZxidSeen))
   if (newest > sessions.lastZxid) {
     await sessions.catchUp()
@@ -64,7 +65,7 @@ export async function admit(
   return sessions.attach(sessionId, password, client)
 }
 
-/** Accepts a client while there is no leader, if it allows the read-only mode. */
+/** Accepts a client while there is no leader, if both the gateway and the client allow read-only mode. */
 function admitReader(
   asked: ConnectRequest,
   timeoutMs: number,
@@ -77,8 +78,8 @@ function admitReader(
     const detail = `the client has seen zxid ${lastZxidSeen}, and this replica only ${sessions.lastZxid}`
     throw new ConnectRefused('CLIENT_AHEAD', detail)
   }
-  // The client gets its own id back. Only a leader can decide whether the session still exists and whether the password
-  // is right.
+  // The client gets back the session id that it sent, unverified. Only a leader can decide whether the session still
+  // exists and whether the password is right.
   const id = isOurs(sessionId) ? sessionId : NO_SESSION
   return sessions.openReadOnly(id, Uint8Array.from(password), timeoutMs, client)
 }

@@ -13,7 +13,7 @@ export interface GatewayOptions {
   readonly port?: number | undefined
   /**
    * The address to listen on. Default: `127.0.0.1`. Without `tls` nothing is encrypted, so other machines should reach
-   * it only in a trusted network.
+   * the gateway only in a trusted network.
    */
   readonly host?: string | undefined
   /** Encrypts the connections. With `ca`, clients must show a certificate. */
@@ -35,7 +35,7 @@ export interface GatewayOptions {
   readonly frameBytesMax?: number | undefined
   /** `user:base64(sha1(user:password))` of the superuser, who may do everything. Default: none. */
   readonly superDigest?: string | undefined
-  /** Allow clients that ask for `readOnly` to read after a tick without a leader. Default: false. */
+  /** After a tick without a leader, serve reads to clients that connect with `readOnly`. Default: false. */
   readonly readOnly?: boolean | undefined
   /** The passwords by user name for logins with SASL (DIGEST-MD5). Default: none. */
   readonly saslUsers?: Readonly<Record<string, string>> | undefined
@@ -45,7 +45,7 @@ export interface GatewayOptions {
    */
   readonly requiredAuth?: readonly string[] | undefined
   /**
-   * Apply hard quotas that ZooKeeper's tools have set also to clients of this gateway. Default: true. ZooKeeper's own
+   * Whether hard quotas set with ZooKeeper's tools apply to clients of this gateway. Default: true. ZooKeeper's own
    * default is false. Quotas set by `Session.setQuota` always apply.
    */
   readonly enforceQuota?: boolean | undefined
@@ -143,7 +143,7 @@ function checkWords(names: readonly string[]): ReadonlySet<Word> {
     if (name === '*') for (const word of WORDS) words.add(word)
     else if (typeof name === 'string' && isWord(name)) words.add(name)
     else if (typeof name === 'string' && isKnownWord(name)) continue
-    else throw bad(`whitelist: ${JSON.stringify(name)} is no four-letter word`)
+    else throw bad(`whitelist: ${JSON.stringify(name)} is not a four-letter word`)
   }
   return words
 }
@@ -158,7 +158,7 @@ function checkUsers(users: unknown): ReadonlyMap<string, string> {
   return new Map(
     Object.entries(users).map(([user, password]: [string, unknown]) => {
       if (user === '' || user.length > IDENTITY_UNITS_MAX)
-        throw bad(`the name of a user in saslUsers must have 1 to ${IDENTITY_UNITS_MAX} letters`)
+        throw bad(`the name of a user in saslUsers must have 1 to ${IDENTITY_UNITS_MAX} characters`)
       if (typeof password === 'string') return [user, password]
       throw bad(`the password of ${JSON.stringify(user)} in saslUsers must be a string`)
     }),
@@ -171,7 +171,7 @@ function checkSchemes(schemes: readonly string[], hasUsers: boolean): ReadonlySe
     if (scheme === 'sasl' && !hasUsers)
       throw bad('requiredAuth names sasl, but there are no saslUsers')
     if (scheme !== 'ip' && scheme !== 'digest' && scheme !== 'sasl')
-      throw bad(`requiredAuth: ${JSON.stringify(scheme)} is none of ip, digest, sasl`)
+      throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ip, digest, sasl`)
   }
   return new Set(schemes)
 }

@@ -1,6 +1,6 @@
 /**
- * Answers reads from this replica's state. Call `evaluate` from `RemoteSession.read`, so that the result has its place
- * in the order of the session's requests. The checks and their order are ZooKeeper's. An invalid path is not refused:
+ * Answers reads from this replica's state. Call `evaluate` from `RemoteSession.read`, so that the read is answered in
+ * order with the session's other requests. The checks and their order are ZooKeeper's. An invalid path is not refused:
  * there is just no znode with that path.
  */
 import { MULTI_OPERATIONS_MAX } from '../base/limits.js'
@@ -25,10 +25,7 @@ export type ReadRequest = RequestOf<
   | 'multiRead'
 >
 
-/**
- * `err` is 0 or ZooKeeper's number of the error. An answer has a body only if `err` is 0. Only the answer to a SASL
- * request always has a body.
- */
+/** `err` is 0 or ZooKeeper's number of the error. An error has no body, except in the answer to a SASL request. */
 export interface Answer {
   readonly err: number
   readonly body: ReplyBody | undefined
@@ -73,11 +70,11 @@ export function evaluate(session: RemoteSession, request: ReadRequest): Answer {
 }
 
 /**
- * Returns ZooKeeper's number for an error that a read has thrown. If it is not a ZooKeeperError, it is a defect and
- * thrown again.
+ * Returns ZooKeeper's number for an error that a read has thrown. Any error other than a ZooKeeperError is a bug and is
+ * rethrown.
  */
 export function errnoOf(error: unknown): number {
-  // ZooKeeper has no number for OVERLOADED. The most similar one is that of a throttled request.
+  // ZooKeeper has no number for OVERLOADED. Its closest error is THROTTLED_OP.
   if (error instanceof ZooKeeperError && error.code === 'OVERLOADED') return WIRE_ERROR.THROTTLED_OP
   if (error instanceof ZooKeeperError) return error.errno
   throw error
@@ -91,7 +88,7 @@ function exists(session: RemoteSession, path: string, watch: boolean): Answer {
   return stat === undefined ? refusal(ERRNO.NO_NODE) : answer({ kind: 'exists', stat })
 }
 
-/** Answers `getEphemerals`. A prefix of spaces counts as none. */
+/** Answers `getEphemerals`. A blank prefix matches all ephemerals of the session. */
 function ephemerals(session: RemoteSession, prefix: string): string[] {
   const trimmed = prefix.trim()
   return session.ephemerals(trimmed === '' || trimmed === '/' ? '' : prefix)
@@ -120,7 +117,7 @@ function bytesOf(result: OperationResult): number {
   return result.children.reduce((sum, name) => sum + name.length, 0)
 }
 
-/** Evaluates one read of a `multiRead`. If it fails, the others are still evaluated. No watch is set. */
+/** Evaluates one read of a `multiRead`. A failed read does not stop the other reads. No watch is set. */
 function readOne(session: RemoteSession, { kind, path }: ReadOperation): OperationResult {
   try {
     if (kind === 'getData') return { kind, ...session.data(path) }

@@ -1,7 +1,7 @@
 /**
  * Answers `reconfig`, with which a client changes the voters. ZooKeeper replaces the whole list in one txn. Here each
- * txn adds or removes one voter, so one request may need several. The later requests of the client wait for the last of
- * them.
+ * txn adds or removes one voter, so one request may need several txns. The client's later requests wait for the last
+ * txn.
  */
 import { refusalOf } from '../protocol/change-refusal.js'
 import { ERRNO } from '../protocol/error-code.js'
@@ -14,8 +14,8 @@ import { refusal } from './reads.js'
 import type { Answer } from './reads.js'
 
 /**
- * The number of attempts. A new voter first gets its vote. Meanwhile the leader refuses the change, and it is repeated
- * here.
+ * The maximum number of attempts to add one voter. The leader refuses with NEW_CONFIG_NO_QUORUM until the new member
+ * has caught up and has been granted the right to vote, so the gateway retries.
  */
 const ATTEMPTS_MAX = 40
 const PAUSE_MS = 50
@@ -27,7 +27,7 @@ export interface Changing {
   readonly session: RemoteSession
   /** The ids of the present voters. */
   readonly voterIds: readonly number[]
-  /** False if the client has lost its session here. Then the remaining changes are not made. */
+  /** False once the client's connection no longer has the session. Then the remaining changes are not made. */
   isWaiting(): boolean
   /** Called once, while a txn is being applied. */
   answer(outcome: Outcome, answer: Answer): void
@@ -39,8 +39,8 @@ export function reconfigure(request: ReconfigRequest, changing: Changing): void 
   const [first, ...rest] = changesOf(request, known, changing.voterIds)
   const version = Number(request.curConfigId)
   const isVersion = Number.isSafeInteger(version) && version >= -1
-  // If there is no valid change, the leader gets one that it refuses. So the error is the result of ZooKeeper's checks
-  // in their order.
+  // An invalid request is still sent to the leader, as an empty change. The leader runs ZooKeeper's checks in
+  // ZooKeeper's order, so the client gets the error of the first check that fails.
   const begin = { ...(first ?? NOTHING), version: isVersion ? version : NO_VERSION }
   // The request is sent later, because this function may be called while a txn is being applied.
   setImmediate(() => change([begin, ...rest], changing, 1))
@@ -81,7 +81,8 @@ function changesOf(
   const joining = partsOf(isWhole ? newMembers : joiningServers).map(parseVoter)
   const voters = joining.filter((voter) => voter !== undefined)
   if (voters.length < joining.length) return []
-  // In a shared directory only the last slot can be removed. So the greatest id comes first.
+  // Voters are removed from the highest id down, because an ensemble whose replicas share one directory can remove only
+  // the voter with the highest id.
   const leaving = isWhole
     ? voterIds.filter((id) => voters.every((voter) => voter.id !== id)).toReversed()
     : partsOf(leavingServers).map((text) => (/^\d{1,5}$/.test(text) ? Number(text) : 0))
@@ -100,8 +101,8 @@ function isListed(voter: ListedVoter, known: readonly ListedVoter[]): boolean {
 }
 
 /**
- * Splits a list of members. ZooKeeper's tools write it with commas, or as the lines of a file together with its
- * version.
+ * Splits a list of members. ZooKeeper's tools separate the members with commas or newlines, and may add a `version=`
+ * line, which is dropped here.
  */
 function partsOf(text: string | undefined): string[] {
   const parts = (text ?? '').split(/[,\n]/).map((part) => part.trim())

@@ -28,8 +28,8 @@ export interface ConnectionReport {
 }
 
 /**
- * Copies the values. The connection itself must not be given to the application, because it has access to private state
- * such as the options of the gateway.
+ * Returns a copy of the connection's report fields. The connection itself must not be given to the application, because
+ * it has access to private state such as the options of the gateway.
  */
 export function snapshotOf(connection: ConnectionReport): ConnectionReport {
   const { remoteAddress, remotePort, sessionId, timeoutMs, outstanding, isPaused } = connection
@@ -47,7 +47,7 @@ export interface GatewayReport {
   /** The port on which the gateway listens. */
   readonly port: number
   readonly counters: Counters
-  /** True if there is no leader, and clients that ask for it may read. */
+  /** True if there is no leader, and the gateway serves reads to clients that connect with `readOnly`. */
   readonly isReadOnly: boolean
   /** The time in ms since the gateway started. */
   readonly uptimeMs: number

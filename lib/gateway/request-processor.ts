@@ -124,14 +124,14 @@ export class RequestProcessor {
     this.#session = session
   }
 
-  /** The connection ends. The session stays, so that its client can attach it again. */
+  /** Called when the connection ends. The session stays open, so that its client can attach it again. */
   leave(): void {
     const session = this.#session
     this.#forget()
     session?.detach()
   }
 
-  /** The session has ended, or another connection has attached it. */
+  /** Called when the session has ended, or another connection has attached it. */
   lose(): void {
     this.#forget()
   }
@@ -201,7 +201,10 @@ export class RequestProcessor {
     })
   }
 
-  /** Changes the voters after the earlier requests are answered. The later requests are not read before the answer. */
+  /**
+   * Changes the voters after the earlier requests are answered. Later requests are not read until this request is
+   * answered.
+   */
   #reconfigure(session: RemoteSession, pending: Pending, request: ReconfigRequest): void {
     if (session.isReadOnly) {
       return this.#read(session, pending, () => refusal(WIRE_ERROR.NOT_READ_ONLY))
@@ -252,7 +255,7 @@ export class RequestProcessor {
     this.#answerInTurn(session, pending, answer, () => this.#link.refuse(reason, detail))
   }
 
-  /** Answers after the earlier requests. The answer does not depend on the state. */
+  /** Sends a fixed `answer` once the session's earlier requests are answered, and then calls `then`. */
   #answerInTurn(
     session: RemoteSession,
     pending: Pending,
@@ -287,8 +290,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Proves an identity. As in ZooKeeper this takes effect at once, for all later requests. The answer may come before
-   * those of earlier requests.
+   * Handles an `auth` request. As in ZooKeeper, the new identity applies at once to all later requests. The answer may
+   * overtake the answers to earlier requests.
    */
   #authenticate(pending: Pending, { scheme, auth }: AuthRequest): void {
     const { gateway } = this.#link
@@ -313,25 +316,25 @@ export class RequestProcessor {
     }
     const isRequired = this.#link.gateway.options.requiredAuth.has('sasl')
     const err = isRequired ? WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH : ERRNO.AUTH_FAILED
-    // The answer has a token also for an error, because clients read the token before they look at the error.
+    // Even an error answer has a (null) token, because clients read the token before they look at the error.
     const answer: Answer = { err, body: { kind: 'sasl', token: undefined } }
     this.#part(session, pending, answer, 'AUTH_FAILED', `SASL: ${step.detail}`)
   }
 
   #loginStep(token: Uint8Array): LoginStep {
     const { saslUsers } = this.#link.gateway.options
-    if (saslUsers === undefined) return { kind: 'refused', detail: 'no user has a password here' }
+    if (saslUsers === undefined) return { kind: 'refused', detail: 'saslUsers is not configured' }
     this.#loggingIn ??= new DigestMd5Login(saslUsers)
     const step = this.#loggingIn.next(token)
     if (step.kind !== 'proved') return step
     this.#loggingIn = undefined
     const more = withMore(this.#auth, [{ scheme: 'sasl', id: step.user }])
-    if (more === undefined) return { kind: 'refused', detail: 'it has too many identities already' }
+    if (more === undefined) return { kind: 'refused', detail: 'the client has too many identities' }
     this.#auth = more
     return step
   }
 
-  /** True if no identity is required, or the client has proved one that is. */
+  /** True if `requiredAuth` is empty, or the client has an identity in one of the required schemes. */
   get #isLetIn(): boolean {
     const { requiredAuth } = this.#link.gateway.options
     return requiredAuth.size === 0 || this.#auth.some(({ scheme }) => requiredAuth.has(scheme))
@@ -354,8 +357,8 @@ export class RequestProcessor {
   }
 
   /**
-   * Calls `run` for an answer. Does nothing if the connection has left the session. An error in one answer must not
-   * stop the replica from applying txns, so it is reported to the connection.
+   * Calls `run`, which answers a request, unless the connection no longer has this session. An error thrown by `run` is
+   * reported to the connection, because it must not stop the replica from applying txns.
    */
   #guard(session: RemoteSession, run: () => void): void {
     if (this.#session !== session) return
@@ -374,7 +377,7 @@ export class RequestProcessor {
   }
 }
 
-/** The zxid of an answer that does not depend on the state. */
+/** The zxid in an answer that does not depend on the znodes, such as the answer to `auth`. */
 const NO_ZXID: Zxid = 0
 /** The zxid in the answer to an unknown request (zookeeper: Request.zxid). */
 const UNPREPARED: Zxid = -1
@@ -395,8 +398,8 @@ function shown(identities: readonly Identity[]): { scheme: string; user: string 
 }
 
 /**
- * Returns the identities of a connection after another proof; `undefined` if the proof fails or there would be too many
- * identities.
+ * Returns `known` plus the identities that an `auth` request proves; `undefined` if authentication fails or there would
+ * be too many identities.
  *
  * @param superDigest  `user:hash` of the superuser, who may do everything.
  */

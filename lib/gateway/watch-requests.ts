@@ -24,7 +24,7 @@ export type WatchRequest = RequestOf<
 >
 
 /**
- * Call it from `RemoteSession.read`.
+ * Answers a request that adds, checks, removes or restores watches. Call it from `RemoteSession.read`.
  *
  * @param zxid  The last zxid of this replica.
  * @param notify  Called with the events that the client missed while it was away, before the answer.
@@ -97,8 +97,8 @@ function setWatches(
 }
 
 /**
- * Converts a 64-bit number that is only compared with zxids of this ensemble. It may lose precision if it is greater
- * than all of them.
+ * Converts a client's 64-bit zxid to a number. A value above 2^53 loses precision. That is harmless: the result is only
+ * compared with this ensemble's zxids, which are all smaller.
  */
 function numberOf(value: Long): number {
   return typeof value === 'number' ? value : Number(value)

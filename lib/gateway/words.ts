@@ -29,8 +29,8 @@ export function isWord(text: string): text is Word {
 }
 
 /**
- * True if the text is a known four-letter word. It cannot be the length of a frame, because as a length it would exceed
- * every limit.
+ * True if the text is a known four-letter word. A word cannot be mistaken for the length of a frame: read as an
+ * integer, its four bytes exceed every frame limit.
  */
 export function isKnownWord(text: string): boolean {
   return isWord(text) || REFUSED.has(text)

@@ -1,9 +1,9 @@
 /**
  * Converts a client's write to an operation for the leader, and the leader's outcome to an answer for the client.
  *
- * The leader makes all checks in ZooKeeper's order, so that errors have their place in the order of the session's
- * requests. Some invalid writes cannot be expressed in the leader's format. They become operations that the leader
- * refuses with the same error.
+ * The gateway leaves all refusals to the leader, so that errors are answered in the order of the session's requests.
+ * The leader runs its checks in ZooKeeper's order. Some invalid writes cannot be expressed in the leader's format. They
+ * become operations that the leader refuses with the same error.
  */
 import {
   ACL_BYTES_MAX,
@@ -68,7 +68,7 @@ export function bodyOf(request: WriteRequest): RequestBody {
     }
     case 'multi': {
       const { operations } = request
-      // The leader does not accept a multi with more operations. One refused operation gives the client the same error.
+      // A multi this long cannot be sent to the leader. Send one invalid operation instead, to get BAD_ARGUMENTS.
       if (operations.length > MULTI_OPERATIONS_MAX) return { kind: 'multi', operations: [REFUSED] }
       return { kind: 'multi', operations: operations.map(operationOf) }
     }

@@ -1,8 +1,8 @@
 /** A simulated thread, which can be paused or killed. */
 
 /**
- * The order in which a resumed thread handles the timers that came due while it was paused: in the order in which all
- * inputs came, or before or after all other inputs.
+ * The order in which a resumed thread handles the timers that came due while it was paused: in arrival order among the
+ * other inputs (`asDue`), before them (`timersFirst`), or after them (`timersLast`).
  */
 export type TimerOrder = 'asDue' | 'timersFirst' | 'timersLast'
 

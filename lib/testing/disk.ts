@@ -30,14 +30,14 @@ export class Disk {
   /** The log is known to be decided up to here. */
   decided: Zxid = 0
   snapshot: Snapshot | undefined
-  /** Damage that will be found at the next opening. */
+  /** Damage that `recover` will find when it next opens the database. */
   rot: DiskDamage | undefined
-  /** Txns that the simulator changed on their way to this replica. Some may have left the log since. */
+  /** Txns that the simulator corrupted on purpose on their way to this replica. Some may no longer be in the log. */
   wrongTxns: readonly Entry<Txn>[] = []
   readonly #random: Random
   #open = new Map<number, (readonly ZnodeRecord[])[]>()
   #nextSnapshot = 1
-  /** The reason why the former database was replaced. Kept until this one has a vote. */
+  /** The reason why the former database was replaced. Kept until the new database may vote. */
   #damage: string | undefined
 
   /** A new disk, whose database gets its own id. */
@@ -69,7 +69,7 @@ export class Disk {
     return copy
   }
 
-  /** Opens the database. The new incarnation is durable at once. */
+  /** Opens the database and durably increments `incarnation`, the number of times it has been opened. */
   recover(): Recovered {
     if (this.rot !== undefined) this.#replace(this.rot)
     this.incarnation += 1

@@ -25,7 +25,7 @@ export interface EnsembleOptions {
   readonly sessionTimeout?: number | undefined
   /** True: all replicas run on one machine, so they notice the death of a process at once. Default: false. */
   readonly sameMachine?: boolean | undefined
-  /** Average time of a message, ms. Default: 1. */
+  /** Average network delay of a message, ms. Default: 1. */
   readonly networkLatency?: number | undefined
   /** Average time of an fsync, ms. Default: 1. */
   readonly diskLatency?: number | undefined
@@ -37,7 +37,7 @@ export interface EnsembleOptions {
 export interface ReplicaJoinOptions {
   /** Session timeout, ms. Default: that of the ensemble. */
   readonly sessionTimeout?: number | undefined
-  /** Aborts the call while it waits. After that it has no effect. */
+  /** Aborts a pending `join`. The signal has no effect once the session is open. */
   readonly signal?: AbortSignal | undefined
 }
 

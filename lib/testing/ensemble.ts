@@ -29,12 +29,14 @@ const VIEW_LATENCY_MS = 0.05
 /** Copied when this module is loaded, so that fake clocks of a test do not replace it. */
 const realNow: () => number = performance.now.bind(performance)
 
-/** If an ensemble has no leader after this time, it never gets one. */
+/** `ensemble()` rejects if no leader is elected within this time. */
 const LEADER_MS_MAX = 60_000
-/** Virtual time continues for this long after the last possible effect of a session timeout. */
+/** When no code waits, virtual time runs on for twice the longest session timeout (at most IDLE_MS_MAX) plus this. */
 const IDLE_MS = 5000
 const IDLE_MS_MAX = 120_000
-/** If a session has ended, its process learns that within this time, unless it cannot be reached. */
+/**
+ * After the end of a session is committed, `expire` waits at most this long for the session's process to learn of it.
+ */
 const HEARD_MS = 1000
 /** After the death of a process, the other replicas notice the end of its links within this time, ms. */
 const LINK_END_MS = 1
@@ -118,7 +120,7 @@ export class Ensemble {
   }
 
   /**
-   * Opens a session of that replica, like `join` in production. Closing it closes the replica.
+   * Opens a session of that replica, like `join` in production. Closing the session closes the replica.
    * `replica.openSession` opens further sessions.
    */
   join(id: number, options?: ReplicaJoinOptions): Promise<Session> {
@@ -197,8 +199,8 @@ export class Ensemble {
 
   /**
    * Makes a session expire: its heartbeats no longer reach the ensemble, which ends it after its timeout. The session's
-   * `alive` may become false earlier. Resolves when the end is committed and the session's process, if it can be
-   * reached, knows it.
+   * `alive` may become false earlier. Resolves when the end is committed and the session's process has learned of it.
+   * If that process is unreachable, resolves about a second after the commit.
    */
   expire(session: Session): Promise<void> {
     return this.#waiting(() => {

@@ -1,6 +1,6 @@
 /**
- * How time passes in an ensemble for tests: it keeps the code that waits, and decides when the next event runs. The
- * events are those of the simulated world. virtual-flow.ts and real-flow.ts implement the two kinds of time.
+ * A Flow drives time in a test ensemble. It tracks the calls that wait for a time or a condition, and decides when the
+ * next simulated event runs. virtual-flow.ts and real-flow.ts implement the two kinds of time.
  */
 import timers from 'node:timers'
 import type { Scheduler } from './scheduler.js'
@@ -14,7 +14,7 @@ export const clearTimeout: typeof timers.clearTimeout = timers.clearTimeout
 export const EVENTS_PER_TURN = 1000
 
 export interface Flow {
-  /** Must be called after each request: time must pass for a while, even if no code waits. */
+  /** Keeps time running for a while, even if no code waits. Must be called after each request of a session. */
   wake(): void
   /** Resolves when exactly this time has passed, after all events due by then and before any later one. */
   pass(ms: number): Promise<void>
@@ -90,7 +90,7 @@ export class Waits {
     }
   }
 
-  /** Ends the waits whose time has come. If one was for a condition, it rejects. */
+  /** Ends the waits whose time has come. A wait for a condition has then timed out, and rejects. */
   endDue(): void {
     const { now } = this.#scheduler
     for (const wait of this.#waits) {

@@ -23,13 +23,13 @@ export interface ReplicaHost {
   opening(timeoutMs: number): void
   /** Called when the replica was closed, which ends its process. */
   closed(replica: InMemoryReplica): void
-  /** Runs the function now, as a separate event. */
+  /** Schedules `run` as a separate simulated event with no delay. */
   later(run: () => void): void
 }
 
 export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   readonly process: Process
-  /** True after `join`, which opens only one session per replica. `openSession` opens the others. */
+  /** True after `join`, which opens only one session per replica. `openSession` opens further sessions. */
   isJoined = false
   isPaused = false
   readonly #host: ReplicaHost
@@ -83,7 +83,10 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   }
 
   attach(): never {
-    throw new ZooKeeperError('UNIMPLEMENTED', 'a replica in memory has one thread: open a session')
+    throw new ZooKeeperError(
+      'UNIMPLEMENTED',
+      'an in-memory replica has no attach(): use openSession()',
+    )
   }
 
   reconfigure(): Promise<never> {
@@ -105,7 +108,7 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
     return this
   }
 
-  /** Pauses both threads, as after SIGSTOP. */
+  /** Pauses the replica's thread and the View's thread, as after SIGSTOP. */
   pause(): void {
     this.isPaused = true
     this.process.actor.pause()

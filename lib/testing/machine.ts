@@ -18,7 +18,7 @@ export interface DiskTrouble {
 
 export class Machine {
   readonly id: number
-  /** At first the machines with the first ids are voters; the others observe. */
+  /** True for a voter, false for an observer. Initially the machines with the lowest ids are the voters. */
   isVoter: boolean
   disk: Disk
   /** The machine's own process, or one that has adopted its database (`World.adopt`). */
@@ -32,12 +32,14 @@ export class Machine {
   trouble: DiskTrouble | undefined
   /** If set, this function changes messages on their way to this replica. */
   garble: ((message: Message) => Message) | undefined
-  /** Id of a database here that has lost data. It must not count, even if it says that it has a vote. */
+  /**
+   * Id of a database on this machine that has lost data. `hasVote` is false for it, even if its `meta.voter` is true.
+   */
   lostDatabaseId: string | undefined
   wallOffset: number
   /** The value at which the wall clock stands still; `undefined` while it runs. */
   frozenWall: number | undefined
-  /** Rate of its monotonic clock relative to true time. */
+  /** Rate of this machine's monotonic clock relative to true time. */
   readonly rate: number
   readonly #offset: number
 
@@ -51,19 +53,23 @@ export class Machine {
     this.wallOffset = 1_700_000_000_000 + random.integer(1000)
   }
 
-  /** True if this is a voter whose database has its vote. */
+  /** True if this machine is configured as a voter and its database may vote (`hasVote`). */
   get isVoting(): boolean {
     return this.isVoter && this.hasVote
   }
 
-  /** True if its database may vote, and has lost no data since it got the vote. */
+  /**
+   * True if this machine's database was granted the right to vote, has lost no data since, and has no corrupted txn.
+   */
   get hasVote(): boolean {
     const { databaseId, voter } = this.disk.meta
     if (!voter || databaseId === this.lostDatabaseId) return false
     return !this.isWrong(this.process?.replica.loaded?.history)
   }
 
-  /** True if its disk, or the given log in memory, contains a txn that the simulator changed on its way here. */
+  /**
+   * True if this machine's disk or `history` (a log in memory) contains a txn that the simulator corrupted on purpose.
+   */
   isWrong(history: History<Txn> | undefined): boolean {
     return this.disk.wrongTxns.some((wrong) => {
       if (this.disk.entries.includes(wrong)) return true

@@ -18,7 +18,7 @@ export class NetworkFaults {
     this.#blocks.set(key, (this.#blocks.get(key) ?? 0) + 1)
   }
 
-  /** Ends one block. Returns true if the direction has no other. */
+  /** Undoes one call of `block`. Returns true if that was the last block on this direction. */
   unblock(from: number, to: number): boolean {
     const key = keyOf(from, to)
     const blocks = this.#blocks.get(key) ?? 0
@@ -45,7 +45,7 @@ export class NetworkFaults {
     this.#factors.set(key, [...(this.#factors.get(key) ?? []), factor])
   }
 
-  /** Ends one `slow` with that factor. Others remain. */
+  /** Undoes one call of `slow` with this factor. Other slowdowns of the direction remain. */
   unslow(from: number, to: number, factor: number): void {
     const key = keyOf(from, to)
     const factors = this.#factors.get(key) ?? []

@@ -20,7 +20,7 @@ export interface Endpoint {
   readonly isLoaded: boolean
   /** Observers link to voters only. */
   readonly isVoter: boolean
-  /** The identity that it sends in handshakes now. */
+  /** Returns the identity that the replica currently sends in handshakes. */
   member(): Member
   linkUp(link: number, member: Member): void
   linkDown(link: number): void
@@ -43,7 +43,7 @@ interface Way {
   lastAt: number
   /** The number of items that came due while the direction was blocked or stalled. */
   held: number
-  /** Until this time nothing arrives. Then everything arrives that was due. */
+  /** Nothing is delivered until this time. The items that were held back are delivered afterwards. */
   stalledUntil: number
   isOver: boolean
 }
@@ -86,7 +86,7 @@ export class Network {
     this.#options = options
   }
 
-  /** Called when a replica has started. It and all others dial each other. */
+  /** Called when a replica has started. Schedules links between the replica and its peers. */
   add(endpoint: Endpoint): void {
     this.#endpoints.set(endpoint.id, endpoint)
     const areAllLinked = this.#options.canVotersChange
@@ -115,7 +115,9 @@ export class Network {
     for (const each of sent) this.#put(way, { kind: 'message', message: each, lane })
   }
 
-  /** The closing end gets `linkDown` at once and then nothing more; the other end gets it later. */
+  /**
+   * Closes a link. The endpoint `by` gets `linkDown` at once and no further messages. Its peer gets `linkDown` later.
+   */
   close(by: Endpoint, number: number): void {
     const link = this.#links.get(number)
     if (link === undefined) return
@@ -143,8 +145,9 @@ export class Network {
   }
 
   /**
-   * Breaks a link. Each end still gets some of the messages that are in transit, and then `linkDown`. `silentMs` says
-   * how late that may be for each of `members`. If it is late for one end only, the link is half-open.
+   * Breaks a link. Each end still gets some of the messages that are in transit, and then `linkDown`. `silentMs` gives
+   * the delay limit of `linkDown` for each end, in the order of `LinkEnds.members`. While only one end has got
+   * `linkDown`, the link is half-open.
    */
   break(number: number, silentMs: readonly [number, number] = [0, 0]): void {
     const link = this.#links.get(number)
@@ -152,8 +155,8 @@ export class Network {
   }
 
   /**
-   * Stalls a link: nothing arrives at `members[0]` for `ms[0]` and at `members[1]` for `ms[1]`. Then everything arrives
-   * that was due.
+   * Stalls a link: nothing arrives at the end `LinkEnds.members[i]` for `ms[i]`. The messages that were held back
+   * arrive afterwards.
    */
   stall(number: number, ms: readonly [number, number]): void {
     const ways = this.#links.get(number)?.ways
@@ -201,7 +204,10 @@ export class Network {
     }
   }
 
-  /** Delivers now everything that was delayed. The events that were planned for it will find an empty queue. */
+  /**
+   * Reschedules all queued items to arrive with normal latency. Their original arrival events stay scheduled, and do
+   * nothing if the queue is empty.
+   */
   #hasten(way: Way): void {
     const last = way.queue.at(-1)
     if (last?.kind === 'down') way.queue.splice(-1, 1, { kind: 'down', at: this.#scheduler.now })
@@ -295,7 +301,7 @@ export class Network {
       return
     }
     way.queue.length = kept
-    // An end may notice the broken link only after the next one is up, and may get old messages even then.
+    // An endpoint may notice the break only after the replacement link is up, and still get messages on the old link.
     const lateMs = this.#random.chance(0.2) ? LATE_MS : 0
     const hearsMs = Math.max(silentMs, lateMs) * this.#random.next()
     if (lateMs > 0 && this.#random.chance(0.5)) this.#stall(way, hearsMs)
@@ -335,7 +341,9 @@ export class Network {
   }
 }
 
-/** The check of the handshake: members of different clusters refuse each other, unless one of them is empty. */
+/**
+ * The check of the handshake: members of different clusters refuse each other, unless one has no data or no cluster id.
+ */
 function isWelcome(one: Member, other: Member): boolean {
   if (one.clusterId === other.clusterId) return true
   return one.clusterId === '' || other.clusterId === '' || one.empty || other.empty

@@ -1,6 +1,7 @@
 /**
- * One run of one replica: its thread and disk on one side, its Views on the other. It usually has a process of its own.
- * An adopted replica has no Views, and runs in the process of the replica that has adopted its database.
+ * Simulates one replica from start to exit: its thread, its disk writes and its Views. A replica usually has its own
+ * process. After that process has ended, another process may adopt the replica: run it, without Views, on the same
+ * database.
  */
 import type { Random } from '../base/random.js'
 import { PROTOCOL_VERSION } from '../protocol/member.js'
@@ -25,9 +26,9 @@ import { WriteQueue } from './write-queue.js'
 
 /** Makes a process die between two effects of one step. */
 export interface PlannedCrash {
-  /** The number of steps before that one. Only steps with more than one effect count. */
+  /** The number of steps left before the step in which the process dies. Only steps with more than one effect count. */
   steps: number
-  /** The part of that step's effects to execute, in [0, 1). */
+  /** The fraction of the final step's effects that are executed before the crash, in [0, 1). */
   readonly part: number
   /** Ends the process after it has executed `after` of the step's `of` effects. */
   readonly strike: (after: number, of: number) => void
@@ -35,16 +36,16 @@ export interface PlannedCrash {
 
 /** Timers fire this much too late, ms. */
 const TIMER_MS = 0.001
-/** The probability that a turn waits for more inputs, and the longest wait, ms. */
+/** The probability that the replica waits to batch an input with later inputs. TURN_MS is the longest such wait. */
 const LONG_TURNS = 0.2
 const TURN_MS = 1
-/** Maximum time to load the disk again, ms. */
+/** Maximum time that a replica takes to reload its state from disk, ms. */
 const LOAD_MS = 20
 
 export class Process implements Endpoint {
   readonly id: number
   readonly machine: Machine
-  /** The process that runs this replica: itself, or its adopter. */
+  /** The process that runs this replica: `this`, or another process that took the replica over (`World.adopt`). */
   readonly host: Process
   /**
    * The identity that the operating system gives the process; `undefined` if the simulation has no way to notice
@@ -74,7 +75,7 @@ export class Process implements Endpoint {
   /** The peer of each link, including links that are down. */
   readonly #peers = new Map<number, number>()
   #database = { clusterId: '', databaseId: '', empty: true }
-  /** Inputs of the next turn. */
+  /** The inputs that the next `#runTurn` handles as one batch. */
   #inbox: Input[] = []
   #timerAt = Infinity
   #establishedEpoch = 0
@@ -110,7 +111,7 @@ export class Process implements Endpoint {
     this.step({ kind: 'start', recovered })
   }
 
-  /** The machine on which its process runs. */
+  /** The machine whose clocks this replica reads: the machine of the process that runs the replica. */
   get clock(): Machine {
     return this.host.machine
   }
@@ -181,7 +182,7 @@ export class Process implements Endpoint {
     this.actor.deliver(() => this.#take(input))
   }
 
-  /** Adds the input to the present turn. Like a host, a turn handles all inputs together that arrived before it. */
+  /** Queues the input for `#runTurn`. As in production, all queued inputs are handled as one batch. */
   #take(input: Input): void {
     this.#inbox.push(input)
     if (this.#inbox.length > 1) return
@@ -201,7 +202,7 @@ export class Process implements Endpoint {
     this.#arm()
   }
 
-  /** Kills the process. Of the writes that are not finished, a random number of the first ones reaches the disk. */
+  /** Kills the process. A random prefix of its unfinished writes reaches the disk. */
   kill(): void {
     this.isAlive = false
     this.isRunning = false
@@ -223,13 +224,13 @@ export class Process implements Endpoint {
     network.remove(this, 0)
   }
 
-  /** Closes the replica as the real host does, without notifying peers or Views. */
+  /** Closes the replica as in production, without notifying peers or Views. */
   close(): void {
     this.step({ kind: 'close' })
     Atomics.store(this.gone, 0, 1)
   }
 
-  /** Handles an input at once, after those that already wait. */
+  /** Handles all queued inputs and then `input`, without delay. */
   step(input: Input): void {
     this.#runTurn()
     this.#step(input, true)
@@ -341,8 +342,8 @@ export class Process implements Endpoint {
   }
 
   /**
-   * After a change of the database's id, closes all links like the host, because their handshakes contained the old
-   * one.
+   * Records the identity of the database. If its id has changed, closes all links, as in production, because their
+   * handshakes contained the old id.
    */
   #identify({
     clusterId,
@@ -355,7 +356,10 @@ export class Process implements Endpoint {
     for (const number of this.#world.network.linksOf(this)) this.#world.network.close(this, number)
   }
 
-  /** Loads the disk again, like the host. If the simulator has changed no txn, this shows a defect. */
+  /**
+   * Reloads the replica from disk at its own request, as in production. The request is reported as a bug, unless the
+   * simulator has corrupted one of the replica's txns on purpose.
+   */
   #reload(reason: string): void {
     const { listener, trace, now } = this.#world
     trace.add(now, 'reload', [this.id], () => line(this.name, `has to load again: ${reason}`))
@@ -376,7 +380,7 @@ export class Process implements Endpoint {
     })
   }
 
-  /** Loads the disk again after a failure, like the host. For the ensemble the incarnation stays the same. */
+  /** Reloads the replica after a disk failure, as in production. It keeps its incarnation, so peers see no restart. */
   #loadLater(reason: string, delayMs: number): void {
     this.input({ kind: 'diskFailed', reason })
     this.#loadAfter(delayMs)
@@ -421,8 +425,8 @@ export class Process implements Endpoint {
     const { scheduler } = this.#world
     const { deadline } = this.replica
     if (deadline === Infinity || !this.isAlive) return
-    // A little later than the deadline, because a rounding error of a clock with a drift could make the timer fire just
-    // before it.
+    // The timer is set slightly after the deadline. Converting from a drifting clock has rounding errors, which could
+    // otherwise make the timer fire too early.
     const at = Math.max(scheduler.now, this.clock.trueTime(deadline) + TIMER_MS)
     if (at >= this.#timerAt) return
     this.#timerAt = at

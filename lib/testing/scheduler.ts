@@ -1,6 +1,6 @@
 /**
- * Runs events one at a time, in the order of their times, and has the time: a virtual one, or that of a given clock.
- * The caller decides when to run the next event.
+ * Runs events one at a time, in the order of their times. Also provides the current time, which is virtual or comes
+ * from a given clock. The caller decides when to run the next event.
  */
 import { assert } from '../base/assert.js'
 import { Heap } from '../base/heap.js'
@@ -30,7 +30,7 @@ export class Scheduler {
     this.#clock = clock
   }
 
-  /** True time, ms. */
+  /** The simulation's true time in ms, without the drift or offset of any machine's clock. */
   get now(): number {
     return this.#clock === undefined ? this.#now : this.#clock()
   }
@@ -73,7 +73,7 @@ export class Scheduler {
 
   /**
    * Runs the events that are due until `end`. Stops earlier if `isDone`, which is called before each event, returns
-   * true. Returns its last result.
+   * true. Returns the last result of `isDone`.
    */
   async runUntil(end: number, isDone: () => boolean = () => false): Promise<boolean> {
     for (;;) {

@@ -17,13 +17,13 @@ import type { Due } from './scheduler.js'
 import { describeViewInput, line } from './trace.js'
 import type { World } from './world.js'
 
-/** The owner of a View's sessions. The View reports to it what it reports to the replica's handle in production. */
+/** The owner of a View's sessions. It gets the callbacks that the View makes to the replica's handle in production. */
 export interface ViewOwner {
   onStatus(status: ReplicaStatus): void
   onDivergence(zxid: Zxid): void
   /** Called when the replica has stopped and will not start again. */
   onFailure(): void
-  /** Called when the View sends outputs. Those that it returns are delivered. */
+  /** Called when the View sends outputs. Only the outputs that this method returns reach the replica. */
   onOutputs(outputs: readonly ViewOutput[]): readonly ViewOutput[]
 }
 
@@ -155,7 +155,7 @@ export class ViewHost implements ViewPort, Clock {
     })
   }
 
-  /** Ends the thread, but not its process. The replica gets all outputs of the thread before it learns of its end. */
+  /** Ends the thread, but not its process. The replica gets all outputs of the thread before `viewDetached`. */
   end(): void {
     this.kill()
     this.#outputsAt = Math.max(this.#outputsAt, this.#world.now + this.#latencyMs())

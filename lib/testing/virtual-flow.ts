@@ -2,8 +2,8 @@
  * Virtual time. It passes as fast as the machine allows while some code waits, and for some time after that, so that
  * the effects of a fault become visible. Then it stops until `wake`.
  *
- * Between two turns of the event loop only microtasks and ticks run. So code that awaits nothing but the world sees the
- * same order in each run.
+ * Simulated events run in batches, during which Node runs only microtasks and `nextTick` callbacks, no real timers or
+ * I/O. So code that awaits only the simulation sees the same order of events in each run.
  */
 import { EVENTS_PER_TURN, setImmediate, Waits } from './flow.js'
 import type { Flow, FlowOptions } from './flow.js'
@@ -69,8 +69,8 @@ export class VirtualFlow implements Flow {
   }
 
   /**
-   * True if another event must run now. Checks conditions first, so that code that waits for one continues at the
-   * moment when it holds.
+   * True if another event must run now. Checks the conditions of `until` first, so that a caller continues at the exact
+   * virtual time at which its condition becomes true.
    */
   async #isGoingOn(): Promise<boolean> {
     const { scheduler, idleMs } = this.#options
@@ -87,7 +87,7 @@ export class VirtualFlow implements Flow {
     return true
   }
 
-  /** Stops time. The flag is set at once, so that a later `wake` starts time again. */
+  /** Stops time. `#isRunning` is cleared synchronously, so that a later `wake` starts time again. */
   #rest(): false {
     this.#isRunning = false
     return false

@@ -19,7 +19,7 @@ export interface WorldListener {
   stepped(process: Process, input: Input, effects: readonly Effect[]): void
   /** A replica has applied the next txn after `after`. */
   applied(process: Process, after: Zxid, entry: Entry<Txn>): void
-  /** Gives a state in memory. `where` names its owner. */
+  /** Reports the current tree of a replica or View. `where` names that replica or View. */
   state(where: string, tree: Tree): void
   /** A snapshot is complete on a disk. */
   snapshotTaken(process: Process, tail: SnapshotTail): void
@@ -31,7 +31,7 @@ export interface WorldListener {
   viewStarted(view: ViewHost, random: Random): void
   /** A View is about to handle inputs from its replica. */
   viewTaking(view: ViewHost, inputs: readonly ViewInput[]): void
-  /** A View has handled inputs from its replica, and its position has moved. */
+  /** A View has handled inputs from its replica, and its last applied zxid has changed. */
   viewAdvanced(view: ViewHost): void
   viewEnded(view: ViewHost): void
   /** A View or a replica has failed although no fault explains it, which shows a defect. */
@@ -40,7 +40,7 @@ export interface WorldListener {
 
 const nothing = (): void => undefined
 
-/** Ignores all events. An observer that needs only some can spread it and replace those. */
+/** A listener that ignores all events. To handle only some events, spread it and override their methods. */
 export const SILENT: WorldListener = {
   stepped: nothing,
   applied: nothing,

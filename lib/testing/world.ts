@@ -93,7 +93,7 @@ export class World {
     for (const machine of this.machines) machine.isVoter = voterIds.includes(machine.id)
   }
 
-  /** Ids of the first voters. Every replica gets them as an option when it starts. */
+  /** Ids of the initial voters. Every replica gets them as an option when it starts. */
   get firstVoterIds(): number[] {
     return this.machines.slice(0, this.options.size).map(({ id }) => id)
   }
@@ -103,7 +103,7 @@ export class World {
     return this.machines.flatMap(({ process }) => (process === undefined ? [] : [process]))
   }
 
-  /** A separate stream of random numbers. Each user has its own, identified by `name`. */
+  /** Returns a separate stream of random numbers for each `name`. */
   random(name: string): Random {
     return this.#random.fork(name)
   }
@@ -120,8 +120,8 @@ export class World {
   }
 
   /**
-   * Runs the replica of a voter whose own process has ended in the process `host`, without Views. The replica ends with
-   * that process.
+   * Lets the process `host` take over the replica of `machine`, a voter whose own process has ended. The replica has no
+   * Views, and ends when `host` ends.
    */
   adopt(host: Process, machine: Machine): Process {
     return this.#open(machine, host)
@@ -137,13 +137,18 @@ export class World {
     return sharing.length > 0
   }
 
-  /** Closes only that replica, as in a normal shutdown, so that another process can use its database. */
+  /**
+   * Shuts down the machine's replica cleanly, so that another process can use its database. Other replicas in the same
+   * process keep running.
+   */
   close(machine: Machine): void {
     machine.process?.close()
     this.#end(machine, 1)
   }
 
-  /** The machines whose replicas share a process with this one, including itself; none if it has no process. */
+  /**
+   * All machines whose replicas run in the given machine's process, including that machine; empty if it has no process.
+   */
   sharing({ process }: Machine): readonly Machine[] {
     if (process === undefined) return []
     return this.machines.filter((each) => each.process?.host === process.host)

@@ -1,7 +1,7 @@
 /**
  * The writes that one process has given to its disk and that are not finished. They end in order, each after some time.
- * A crash keeps a random number of the first ones. After a failed write nothing more is written, until the disk is
- * loaded again. disk.ts has the contents of the disk.
+ * In a crash, a random prefix of the queue reaches the disk. After a failed write nothing more is written, until the
+ * disk is loaded again. disk.ts has the contents of the disk.
  */
 import { assert } from '../base/assert.js'
 import type { Random } from '../base/random.js'
@@ -55,7 +55,7 @@ export class WriteQueue {
     this.#world.scheduler.at(this.#doneAt, () => this.#end())
   }
 
-  /** Ends all writes because of a crash. A random number of the first ones reaches the disk. */
+  /** Ends all writes because of a crash. A random prefix of the queue reaches the disk. */
   crash(): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -64,7 +64,7 @@ export class WriteQueue {
     this.#pending = []
   }
 
-  /** Ends the oldest write. One such event is planned for each write. */
+  /** Completes the oldest pending write. `push` schedules one call of this method per write. */
   #end(): void {
     if (this.#isOver) return
     const { disk, stalledUntil, trouble } = this.#machine

@@ -10,7 +10,7 @@ export interface ConnectRequest {
   readonly timeoutMs: number
   /** The session to attach; 0 for a new one. */
   readonly sessionId: Long
-  /** `undefined` is null, which some clients send for a new session. */
+  /** `undefined` if the client sent null, as some clients do for a new session. */
   readonly password: Uint8Array | undefined
   /**
    * True if the client accepts a server without a quorum. `undefined` for clients older than ZooKeeper 3.4, which do

@@ -1,8 +1,8 @@
 /**
- * Cuts a stream of bytes into frames. A frame has a length of four bytes, then as many bytes.
+ * Cuts a stream of bytes into frames. A frame is a four-byte length, followed by that many bytes.
  *
- * A client may begin with a four-letter word such as `ruok` and no frame. Such a word is recognized, because it would
- * be a length over every limit.
+ * A client may begin with a four-letter word such as `ruok` instead of a frame. The two cannot be confused: read as a
+ * length, four letters exceed every frame limit.
  */
 import { JuteError } from './jute-error.js'
 
@@ -19,7 +19,7 @@ const LOWER_A = 0x61
 const LOWER_Z = 0x7a
 
 /**
- * One direction of one connection. The owner takes the frames one by one, so it can stop between any two.
+ * Splits the bytes received on one connection into frames. The caller takes them one by one and may pause in between.
  *
  * A frame that arrived in one chunk is returned without a copy. One that arrived in several chunks is copied once or
  * twice. The memory depends on the number of received bytes, not on the length in the header.

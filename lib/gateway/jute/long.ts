@@ -1,6 +1,6 @@
 /**
  * 64-bit integers of the protocol: session ids, zxids and times. The values of this project fit into a JavaScript
- * number. Other servers use all 64 bits.
+ * number. Apache ZooKeeper servers use all 64 bits.
  */
 
 /**

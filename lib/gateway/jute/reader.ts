@@ -2,8 +2,8 @@
  * Reads the fields of one frame in ZooKeeper's encoding (jute). It is big-endian and has no tags. A field of variable
  * length begins with its length.
  *
- * The input may be anything. The result is always a value or a JuteError, and the memory is at most a small multiple of
- * the frame.
+ * The input is untrusted. Every read returns a value or throws a JuteError. Memory use is at most a small multiple of
+ * the frame's size.
  */
 import { JuteError } from './jute-error.js'
 import type { Long } from './long.js'
@@ -40,11 +40,11 @@ export class JuteReader {
     const byte = this.#bytes[this.#advance(1)]
     if (byte === 0) return false
     if (byte === 1) return true
-    throw new JuteError('BAD_VALUE', `a boolean of ${byte}`)
+    throw new JuteError('BAD_VALUE', `a boolean must be 0 or 1, not ${byte}`)
   }
 
   /**
-   * Returns a part of the frame without a copy. Copy it to keep it for long.
+   * Returns a part of the frame without a copy. A caller that keeps the bytes should copy them.
    *
    * @returns `undefined` for null.
    */
@@ -77,15 +77,15 @@ export class JuteReader {
   }
 
   /**
-   * @param itemBytesMin The smallest size of an item in bytes. With it, the number of items is checked before they are
-   *   read.
+   * @param itemBytesMin The smallest size of an item in bytes. It is used to reject an item count that cannot fit in
+   *   the frame.
    * @returns The items. The list is empty for null.
    */
   vector<T>(itemBytesMin: number, readItem: (reader: JuteReader) => T): T[] {
     const count = this.int()
     if (count === -1) return []
     if (count < 0 || count * itemBytesMin > this.rest) {
-      throw new JuteError('BAD_LENGTH', `a vector of ${count} where ${this.rest} bytes are left`)
+      throw new JuteError('BAD_LENGTH', `invalid item count ${count}: ${this.rest} bytes are left`)
     }
     const items: T[] = []
     for (let index = 0; index < count; index++) items.push(readItem(this))
@@ -111,7 +111,7 @@ export class JuteReader {
   }
 
   /**
-   * Moves behind the next field.
+   * Advances past the next field.
    *
    * @returns The offset at which the field begins.
    */

@@ -4,7 +4,7 @@ import type { Long } from './long.js'
 import type { JuteReader } from './reader.js'
 import type { JuteWriter } from './writer.js'
 
-/** The same fields as in the Stat of a session, but with the 64-bit numbers of other servers. */
+/** A Stat as it is sent on the wire. The 64-bit fields are `Long`, because Apache ZooKeeper may use all 64 bits. */
 export interface WireStat {
   readonly czxid: Long
   readonly mzxid: Long
@@ -33,7 +33,7 @@ export interface WireIdentity {
   readonly user: string
 }
 
-/** The header before each operation of a multi and before each of its results, and at the end of both. */
+/** The header before each operation or result of a multi. A header with `done` set ends the list. */
 export interface MultiHeader {
   readonly type: number
   readonly done: boolean

@@ -89,8 +89,8 @@ export type ReplyBodyOf<Kind extends RequestKind> = Kind extends BodyKind
   : undefined
 
 /**
- * One reply. It has no body if the kind of request has none, or if `err` is not 0. Only the reply to a SASL request
- * always has a body.
+ * One reply. It has no body if the kind of request has none, or if `err` is not 0. The exception is a SASL reply, which
+ * has a body even for an error.
  */
 export interface Reply extends ReplyHeader {
   readonly body: ReplyBody | undefined

@@ -110,7 +110,7 @@ export interface ReconfigRequest {
   readonly curConfigId: Long
 }
 
-/** A request with an opcode that a client may not send alone. */
+/** A request whose opcode is unknown, or is valid only inside a multi. */
 export interface UnknownRequest {
   readonly kind: 'unknown'
   readonly opcode: number
@@ -373,7 +373,7 @@ function writeReconfig(writer: JuteWriter, request: ReconfigRequest): void {
   writer.long(request.curConfigId)
 }
 
-/** Makes a union with one member for each kind. Some of the types above have several kinds. */
+/** Splits a request type whose `kind` is a union into one type per kind, and keeps only the kinds in `Kind`. */
 type Each<Record, Kind> = Record extends { readonly kind: infer Own }
   ? Own & Kind extends infer One
     ? One extends Own & Kind
