@@ -81,8 +81,8 @@ function changesOf(
   const joining = partsOf(isWhole ? newMembers : joiningServers).map(parseVoter)
   const voters = joining.filter((voter) => voter !== undefined)
   if (voters.length < joining.length) return []
-  // Voters are removed from the highest id down, because an ensemble whose replicas share one directory can remove only
-  // the voter with the highest id.
+  // With `newMembers`, voters are removed from the highest id down, because an ensemble whose replicas share one
+  // directory can remove only the voter with the highest id.
   const leaving = isWhole
     ? voterIds.filter((id) => voters.every((voter) => voter.id !== id)).toReversed()
     : partsOf(leavingServers).map((text) => (/^\d{1,5}$/.test(text) ? Number(text) : 0))
