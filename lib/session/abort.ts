@@ -1,6 +1,6 @@
 /**
- * Registers one listener per `AbortSignal` for all callbacks that wait for it. An application may pass one signal to
- * thousands of writes, and Node.js warns of a leak when a signal has more than ten listeners.
+ * Registers one listener per `AbortSignal` and shares it among all callbacks for that signal. An application may pass
+ * one signal to thousands of writes, and Node.js warns of a leak when a signal has more than ten listeners.
  */
 
 interface AbortCallbacks {

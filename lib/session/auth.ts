@@ -69,8 +69,8 @@ export function withProof(
   const proof = typeof auth === 'string' ? Buffer.from(auth) : auth
   // The error does not describe the value, because it contains a password.
   if (!isBytes(proof)) throw badArguments('the proof of an identity must be a string or bytes')
-  // Without a colon, ZooKeeper uses the text as the user's name and as the password. More likely the application has
-  // forgotten the name, so this is an error here.
+  // Without a colon, ZooKeeper uses the text as the user's name and as the password. Here a missing colon is an error,
+  // because the application has probably forgotten the name.
   const isNamed = scheme !== 'digest' || proof.includes(COLON)
   const proved = isNamed ? authenticate(scheme, proof, superDigest) : undefined
   if (proved === undefined) {

@@ -5,7 +5,7 @@ import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { badArguments, checkOptions, checkSignal, describe } from './arguments.js'
 import type { ReplicaHandle } from './handle.js'
 
-/** The directory of each replica's files. The code that makes a handle registers it. */
+/** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
 const directories = new WeakMap<ReplicaHandle, string>()
 
 export function bindDirectory(replica: ReplicaHandle, dir: string): void {

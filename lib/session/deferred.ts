@@ -7,7 +7,7 @@
  */
 import { onAbort } from './abort.js'
 
-/** Its methods are called right before a promise settles. */
+/** Hooks for tracing, called right before a promise settles. */
 export interface Settling {
   resolved(value: unknown): void
   rejected(error: unknown): void
@@ -20,7 +20,7 @@ export class Deferred<T> {
   readonly #stopListening: (() => void) | undefined
   readonly #settling: Settling | undefined
 
-  /** @param whenAborted Called at most once, when the signal is aborted while the promise is open. */
+  /** @param whenAborted Called at most once, when the signal is aborted while the promise is pending. */
   constructor(signal?: AbortSignal, whenAborted?: (reason: unknown) => void, settling?: Settling) {
     this.#settling = settling
     this.promise = new Promise((resolve, reject) => {
@@ -80,8 +80,8 @@ export function rejection(error: unknown, settling?: Settling): Promise<never> {
 }
 
 /**
- * Turns a thrown error into a rejection. Returns the very promise of `call` and no derived one, so that marking that
- * promise as handled has an effect for the application.
+ * Turns a thrown error into a rejection. Returns the promise of `call` unwrapped: `rejectQuietly` may mark that promise
+ * as handled, and a wrapping promise would still cause an unhandled rejection.
  */
 export function attempt<T>(call: () => Promise<T>): Promise<T> {
   try {

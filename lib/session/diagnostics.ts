@@ -19,7 +19,7 @@ export interface RequestContext {
   readonly operation: string
   /** `undefined` for operations without a path: 'multi', 'sync'. */
   readonly path: string | undefined
-  /** Id of the session; 0 until the session is committed, which is possible only with the option `readOnly`. */
+  /** Id of the session; 0 if the request is made before the session is committed, which only `readOnly` allows. */
   readonly session: SessionId
   /**
    * For a write: the zxid of the txn that decided it, also if the write failed. For a read: the zxid of the state that
@@ -32,7 +32,7 @@ export interface RequestContext {
   error?: unknown
 }
 
-/** The events of one request. Only subscribers that were present at its start get the later ones. */
+/** Publishes the events of one request. A request is traced only if the channel had a subscriber when it started. */
 export class RequestTrace {
   readonly #context: RequestContext
   #hasReturned = false
@@ -90,7 +90,7 @@ export function contextOf(body: RequestBody, session: SessionId): RequestContext
   return { operation, path: 'path' in body ? body.path : undefined, session }
 }
 
-/** Calls `call` for a new request, and publishes the events of that request. */
+/** Calls `request` with a new trace, and publishes the events of that request. */
 export function traced<T>(
   context: RequestContext,
   request: (trace: RequestTrace) => Promise<T>,

@@ -7,7 +7,7 @@ import type { Session } from './session.js'
 
 /**
  * `lastZxid`, `digest` and the fields from `sessions` to `bytes` describe the state in this thread at this moment, and
- * belong together. The other fields come from the replica's last report, which was made at `at`.
+ * are consistent with each other. The other fields come from the replica's last report, which was made at `at`.
  */
 export interface Status {
   /** 0 until the replica's first report. */
@@ -21,7 +21,7 @@ export interface Status {
   readonly voter: boolean
   /** Ids of all voters, ascending. */
   readonly voters: readonly number[]
-  /** Ids of the members with a link that is up, ascending, without this one. */
+  /** Ids of the members with a link that is up, ascending, excluding this replica. */
   readonly connected: readonly number[]
   /**
    * All voters and all other members with a link, this one included, ascending by id. Only the leader knows `state`,
@@ -65,7 +65,7 @@ export interface SessionOptions {
    * actual value.
    */
   readonly timeout?: number | undefined
-  /** Ends the waiting for the session; has no effect afterwards. */
+  /** Aborts the wait for the session. Has no effect once the session is open. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -132,7 +132,7 @@ export interface Reconfiguration {
   readonly remove?: readonly number[] | undefined
   /** How long to wait, in ms, until the new members are in sync. Default: 30,000. */
   readonly timeout?: number | undefined
-  /** Ends the waiting. A change that was sent may still take effect. */
+  /** Aborts the wait. A change that was sent may still take effect. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -153,8 +153,8 @@ export interface ReplicaHandle {
    * changes before the refused one have taken effect.
    *
    * @throws ZooKeeperError `NEW_CONFIG_NO_QUORUM` if a new member, or a majority of the new voters, is not in sync;
-   *   `RECONFIG_DISABLED` for other changes of a shared directory than its `size`, and if a member runs a release that
-   *   does not know such changes.
+   *   `RECONFIG_DISABLED` if `add` or `remove` is used on a shared directory, or if a member runs a release that does
+   *   not support reconfiguration.
    */
   reconfigure(change: Reconfiguration): Promise<readonly Voter[]>
   /** Ends the replica and all its sessions. In an attached thread: ends only that thread's sessions. */

@@ -33,7 +33,7 @@ export class Heartbeats {
 
   /**
    * Requests a heartbeat before the next interval, for example for a new session. `tickIfDue` sends one heartbeat for
-   * all these requests.
+   * any number of these calls.
    */
   sendSoon(): void {
     this.#isDue = true

@@ -1,6 +1,6 @@
 /**
- * Reads the files of a replica that is not running, for tools. The znodes look as in a session. ACLs are not checked,
- * because access to the files gives access to all data.
+ * Reads the files of a replica that is not running, for tools. Znodes have the same form as in a session's reads. ACLs
+ * are not checked, because access to the files gives access to all data.
  */
 import { inspectDirectory, recoverState } from '../host/inspect.js'
 import type { DatabaseInspection, InspectOptions } from '../host/inspect.js'
@@ -14,7 +14,7 @@ import { badArguments } from './arguments.js'
 /**
  * Inspects all databases of a directory. The result is ordered by id.
  *
- * @throws ZooKeeperError STORAGE if there is none.
+ * @throws ZooKeeperError STORAGE if the directory has no database.
  */
 export function inspect(
   dir: string,
@@ -54,7 +54,7 @@ export interface StoredState {
 /**
  * Reads the state of the replica `id`, or of the one with the newest log.
  *
- * @throws ZooKeeperError SLOT_TAKEN if a living process holds it, DAMAGED, STORAGE.
+ * @throws ZooKeeperError SLOT_TAKEN if a running process has the database open; DAMAGED; STORAGE.
  */
 export async function readState(dir: string, id?: number): Promise<StoredState> {
   const { id: found, path, tree, decided } = await recoverState(dir, id)

@@ -1,6 +1,6 @@
 /**
- * The options of `join` and their checks. A process passes one kind of options to start a replica. A thread passes
- * another kind to attach to the replica of its process.
+ * The options of `join` and their checks. A process passes `JoinOptions` to start a replica. A thread passes
+ * `AttachOptions` to attach to the replica of its process.
  */
 import type { MessagePort } from 'node:worker_threads'
 import { isBytes } from '../base/kind.js'
@@ -44,8 +44,8 @@ export interface JoinOptions {
   /** Resolve as soon as local state is recovered, and answer reads without a leader. */
   readonly readOnly?: boolean | undefined
   /**
-   * `super:<base64>`, like ZooKeeper's property of that name. A session that adds `digest` with this user and
-   * its password may do everything. It is not part of the ensemble's state: each member has its own value, or
+   * `super:<base64>`, like ZooKeeper's property of that name. A session that adds `digest` with this user and its
+   * password may do everything. This option is not part of the ensemble's state: each member has its own value, or
    * none.
    */
   readonly superDigest?: string | undefined
@@ -92,7 +92,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly dir: string
   readonly ensemble: Ensemble
   readonly secret: Uint8Array | undefined
-  /** Checked later, because the check reads files and loads `node:tls`. */
+  /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
   readonly tls: unknown
   readonly insecure: boolean
 }
@@ -192,8 +192,8 @@ function checkSecret(secret: unknown): Uint8Array | undefined {
   if (secret === undefined) return undefined
   const bytes = typeof secret === 'string' ? Buffer.from(secret) : secret
   if (isBytes(bytes) && bytes.length > 0) return new Uint8Array(bytes)
-  // An empty value often comes from an environment variable that is not set. It must not silently turn off the
-  // protection.
+  // An empty value often comes from an environment variable that is not set. Such a mistake must not silently turn off
+  // authentication.
   throw badArguments("option 'secret' must be a non-empty string or Uint8Array")
 }
 

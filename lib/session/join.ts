@@ -25,7 +25,7 @@ import type {
 import type { OpenReplica } from './open-replica-handle.js'
 import type { Session } from './session.js'
 
-/** If a replica waits longer than this, a warning names the missing members. */
+/** If `join` waits longer than this for its session, a warning names the missing members. */
 const WARN_AFTER_MS = 3000
 
 /**
@@ -41,8 +41,8 @@ export interface ReplicaMessage {
 }
 
 /**
- * Options for this package only. Tests use them to make rare events frequent. `vivarium serve` uses them to check
- * containers as rarely as ZooKeeper does.
+ * Options for this package only. Tests use them to make rare events frequent. `vivarium serve` uses them to look for
+ * empty container znodes at ZooKeeper's longer interval.
  */
 export type JoinInternals = Partial<Pick<ThreadOptions, 'bounds' | 'timing'>>
 
@@ -103,8 +103,8 @@ async function checkMemberTls(options: unknown): Promise<CheckedTls | undefined>
 }
 
 /**
- * @returns `undefined` if the requested slot became free while this replica used another one. The caller then opens a
- *   replica again, to get that slot.
+ * @returns `undefined` if another process held the requested replica id and has now released it. The caller then calls
+ *   `open` again, to get that id.
  */
 async function open(
   checked: CheckedJoin & { readonly tls: CheckedTls | undefined },
@@ -145,8 +145,8 @@ async function attach(checked: CheckedAttach): Promise<Session> {
 }
 
 /**
- * Warns if the ensemble has other voters than the options. They were changed by `replica.reconfigure`, or are being
- * changed, or the options are wrong.
+ * Warns if the ensemble's voters do not match the option `size` or `peers`. Either `replica.reconfigure` has changed or
+ * is changing the voters, or the option is wrong.
  */
 function warnOfOtherVoters({ replica }: Session, dir: string, ensemble: Ensemble): void {
   const message = differenceOf(replica.status().voters, dir, ensemble)

@@ -5,8 +5,9 @@
  * *after* this View sent that heartbeat. So at `send time + timeout` by the clock of this thread, the leader has not
  * expired the session yet. The lease ends earlier than that by a margin.
  *
- * The machine may be suspended, and the monotonic clock may stand still meanwhile. This shows when the wall clock has
- * gained on the monotonic clock. The lease is then void until the next confirmation.
+ * The machine may be suspended, and the monotonic clock may stand still meanwhile. The lease detects a suspension when
+ * the wall clock has advanced further than the monotonic clock, by more than the margin. The lease is then void until
+ * the next confirmation.
  */
 import { assert } from '../base/assert.js'
 import { SESSION_TIMEOUT_MS_LIMIT } from '../base/limits.js'
@@ -34,8 +35,8 @@ export interface Moment {
 
 /**
  * The time by which a lease ends before its session: a tenth of the timeout, limited to the range from 50 to 1000 ms
- * and to half of the timeout. It covers one round of pings and the drift between two monotonic clocks. For long
- * timeouts the drift is more than a second, and so is the margin.
+ * and to half of the timeout. It covers one round of pings and the drift between two monotonic clocks. For timeouts
+ * above 50 s the drift can exceed 1000 ms, so the margin is then `DRIFT_MAX` times the timeout.
  */
 export function leaseMarginMs(timeoutMs: number): number {
   const marginMs = Math.min(Math.max(timeoutMs / 10, MARGIN_MS_MIN), MARGIN_MS_MAX, timeoutMs / 2)

@@ -44,7 +44,7 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
   /**
    * Calls the listeners that are registered when `emit` is called, in the order of registration.
    *
-   * @returns true if there was one.
+   * @returns true if the event had at least one listener.
    */
   emit<Name extends keyof Events & string>(name: Name, ...args: Parameters<Events[Name]>): boolean {
     const entries = this.#of(name)

@@ -20,7 +20,10 @@ export type LiveStatus = StatusAnswer
 export interface LiveState {
   /** Id of the replica that is read. */
   readonly id: number
-  /** The number of voting slots of the directory; `undefined` if the directory belongs to a listed member. */
+  /**
+   * The number of voting slots of the directory; `undefined` if the directory belongs to a member configured with
+   * `peers`.
+   */
   size(): number | undefined
   /** The status of each replica that answers, ascending by id. */
   statuses(): Promise<readonly LiveStatus[]>

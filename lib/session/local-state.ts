@@ -24,7 +24,7 @@ export class LocalState {
   readonly watches: WatchTable<Watcher> = new WatchTable<Watcher>()
   /** The snapshot being loaded. */
   #next: Tree | undefined
-  /** False after znodes that do not fit the snapshot being loaded. */
+  /** False once a batch of znodes could not be loaded into `#next`. */
   #isNextSound = true
 
   /** @returns `undefined` if the result differs from the leader's state. Then this state must not be read any more. */
@@ -59,8 +59,8 @@ export class LocalState {
   }
 
   /**
-   * A replica gives the snapshot from its disk before it has checked it. If the znodes make no tree, the old state stays, and
-   * another snapshot follows.
+   * Adds znodes to the snapshot being loaded. The replica sends the snapshot from its disk before verifying it. If the
+   * znodes do not form a valid tree, the old state stays, and another snapshot follows.
    */
   loadSnapshot(nodes: readonly ZnodeRecord[]): void {
     assert(this.#next !== undefined, 'a snapshot has begun')
@@ -102,7 +102,7 @@ export class LocalState {
 
 /**
  * The changes that a txn makes, without applying it. An ACL decides which sessions get the events. For a new znode it
- * is the ACL in the txn. For others it is the ACL in `tree`, the last correct state.
+ * is the ACL in the txn. For an existing znode it is the ACL in `tree`, the last correct state.
  */
 function changesOf(tree: Tree, body: TxnBody): Change[] {
   switch (body.kind) {

@@ -1,5 +1,5 @@
 /**
- * The function `queueMicrotask` as it was at import. Tests may replace the globals of their process by fake timers, and
- * the sessions must continue then.
+ * The original `queueMicrotask`, saved at import. Sessions must keep working when an application's tests replace the
+ * global with fake timers.
  */
 export const microtask: (run: () => void) => void = queueMicrotask

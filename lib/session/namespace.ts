@@ -16,7 +16,7 @@ import { SESSION_EVENTS } from './session-events.js'
 import type { SessionEvents } from './session-events.js'
 import type { WatchOwner, SessionWatches } from './session-watches.js'
 
-/** A request of the application. The end of the session is excluded, because only `close` may request it. */
+/** A request of the application. `closeSession` is excluded, because only `close` may request it. */
 export type SubmittedBody = Exclude<RequestBody, { readonly kind: 'closeSession' }>
 
 export class Namespace implements WatchOwner {
@@ -49,8 +49,8 @@ export class Namespace implements WatchOwner {
   }
 
   /**
-   * Converts the application's path to a path of the tree. The path is checked before the prefix is added, so that no
-   * name leads out of a namespace.
+   * Converts a path relative to the namespace to the full path in the tree. The path is checked before the prefix is
+   * added, so that no name leads out of a namespace.
    *
    * @param sequential The leader will append a number: a trailing slash is valid, and `/` means a child of the root.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or too long together with the prefix.
@@ -63,7 +63,7 @@ export class Namespace implements WatchOwner {
     return entered
   }
 
-  /** Converts a path of the tree to the application's. */
+  /** Converts a full path in the tree to a path relative to the namespace. */
   toClientPath(path: string): string {
     if (this.prefix === '') return path
     return path.length === this.prefix.length ? '/' : path.slice(this.prefix.length)
@@ -79,7 +79,7 @@ export class Namespace implements WatchOwner {
     if (refusal !== undefined) throw refusalError(refusal)
   }
 
-  /** Submits a request with paths of the tree. `convert` must convert the paths in the result. */
+  /** Submits a request whose paths include the namespace prefix. `convert` must strip the prefix from the result. */
   submit<T>(
     body: SubmittedBody,
     signal: AbortSignal | undefined,

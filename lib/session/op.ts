@@ -81,8 +81,8 @@ export interface OpBuilders {
   /** Succeeds if the znode exists and has that version; −1 matches any version. */
   check(path: string, version?: number): CheckOp
   /**
-   * For a multiRead. Needed because TypeScript would otherwise infer any encoding for a `getData` without one in a list
-   * of reads.
+   * For a multiRead. Without this overload, TypeScript would not infer 'buffer' for a `getData` that has no `encoding`
+   * and stands in a list of reads.
    */
   getData(path: string, options?: { readonly encoding?: undefined }): GetDataOp<'buffer'>
   /** For a multiRead. */

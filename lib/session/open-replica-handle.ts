@@ -46,7 +46,10 @@ export class OpenReplica implements ReplicaHandle {
   readonly #onEnd: () => void
   readonly #thread: ThreadEnd
   readonly #view: View
-  /** Aborted when the requested slot became free before this replica served anything. */
+  /**
+   * Aborted if another process held the requested replica id and released it before this replica began to serve. `join`
+   * then starts the replica again with that id.
+   */
   readonly vacancy: AbortSignal
   #closing: Promise<void> | undefined
 
@@ -154,7 +157,7 @@ function viewPortOf(thread: ThreadEnd, port: ThreadPort): ViewPort {
         try {
           inputs = decodeViewInputs(batch)
         } catch (error) {
-          // A wrong message is reported to the thread, because an error must not be thrown into the application.
+          // Throwing here would reach the application, so `thread.reject` reports the undecodable batch as a failure.
           return thread.reject(error)
         }
         handler(inputs)

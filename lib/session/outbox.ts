@@ -24,7 +24,7 @@ export class Outbox {
 
   /**
    * @param collect Called at the end of each turn, to add outputs.
-   * @param onError Called with errors of sending, because a microtask must not throw into the application.
+   * @param onError Receives any error that a flush throws, because a microtask must not throw into the application.
    */
   constructor(
     port: ViewPort,
@@ -62,8 +62,8 @@ export class Outbox {
   }
 
   /**
-   * Sends the outputs in a microtask. Code that awaits a promise settled in this turn runs before it, so its new
-   * requests are sent too.
+   * Sends the outputs in a microtask. Code that awaits a promise settled in this turn runs before that microtask, so
+   * the requests that the code makes are sent too.
    */
   flushLater(): void {
     if (this.#isScheduled || this.#stopped) return
@@ -74,7 +74,7 @@ export class Outbox {
   flush(): void {
     if (this.#stopped) return
     try {
-      // The flag prevents another microtask for outputs that `#collect` adds, because they are sent now.
+      // Keeps `#collect` from scheduling another flush: the outputs that it adds are sent right below.
       this.#isScheduled = true
       this.#collect(this)
       this.#isScheduled = false

@@ -37,9 +37,9 @@ const REFUSALS: Partial<Record<ErrorCode, string>> = {
   BAD_ARGUMENTS: 'the last voter cannot be removed',
   BAD_VERSION: 'the voters have changed meanwhile',
   NEW_CONFIG_NO_QUORUM:
-    'no member with that id and address, or no majority of the new list of voters, is connected and in sync',
+    'the new member (with that id and address) and a majority of the new voters must be connected and in sync',
   RECONFIG_DISABLED:
-    'a shared directory only changes its `size`, or a connected member runs a release that does not know such changes',
+    'only `size` can be changed in a shared directory, or a connected member runs a release without reconfiguration',
   RECONFIG_IN_PROGRESS: 'another change of the voters is not decided yet',
 }
 
@@ -55,7 +55,7 @@ const NAMES: Partial<Record<RequestBody['kind'], string>> = { setAcl: 'setACL' }
 /**
  * Returns the error of a refused request. For a multi, the error contains one result per operation.
  *
- * @param toClientPath Converts a path of the tree to the application's name.
+ * @param toClientPath Removes the namespace prefix from a path.
  */
 export function requestError(
   body: RequestBody,
@@ -99,7 +99,7 @@ function operationFailure(at: number, code: TxnErrorCode, index: number): Operat
   return { kind: 'error', code: shown, errno: ERRNO[shown] }
 }
 
-/** Converts paths of the tree to the application's names. */
+/** Removes the namespace prefix from paths. */
 type Names = Pick<WatchOwner, 'toClientPath'>
 
 export interface Created {
@@ -126,7 +126,7 @@ export function statFrom(result: OutcomeResult): Stat {
   throw new InvariantError('the outcome of a setData or setACL has a stat')
 }
 
-/** Copies the results, because the session table contains the originals. */
+/** Copies the results, so that the application cannot change the originals in the replicated session table. */
 export function resultsFrom(names: Names): (result: OutcomeResult) => OperationResult[] {
   return (result) => {
     if (result.kind !== 'multi') throw new InvariantError('the outcome of a multi has results')

@@ -1,6 +1,6 @@
 /**
- * The sessions that callers of this View have requested and that do not belong to it yet. A request either creates a
- * session or attaches an existing remote one.
+ * The sessions that callers of this View have requested but that are not open yet. A request either creates a session
+ * or attaches an existing remote one.
  *
  * Each request has a number that is unique in the View. The txn and the session table of a snapshot contain this
  * number, so the View recognizes its new session in both.
@@ -33,7 +33,7 @@ export interface PendingSession {
 }
 
 interface TrackedSession extends PendingSession {
-  /** The time at which the request was sent; `undefined` before. */
+  /** The time at which the request was sent; `undefined` while it is unsent. */
   sent: Moment | undefined
   /** The caller has given up after the request was sent: close the session as soon as it exists. */
   abandoned: boolean
@@ -88,7 +88,7 @@ export class PendingSessions {
     return requests
   }
 
-  /** The requests that were sent are lost. Sends them again, except those whose caller has given up. */
+  /** Marks all requests as unsent, because the replica has lost them. Drops a request if its caller has given up. */
   resend(): void {
     for (const [number, session] of this.#sessions) {
       if (session.abandoned) this.#sessions.delete(number)
@@ -124,7 +124,7 @@ export class PendingSessions {
     return [...this.#sessions.values()].flatMap(({ attach }) => attach ?? [])
   }
 
-  /** Resolves the requests for new sessions of the application before these are committed, for `readOnly`. */
+  /** For `readOnly`: gives the application its new sessions before they are committed. Skips remote sessions. */
   answerAll(): void {
     for (const { caller, password, attach } of this.#sessions.values()) {
       if (password === undefined && attach === undefined) caller.resolve()

@@ -1,6 +1,6 @@
 /**
- * Reads a tree in memory, with ZooKeeper's checks in their order. These functions know no watches, states of sessions
- * or namespaces.
+ * Reads a tree in memory, with the same checks in the same order as ZooKeeper. These functions do not handle watches,
+ * session states or namespaces.
  *
  * @see org.apache.zookeeper.server.FinalRequestProcessor
  */
@@ -16,12 +16,12 @@ import type { Tree } from '../tree/tree.js'
 import type { Znode } from '../tree/znode.js'
 
 type Auth = readonly Identity[]
-/** The data of a znode, and the object under which its decoded forms are cached. */
+/** The data of a znode, and the cache of that data decoded as text and JSON. */
 export type Content = Pick<Znode, 'data' | 'decoded'>
 
 const NO_CHILDREN: ReadonlySet<string> = new Set()
 
-// In the functions below, `shown` is the path for error messages: the application's name of it.
+// In the functions below, `shown` is the path for error messages: the path as the application passed it.
 
 /**
  * @returns `undefined` if the znode does not exist.
@@ -59,7 +59,7 @@ export function dataOf(
 }
 
 /**
- * Returns the names of the children in a new array. Their order is that in which this replica created the znodes.
+ * Returns the names of the children in a new array, in the order in which this replica created the znodes.
  *
  * @throws ZooKeeperError `NO_NODE`, then `NO_AUTH`.
  */
@@ -105,8 +105,8 @@ export function ephemeralsOf(tree: Tree, session: SessionId, prefix: string): st
 }
 
 /**
- * Returns the number of znodes in the subtree, without its root. Requires READ on the root only. The time is
- * proportional to that number.
+ * Returns the number of znodes in the subtree, without its root. Requires READ on the root only. Takes time linear in
+ * the size of the subtree.
  *
  * @throws ZooKeeperError `NO_NODE`, then `NO_AUTH`.
  */
@@ -174,7 +174,7 @@ function existing(tree: Tree, path: string, shown: string): Znode {
   throw new ZooKeeperError('NO_NODE', `no znode ${shown}`, { path: shown })
 }
 
-/** Most znodes have the open ACL, one shared object, so its entries need no check. */
+/** Most znodes share the object `OPEN_ACL`, so a comparison by identity usually avoids checking the ACL entries. */
 export function mayRead(znode: Znode, auth: Auth): boolean {
   return znode.acl === OPEN_ACL || mayDo(znode.acl, PERMS.READ, auth)
 }

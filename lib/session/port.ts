@@ -17,7 +17,7 @@ export interface ViewPort {
   close(): void
 }
 
-/** A timer of the clock that returned it. Other code does not look into it. */
+/** An opaque handle from `Clock.setTimer`. Only the same clock can interpret it. */
 export type TimerHandle = unknown
 
 export interface Clock {

@@ -70,7 +70,7 @@ export function getQuota(namespace: Namespace, path: string): () => Quota | unde
   }
 }
 
-/** @throws ZooKeeperError `NO_NODE` if there is none. */
+/** @throws ZooKeeperError `NO_NODE` if the znode has no quota. */
 export async function removeQuota(
   namespace: Namespace,
   path: string,
@@ -86,10 +86,10 @@ export async function removeQuota(
 }
 
 /**
- * Plans the operations from the present state and sends them. Repeats both after a concurrent change. The txn of that
- * change comes before the failed multi, so the next plan includes it.
+ * Calls `plan` on the local tree and sends the operations as one multi. Tries again if a concurrent change of quotas
+ * makes the multi fail. That change is applied here before the failure is reported, so the next plan sees it.
  *
- * @throws ZooKeeperError of the plan's first operation, for any error but a concurrent change.
+ * @throws ZooKeeperError with the code of the failed operation, unless a concurrent change caused the failure.
  */
 async function commit(
   { core }: Namespace,
@@ -139,14 +139,15 @@ function settingOf(tree: Tree, at: string, given: QuotaLimits): Operation[] {
   if (tree.get(path) === undefined) operations.push(create(path, data))
   else operations.push({ kind: 'setData', path, data, version: -1 })
   const stats = tree.get(statsPath(at))
-  // The znode has no data. This marks a quota that applies to all sessions (isSetBySession in tree/quotas.ts).
+  // A stats znode without data marks the quota as binding even for clients with the `QUOTA_EXEMPT` identity
+  // (isSetBySession in tree/quotas.ts).
   if (stats === undefined) operations.push(create(statsPath(at), undefined))
   else if (stats.data !== undefined)
     operations.push({ kind: 'setData', path: statsPath(at), data: undefined, version: -1 })
   return operations
 }
 
-/** Deletes the quota, and its parents if no other quota needs them. */
+/** Returns the operations that delete the quota's znodes, and any ancestors below `/zookeeper/quota` left empty. */
 function removalOf(tree: Tree, at: string): Operation[] {
   const operations: Operation[] = [remove(limitsPath(at))]
   if (tree.get(statsPath(at)) !== undefined) operations.push(remove(statsPath(at)))

@@ -47,7 +47,7 @@ export type ReadResults<Reads extends readonly ReadOp[]> = {
   -readonly [Index in keyof Reads]: ReadResult<Reads[Index]>
 }
 
-/** The path of a read in the tree, the application's name of it for error messages, and the reader's identities. */
+/** The target of a read. `at`: full path in the tree. `shown`: path for errors. `auth`: the reader's identities. */
 export interface Place {
   readonly at: string
   readonly shown: string
@@ -81,7 +81,10 @@ export function isPlain(tree: Tree, path: string, znode: Znode | undefined): zno
   return znode !== undefined && znode.acl === OPEN_ACL && quotaStatsData(tree, path) === undefined
 }
 
-/** The znode, if an asynchronous read of it needs no waiting, tracing, prefix or permission. */
+/**
+ * The fast path of asynchronous reads. Returns the znode if the read needs no waiting, tracing, namespace prefix, ACL
+ * check or quota usage; `undefined` if the caller must take the normal path.
+ */
 export function plainZnode({ core, prefix }: Namespace, path: string): Znode | undefined {
   if (prefix !== '' || !core.readsAtOnce) return undefined
   const { tree } = core.localState
@@ -101,7 +104,7 @@ export function checkSyncRead(
   options.signal?.throwIfAborted()
 }
 
-/** Returns the place of an asynchronous read, with the session's identities at the time of the call. */
+/** Returns the `Place` of an asynchronous read, with the session's identities at the time of the call. */
 export function placeOf(namespace: Namespace, path: string): Place {
   return { at: namespace.toTreePath(path), shown: path, auth: namespace.core.auth }
 }
@@ -170,7 +173,7 @@ export function multiRead<const Reads extends readonly ReadOp[]>(
   if (!Array.isArray(reads)) throw badArguments(`reads must be an array, not ${describe(reads)}`)
   checkCount(reads.length)
   const evaluations = reads.map((read: ReadOp | undefined) => evaluation(namespace, read))
-  // Each result has the type of its read.
+  // The cast is safe: `map` keeps the order, so each result has the type of the read at its index.
   return () => evaluations.map((evaluate) => evaluate()) as ReadResults<Reads>
 }
 

@@ -41,7 +41,7 @@ const TEMPORARY: ReadonlySet<string> = new Set([
   'CONNECTION_LOSS',
 ])
 
-/** The sizes that the running calls want, for each thread. It hosts the slots of the greatest. */
+/** The target sizes of the `resize` calls in progress, per replica thread. `thread.grow` gets the largest size. */
 const wantedSizes = new WeakMap<object, number[]>()
 
 type Change = (body: ReconfigureOperation) => Promise<readonly Voter[]>
@@ -169,7 +169,7 @@ function ask(
 ): Promise<readonly Voter[]> {
   const answer = new Deferred<readonly Voter[]>(signal, (reason) => answer.reject(reason))
   const onEnd = (reason: RemoteEnd): void => {
-    const message = `the session of the change has ended (${reason}): check the voters, or repeat the change`
+    const message = `the session that requested the change has ended (${reason}): check the voters, or repeat the change`
     answer.reject(new ZooKeeperError('OUTCOME_UNKNOWN', message))
   }
   const request = (session: RemoteSession): void => {

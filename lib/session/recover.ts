@@ -80,7 +80,7 @@ function exchange(dir: string, fresh: string, id: number, voter: number): string
   markIncomplete(dir, [voter])
   for (const name of databaseFilesIn(dir)) renameSync(join(dir, name), join(former, name))
   for (const name of databaseFilesIn(fresh)) renameSync(join(fresh, name), join(dir, name))
-  // The former sizes are recorded, because processes may still be started with them.
+  // Processes may still be configured with a `size` from before the recovery. Recording those sizes lets them join.
   const formerSizes = sizes.filter((size) => size !== 1)
   markComplete(dir, sizes.length > 0 ? 1 : undefined, formerSizes)
   return former
@@ -93,7 +93,7 @@ function copyPermissions(old: string, path: string): void {
   try {
     chownSync(path, process.getuid?.() === 0 ? uid : -1, gid)
   } catch {
-    // Only root and members of the group may set it.
+    // Best effort: only root and members of the group `gid` may assign a file to that group.
   }
 }
 
@@ -107,7 +107,7 @@ function checkLoss(voters: readonly number[], id: number, lost: readonly number[
   }
   if (lost.includes(id)) refuse(`replica ${id} is not lost: it is the one to recover from`)
   const unknown = lost.find((each) => !voters.includes(each))
-  if (unknown !== undefined) refuse(`replica ${unknown} is no voter`)
+  if (unknown !== undefined) refuse(`replica ${unknown} is not a voter`)
   const left = voters.length - new Set(lost).size
   if (left > voters.length / 2)
     refuse(

@@ -52,7 +52,7 @@ export function outcomeUnknown(why: string, cause?: unknown): ZooKeeperError {
   return new ZooKeeperError('OUTCOME_UNKNOWN', message, { cause })
 }
 
-/** @param what The kind of objects of which there are too many, such as 'requests'. */
+/** @param what The resource whose limit is reached, such as 'requests'. */
 export function overloaded(what: string): ZooKeeperError {
   return new ZooKeeperError('OVERLOADED', `too many ${what} in flight; nothing was sent`)
 }

@@ -43,7 +43,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
   #closing = false
   /** True if the client has sent something since the last heartbeat. */
   #touched = true
-  /** Approximate memory of the watches, including some that have fired since. */
+  /** Approximate memory of the watches, which may still include watches that have already fired. */
   #watchBytes = 0
 
   /**
@@ -178,8 +178,8 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   /**
-   * A watch that has fired is gone, but still counted. So when the sum reaches the limit, the watches are counted
-   * again.
+   * Adds a new watch to `#watchBytes`. Fired watches are never subtracted, so a sum over the limit is recomputed from
+   * the remaining watches before the new watch is refused.
    */
   #countWatch(path: string): void {
     this.#watchBytes += WATCH_BYTES + path.length
@@ -220,7 +220,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   refreshRefusal(): void {
-    // Nothing to do, for the same reason.
+    // Nothing to do: the gateway checks the state of the replica itself.
   }
 
   /**
@@ -239,7 +239,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
     this.#leave(why === 'expired' && this.#closing ? 'closed' : why)
   }
 
-  /** The replica closes. Ends only the connection, so that the client can attach its session at another replica. */
+  /** Called when the replica closes. Ends only the connection, so the client can resume its session elsewhere. */
   close(): Promise<void> {
     this.#leave('failed')
     return Promise.resolve()

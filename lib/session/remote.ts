@@ -2,8 +2,8 @@
  * The interface of a replica for gateways: the sessions of clients that speak ZooKeeper's protocol.
  *
  * Such a remote session has a password and does not belong to a process. It survives the end of the gateway, the
- * replica and the machine through which it was opened, until its timeout has passed. Any replica can attach it: it then
- * belongs to that replica.
+ * replica and the machine through which it was opened, until its timeout has passed. Any replica can take the session
+ * over with `attach`.
  *
  * This file has only types and re-exports. remote-sessions.ts implements them.
  */
@@ -34,7 +34,8 @@ export interface RemoteSessions {
   /** True if this replica has a correct state. That state may be old. */
   readonly isReadable: boolean
   /**
-   * True if the unsettled requests use too much memory. Then read nothing more from the clients until some are settled.
+   * True if the unsettled requests use too much memory. The gateway must then stop reading from its clients until some
+   * requests are settled.
    */
   readonly isFull: boolean
   /** The last zxid that is applied here. */
@@ -54,7 +55,7 @@ export interface RemoteSessions {
   /** Resolves when the session is committed and applied here. @throws ZooKeeperError `CONNECTION_LOSS` without a leader. */
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession>
   /**
-   * Makes a session of any replica belong to this one. Its former connection gets `onEnd('moved')`.
+   * Moves an existing session to this replica. The session's former connection gets `onEnd('moved')`.
    *
    * @throws ZooKeeperError `SESSION_EXPIRED` if the session does not exist or the password is wrong; `SESSION_MOVED` if
    *   another connection attached it meanwhile; `CONNECTION_LOSS` without a leader, or if this replica may not know the
@@ -62,7 +63,7 @@ export interface RemoteSessions {
    */
   attach(id: SessionId, password: Uint8Array, client: RemoteClient): Promise<RemoteSession>
   /**
-   * Opens reads and watches on this replica's state, for a client without a leader. Sends nothing to the ensemble.
+   * Lets a client read and watch this replica's state while there is no leader. Sends nothing to the ensemble.
    *
    * @param id  Id of the client's session. The session itself is not changed.
    */

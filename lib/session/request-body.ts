@@ -33,7 +33,7 @@ import type { RequestOptions } from './arguments.js'
 import { CREATE_OP_OPTIONS } from './op.js'
 import type { CreateOpOptions, Op } from './op.js'
 
-/** Checks a path and converts it to one of the tree (namespace.ts). */
+/** Checks a path and adds the namespace prefix (namespace.ts). */
 export interface PathResolver {
   toTreePath(path: unknown, sequential?: boolean): string
 }

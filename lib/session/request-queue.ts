@@ -1,9 +1,9 @@
 /**
  * The unsettled requests of one session in their order, each with the reads that wait for it.
  *
- * A request first waits here until the end of the turn. Then it is sent to the replica and gets its cxid, the number of
- * the request within its session. So a request that was withdrawn before leaves no gap in the numbers. Sent requests
- * come first in the queue, and are settled in order.
+ * A request first waits here until the end of the event loop turn. Then it is sent to the replica and gets its cxid,
+ * the number of the request within its session. So a request that is withdrawn while unsent leaves no gap in the cxids.
+ * Sent requests come first in the queue, and are settled in order.
  */
 import { assert } from '../base/assert.js'
 import type { Identity } from '../protocol/acl.js'
@@ -109,7 +109,7 @@ export class RequestQueue {
   /**
    * Returns all unsent requests with their cxids, and marks them as sent.
    *
-   * @param attached zxid of the txn since which the session belongs to this View.
+   * @param attached zxid of the txn that created the session in this View or attached it to this View.
    */
   take(session: SessionId, attached: Zxid): SessionRequest[] {
     const taken = this.#entries.slice(this.#unsent)

@@ -1,4 +1,4 @@
-/** How sessions end: what is closed with them, and the next session after one that has expired. */
+/** Closes a session and the objects opened with it, and tracks the sessions that replace it after an expiry. */
 import { checkDuration, checkOptions } from './arguments.js'
 import { CLOSED, refusalError } from './refusal.js'
 import type { SessionCore } from './session-core.js'
@@ -23,8 +23,8 @@ export function closeTimeoutMs(options: CloseOptions | undefined): number {
 export type OnClose = (timeoutMs: number) => Promise<void>
 
 /**
- * A session and the ones that replaced it after an expiry. An expired session refuses every call forever. So the
- * recipes that use it all continue in the same next session, and all these sessions are closed together.
+ * A session and the ones that replaced it after an expiry. An expired session refuses every call forever. All recipes
+ * that used it continue in the same replacement. Closing any session of the chain closes the whole chain.
  */
 export class SessionChain {
   #newest: SessionCore
@@ -51,10 +51,10 @@ export class SessionChain {
     this.#newest = next
   }
 
-  /** Ends the newest session. The others have expired before. Idempotent. */
+  /** Ends the newest session. All earlier sessions of the chain have already expired. Idempotent. */
   async close(timeoutMs: number): Promise<void> {
     this.#closing.abort(refusalError(CLOSED))
-    // Both ends are requested at the same time, so that both have the whole timeout.
+    // The session's `close` and `onClose` run concurrently, so that each has the whole timeout.
     this.#closed ??= Promise.all([this.#newest.close(timeoutMs), this.#onClose?.(timeoutMs)])
     await this.#closed
   }

@@ -58,12 +58,12 @@ export class SessionCore implements ViewSession, WatchOwner {
    * changed.
    */
   auth: readonly Identity[] = NO_AUTH
-  /** Why Sync methods throw. They check only this field before a read, to be fast. */
+  /** If set, the Sync methods (`getDataSync` etc.) throw this refusal. For speed, they check no other session state. */
   syncRefusal: Refusal | undefined
   readonly #host: SessionHost
   readonly #queue: RequestQueue
   #id: SessionId = 0
-  /** Why every call is refused: the session is closing or has ended. `undefined` before. */
+  /** Why every call is refused: the session is closing or has ended. `undefined` while it is open. */
   #refusal: Refusal | undefined
   #ended: 'expired' | 'closed' | 'failed' | undefined
   #shown: SessionState = 'suspended'
@@ -92,7 +92,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#host.clock
   }
 
-  /** Returns the path itself. Only a namespace has other names than the tree. */
+  /** Returns the path unchanged, because only a namespace has a prefix to remove. */
   toClientPath(path: string): string {
     return path
   }
@@ -143,7 +143,8 @@ export class SessionCore implements ViewSession, WatchOwner {
     assert(attached === id, 'only a remote session moves to another View')
     assert(this.#ended === undefined, 'a session is not created after its end')
     this.#id = id
-    // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`.
+    // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`, so a lease that
+    // starts at `sent` ends before the session can expire.
     this.lease.confirm(sent)
     if (this.#queue.hasUnsent) this.#host.flushLater(this)
     this.refresh()
@@ -158,8 +159,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * Extends the lease. The first refresh reports a lapse that no timer has reported yet, before the session is alive
-   * again.
+   * Extends the lease. The lease may have lapsed before the timer could report it, so the first `refresh` reports that
+   * lapse before the extension hides it.
    */
   confirm(sent: Moment): void {
     this.refresh()
@@ -167,14 +168,14 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.refresh()
   }
 
-  /** Always true: this session lives as long as its process runs. */
+  /** Every heartbeat includes this session, because the session lives as long as its process runs. */
   takeBeat(): boolean {
     return true
   }
 
   /**
-   * Updates the reason for refusals. Call it when the View detects that its state is wrong, and when that state is
-   * repaired. Fires no event.
+   * Updates `syncRefusal`. Call it when the View's state has diverged from the leader's, and again after the repair.
+   * Fires no event.
    */
   refreshRefusal(): void {
     this.syncRefusal = this.#refusal ?? (this.#host.isDiverged ? DIVERGED : undefined)
@@ -191,7 +192,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    * Queues a request. It is sent at the end of this turn of the event loop.
    *
    * @param owner Converts paths for error messages.
-   * @param trace Publishes how the request settles. If it is absent and the channel has subscribers, a new one is made.
+   * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
    */
   submit<T>(
     body: RequestBody,
@@ -240,7 +241,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     return settled(evaluate, trace)
   }
 
-  /** True if `read` would do nothing but evaluate. */
+  /** True if `read` would call `evaluate` at once, with no refusal, waiting or tracing. */
   get readsAtOnce(): boolean {
     return (
       this.syncRefusal === undefined &&
@@ -255,12 +256,12 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#id === 0 ? [] : this.#queue.take(this.#id, this.#id)
   }
 
-  /** The txn that answers the request is applied, and its watches have fired. */
+  /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
   onOutcome(cxid: number, outcome: Outcome): void {
     this.#queue.settle(cxid, outcome)
   }
 
-  /** The View has caught up by a snapshot. The session table of the snapshot contains the outcomes of the requests. */
+  /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void {
     assert(record.id === this.#id, 'the record is of this session')
     this.#queue.settleAll(record)

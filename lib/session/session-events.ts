@@ -12,8 +12,8 @@ export type SessionEvents = {
   state: (state: SessionState, error?: ZooKeeperError) => void
   /**
    * `alive` has turned `false`, because the lease has lapsed, or the session is closing or has ended. Fires before the
-   * `state` event that may follow. If the thread was blocked, it fires as soon as the thread runs again. It fires again
-   * if `alive` was `true` in between, also while the session stays suspended.
+   * `state` event that may follow. If the thread was blocked, it fires as soon as the thread runs again. It fires on
+   * every change of `alive` from `true` to `false`, even if the state stays `suspended` throughout.
    */
   lapse: () => void
   watch: (event: WatchEvent) => void

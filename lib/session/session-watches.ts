@@ -4,7 +4,7 @@
  * listener that is registered in several ways on a path gets each change once.
  *
  * A session has one `SessionWatches`, and each of its namespaces has another, which reports the events with the paths
- * of the namespace. They end together.
+ * of the namespace. All of these objects end with the session.
  */
 import { PERMS } from '../protocol/acl.js'
 import type { Identity } from '../protocol/acl.js'
@@ -43,8 +43,8 @@ export interface Watcher {
   /** Must not throw. */
   notify(event: WatchEvent): void
   /**
-   * Called instead of `notify` if an ACL hides the event from this watcher. A one-shot watch has ended then too. Must
-   * not throw.
+   * Called instead of `notify` if an ACL hides the event from this watcher. The hidden event still consumes a one-shot
+   * watch. Must not throw.
    */
   withhold?(): void
 }
@@ -53,7 +53,7 @@ export interface Watcher {
 export interface WatchOwner {
   /** The session's present identities. */
   readonly auth: readonly Identity[]
-  /** Converts a path of the tree to the application's. */
+  /** Removes the namespace prefix from a path. */
   toClientPath(path: string): string
   /** Emits the session's 'watch' event, for `watch: true`. Must not throw. */
   onEvent(event: WatchEvent): void
@@ -61,7 +61,7 @@ export interface WatchOwner {
 
 /** The state that a session shares with its namespaces. */
 interface SharedState {
-  /** The objects that have at least one watch. */
+  /** Each `SessionWatches` of the session or its namespaces that has at least one watch. */
   readonly members: Set<SessionWatches>
   ended: boolean
 }
@@ -151,10 +151,10 @@ export class SessionWatches {
 
   /**
    * Removes the watches of that type on the path: all that were set through this object, or those of one listener.
-   * Their watchers get one event per kind of watch. Iterators end after it.
+   * Their watchers get one event per kind of watch. Iterators end after that event.
    *
    * @param zxid The zxid of the events: the last one that the View has applied.
-   * @returns true if there was any.
+   * @returns true if at least one watch was removed.
    */
   remove(path: string, listener: WatchListener | undefined, type: WatchType, zxid: Zxid): boolean {
     const firings: Firing<Watcher>[] = []
@@ -170,7 +170,7 @@ export class SessionWatches {
     return firings.length > 0
   }
 
-  /** The session has ended. If there is an error, the iterators throw it at their end. */
+  /** Removes all watches when the session ends. Iterators throw `error`, if given, after their buffered events. */
   end(error: ZooKeeperError | undefined): void {
     this.#shared.ended = true
     for (const member of this.#shared.members) member.#end(error)

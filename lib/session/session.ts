@@ -75,9 +75,9 @@ export class Session {
   readonly replica: ReplicaHandle
   readonly #core: SessionCore
   readonly #namespace: Namespace
-  /** The prefix of the namespace, empty for the session itself. This copy makes the Sync methods faster. */
+  /** The prefix of the namespace, empty for the session itself. Cached here to speed up the Sync methods. */
   readonly #prefix: string
-  /** The session object for the whole tree. A namespace has its own session object and refers to that one. */
+  /** The session object for the whole tree: `this`, unless this object was made by `namespace()`. */
   readonly #root: Session
   /** The sessions that `nextSession` has opened one after the other, this one included. */
   #chain: SessionChain
@@ -105,7 +105,10 @@ export class Session {
     return Function.prototype[Symbol.hasInstance].call(this, value)
   }
 
-  /** The zxid of the txn that created the session; 0 until it is committed, which is possible only with `readOnly`. */
+  /**
+   * The zxid of the txn that created the session; 0 until that txn is committed. Only with `readOnly` can the
+   * application get a session that early.
+   */
   get id(): SessionId {
     return this.#core.id
   }
@@ -125,9 +128,9 @@ export class Session {
   }
 
   /**
-   * Adds a listener. `state`: the state has changed; there is an error if the session did not end by `close`. `watch`:
-   * a watch set with `watch: true` has fired; a namespace reports only watches that were set through it. If a listener
-   * throws, the others are not affected.
+   * Adds a listener. `state`: the state has changed; the listener also gets an error if the session expired or failed.
+   * `watch`: a watch set with `watch: true` has fired; a namespace reports only watches that were set through it. If a
+   * listener throws, the other listeners still run.
    */
   on<Name extends keyof SessionEvents>(name: Name, listener: SessionEvents[Name]): this {
     this.#listeners(name).add(name, listener, false)
@@ -145,11 +148,11 @@ export class Session {
   }
 
   /**
-   * Waits until this session has expired, and resolves with the next one. Every call returns the same next session. It
-   * has the same replica, timeout, identities and namespace, and can have a next session too. Closing any of these
-   * sessions closes the newest, and no other follows.
+   * Waits until this session has expired, and resolves with a new session that replaces it. Every call returns the same
+   * new session, which has the same replica, timeout, identities and namespace. The new session can be replaced in the
+   * same way. Closing any session of this chain closes the newest one and ends the chain.
    *
-   * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED`: there is no next session. `signal.reason`.
+   * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED` if no session can follow; `signal.reason` if aborted.
    */
   nextSession(options?: RequestOptions): Promise<Session> {
     return attempt(() => {
@@ -185,15 +188,15 @@ export class Session {
     await this.close()
   }
 
-  /** The clock that decides about leases: the machine's, or the virtual time of `vivarium/testing`. */
+  /** The clock that measures leases: the machine's, or the virtual time of `vivarium/testing`. */
   get clock(): Clock {
     return this.#core.clock
   }
 
   /**
    * Returns a session object for the subtree of `path`, in which all paths are relative to `path`. It is the same
-   * session, with the same id, lease, order, identities and end. No znode is created. The 'watch' event and
-   * `removeWatches` of this object cover only watches that were set through it.
+   * session, with the same id, lease, request order, identities and lifetime. No znode is created. The 'watch' event
+   * and `removeWatches` of this object cover only watches that were set through it.
    */
   namespace(path: string): Session {
     const namespace = this.#namespace.below(path)
@@ -223,8 +226,8 @@ export class Session {
 
   /**
    * Like `create`, but also creates the missing ancestors, as persistent znodes with the same ACL. Existing znodes are
-   * not changed. If the znode itself exists, the call succeeds. Only for an ephemeral or sequential znode it rejects
-   * with `NODE_EXISTS`. In a namespace, nothing above its root is created.
+   * not changed. If the znode itself exists, the call succeeds, but with the option `ephemeral` or `sequential` it
+   * rejects with `NODE_EXISTS`. In a namespace, nothing above its root is created.
    */
   createPath(path: string, data?: Data, options?: CreatePathOptions): Promise<string> {
     return attempt(() => {
@@ -278,8 +281,8 @@ export class Session {
   }
 
   /**
-   * Sets limits for the subtree. Limits that are not given stay; −1 removes one. Quotas cannot be nested: the call then
-   * rejects with `BAD_ARGUMENTS` and names the other quota.
+   * Sets limits for the subtree. An omitted limit keeps its value; −1 removes a limit. Quotas cannot be nested: the
+   * call then rejects with `BAD_ARGUMENTS` and names the other quota.
    */
   setQuota(path: string, limits: QuotaLimits, options?: RequestOptions): Promise<void> {
     return this.#request(options, (signal) => setQuota(this.#namespace, path, limits, signal))
@@ -292,8 +295,8 @@ export class Session {
 
   /**
    * Proves an identity: for the scheme `digest`, `auth` is `user:password`. From this call on, requests and reads also
-   * have the permissions of this identity. It cannot be removed. The password is not kept. The user of the option
-   * `superDigest` may do everything. If the scheme is unknown or the value is malformed, the call rejects with
+   * have the permissions of this identity. An identity cannot be removed. The password is not kept. The user of the
+   * option `superDigest` may do everything. If the scheme is unknown or the value is malformed, the call rejects with
    * `AUTH_FAILED`, and the session stays open.
    */
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
@@ -342,7 +345,7 @@ export class Session {
     )
   }
 
-  /** The order of the names is that in which this replica created the znodes. It can differ between replicas. */
+  /** Lists the children in the order in which this replica created them. The order can differ between replicas. */
   getChildren(path: string, options?: ReadOptions): Promise<{ children: string[]; stat: Stat }> {
     return this.#read('getChildren', path, options, checkReadOptions, (place) =>
       readChildren(this.#namespace, place, options),
@@ -377,7 +380,7 @@ export class Session {
     )
   }
 
-  /** Returns the number of all znodes in the subtree, without its root. The time is proportional to that number. */
+  /** Returns the number of all znodes in the subtree, without its root. Takes time linear in that number. */
   getAllChildrenNumber(path: string, options?: RequestOptions): Promise<number> {
     return this.#read('getAllChildrenNumber', path, options, checkRequestOptions, (place) =>
       countDescendants(this.#namespace, place),

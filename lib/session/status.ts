@@ -70,7 +70,7 @@ export function statusOf(
   }
 }
 
-/** Returns the status of a replica that has stopped for good. The values that do not hold any more are removed. */
+/** Returns the status of a replica that has stopped for good. Resets its role, leader, links and peer progress. */
 export function stopped(last: ReplicaStatus): ReplicaStatus {
   const peers = last.peers.map(({ id, voter }) => ({
     ...UNKNOWN_PEER,

@@ -1,6 +1,6 @@
 /**
- * Creates a znode with its missing ancestors, and deletes a znode with its subtree. Each znode has its own request, and
- * not all are in one multi. So others may see a part of the change.
+ * Creates a znode with its missing ancestors, and deletes a znode with its subtree. Neither is atomic: each znode has
+ * its own request, so other sessions may see a partial result.
  */
 import { parentOf } from '../protocol/path.js'
 import type { CreateOperation } from '../protocol/request.js'
@@ -47,8 +47,8 @@ export async function createPath(
         continue
       throw reason
     }
-    // Another session has deleted an ancestor, or this replica had not applied its deletion yet. Now it has, so the
-    // next attempt creates the ancestor.
+    // The create failed because an ancestor was deleted, and this replica did not know that when it computed `missing`.
+    // The replica has applied the deletion by now, so the next attempt creates the ancestor.
   }
 }
 
@@ -88,8 +88,8 @@ export async function deleteRecursive(
   if (isSystemPath(root)) throw badArguments(`${path} cannot be deleted`)
   let hasBegun = false
   for (;;) {
-    // The list of znodes comes from the state in memory, also without a leader. The results of the deletions show if
-    // that state was old.
+    // The list of znodes comes from the state in memory, even without a leader. If that state is stale, a deletion
+    // fails with NOT_EMPTY or NO_NODE.
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const found = bottomUp(core.localState.tree, root, core.auth, BATCH_MAX, namespace)
     if (found.length > 0) hasBegun = true

@@ -17,7 +17,7 @@ export type SessionEnd = 'expired' | 'closed' | 'failed' | 'moved'
 export interface ViewSession {
   /** 0 until the txn that creates the session is applied. */
   readonly id: SessionId
-  /** The zxid of the txn since which the session belongs to this View: the one that created or attached it. */
+  /** The zxid of the txn that created the session in this View or attached it to this View. */
   readonly attached: Zxid
   readonly timeoutMs: number
   /** The number of unsettled requests. */
@@ -26,8 +26,8 @@ export interface ViewSession {
   readonly leaseUntil: number
 
   /**
-   * The txn at `attached` was applied. From then on the session belongs to this View. `sent` is the time at which this
-   * View sent the request for it.
+   * Called when the txn with zxid `attached` has given the session to this View. `sent` is the time at which this View
+   * requested the session.
    */
   opened(id: SessionId, attached: Zxid, sent: Moment): void
   /** A quorum has confirmed the heartbeat sent at that moment. */
@@ -36,9 +36,9 @@ export interface ViewSession {
   takeBeat(): boolean
   /** Returns all unsent requests with their cxids, and marks them as sent. */
   takeRequests(): SessionRequest[]
-  /** The txn that answers the request is applied, and its watches have fired. */
+  /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
   onOutcome(cxid: number, outcome: Outcome): void
-  /** The View has caught up by a snapshot. The session table of the snapshot contains the outcomes of the requests. */
+  /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void
   /**
    * Call it when the View has lost or found a leader, or has detected or repaired a wrong state. Fires the events if
@@ -46,8 +46,8 @@ export interface ViewSession {
    */
   refresh(): void
   /**
-   * Updates the reason for refusals. Call it when the View detects that its state is wrong, and when that state is
-   * repaired. Fires no event.
+   * Updates whether the session refuses synchronous reads. Call it when the View's state has diverged from the
+   * leader's, and again after the repair. Fires no event.
    */
   refreshRefusal(): void
   /** Rejects the waiting reads if there is no leader or the state may be wrong. */

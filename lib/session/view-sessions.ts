@@ -1,6 +1,6 @@
 /**
- * The sessions of one View, and those that it has requested. Tells them the consequences of each committed txn or
- * snapshot. For one txn the order is: answers, new and attached sessions, ended sessions.
+ * Holds the open and the requested sessions of one View, and updates them after each committed txn or snapshot. A txn
+ * first settles its request, then opens a created or attached session, then ends the closed sessions.
  */
 import { assert } from '../base/assert.js'
 import type { Request, SessionId, SessionOrigin } from '../protocol/request.js'
@@ -21,7 +21,7 @@ export class ViewSessions {
   #identity: ViewIdentity | undefined
 
   /**
-   * @param onOpened Called when the View has got a session, which needs a heartbeat.
+   * @param onOpened Called when a session has opened in this View and needs its first heartbeat.
    * @param send Sends requests whose results are not needed.
    */
   constructor(onOpened: () => void, send: (requests: readonly Request[]) => void) {
@@ -59,7 +59,7 @@ export class ViewSessions {
     else if (this.own.get(core.id) === core) this.own.delete(core.id)
   }
 
-  /** The txn is applied, and its watches have fired. */
+  /** Updates the sessions for a txn. Call it after the txn is applied and its watches have fired. */
   onTxn({ zxid, txn: { origin, body } }: Positioned, applied: Applied): void {
     if (origin !== undefined && applied.outcome !== undefined) {
       this.own.get(origin.session)?.onOutcome(origin.cxid, applied.outcome)
@@ -75,8 +75,8 @@ export class ViewSessions {
   }
 
   /**
-   * The View did not get the txns that the snapshot replaces. The session table of the snapshot shows what they did to
-   * the sessions of this View, and to those that it has requested.
+   * Updates the open and the requested sessions from the session table of a snapshot, because the View has missed the
+   * txns that the snapshot covers.
    */
   onSnapshot({ sessions }: Tree): void {
     for (const core of this.own.values()) {

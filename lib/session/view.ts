@@ -1,7 +1,7 @@
 /**
  * The copy of the state in the application's thread. It applies the committed txns from its replica one by one. For
- * each txn it fires watches, then settles requests, then evaluates the reads that waited for them (promises P4 and P5
- * in docs/promises.md).
+ * each txn it fires watches, then settles requests, then evaluates the reads that waited for those requests (promises
+ * P4 and P5 in docs/promises.md).
  *
  * The replica does everything that depends on a leader, such as sending requests again after an election. A View never
  * throws into its caller. If it detects a broken invariant, its sessions end as `failed`.
@@ -43,13 +43,13 @@ import { ViewSessions } from './view-sessions.js'
 export interface ViewOptions {
   readonly port: ViewPort
   readonly clock: Clock
-  /** Shared memory. Its element 0 is not 0 after the replica has released its database. */
+  /** Shared memory. Element 0 becomes nonzero when the replica has released its database. */
   readonly gone?: Int32Array | undefined
-  /** Answer asynchronous reads and open sessions also without a leader. */
+  /** If true, the View answers asynchronous reads and opens sessions even without a leader. */
   readonly readOnly?: boolean | undefined
   /** `user:hash` of the superuser. A session that proves this identity may do everything. */
   readonly superDigest?: string | undefined
-  /** Called with each status of the replica. This callback and the others must not throw. */
+  /** Called with each status of the replica. None of the callbacks in these options may throw. */
   readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
   /** The state in memory differs from the leader's. A snapshot was requested to replace it. */
   readonly onDivergence?: ((zxid: Zxid) => void) | undefined
@@ -63,7 +63,8 @@ export interface ViewOptions {
 export interface SessionOwner {
   readonly replica: ReplicaHandle
   /**
-   * Called once by the session's `close`. That call resolves when the session and the result of `onClose` are settled.
+   * Called once by the session's `close`. `close` resolves only after the session has ended and the promise of
+   * `onClose` has resolved.
    */
   readonly onClose?: OnClose | undefined
 }
@@ -78,8 +79,8 @@ export class View implements SessionHost {
   readonly #sessions = new ViewSessions(
     () => {
       this.#heartbeats.sendSoon()
-      // The next output tells the replica that this View has applied the txn of the new session. Only then the replica
-      // forgets the request for it.
+      // The next output tells the replica that this View has applied the txn of the new session. Until then, the
+      // replica keeps the `createSession` request.
       this.flushLater()
     },
     (requests) => this.#outbox.request(requests),
@@ -91,10 +92,10 @@ export class View implements SessionHost {
   readonly #traces = new ReplicaTraces()
   #status: ReplicaStatus | undefined
   #statusAt = 0
-  /** A leader serves the replica. The View may still lack txns. */
+  /** True while a leader serves the replica, even if this View has not applied all committed txns yet. */
   #isServed = false
   #isDiverged = false
-  /** Why all calls are refused: the View was closed or has failed. `undefined` before. */
+  /** Why all calls are refused: the View was closed or has failed. `undefined` while the View is open. */
   #refusal: Refusal | undefined
   #error: Error | undefined
 
@@ -196,16 +197,16 @@ export class View implements SessionHost {
   }
 
   /**
-   * Opens a session for a remote client: a new one, or with `attach` one that belongs to another connection. It
-   * continues to exist after the end of this View.
+   * Creates a session for a remote client or, with `attach`, takes over an existing session from another connection.
+   * The session outlives this View.
    *
    * @throws ZooKeeperError `CONNECTION_LOSS` without a leader, `OVERLOADED`. When attaching: `SESSION_EXPIRED` if the
-   *   session has ended, `SESSION_MOVED` if another connection was faster.
+   *   session has ended, `SESSION_MOVED` if another connection attached the session first.
    */
   async openRemote(core: RemoteCore, attach?: Attachment): Promise<RemoteCore> {
     if (this.#refusal !== undefined) throw refusalError(this.#refusal)
     if (!this.isEstablished || this.#isDiverged) throw refusalError(LEADERLESS)
-    // Some of the room is reserved for the sessions of this process, because clients may abandon many sessions.
+    // Remote clients get a lower limit, so that their abandoned sessions cannot keep this process from opening its own.
     this.#checkRoom(SESSIONS_PER_VIEW_MAX - SESSIONS_RESERVED)
     const answer = new Deferred<RemoteCore>()
     const caller = callerFor(answer, core)
@@ -239,14 +240,16 @@ export class View implements SessionHost {
     this.#listen()
     for (const core of this.#unsent) outbox.request(core.takeRequests())
     this.#unsent.clear()
-    // Sessions are requested only when there is a leader. Their first lease counts from the request, so a long wait
-    // would use it up.
+    // Sessions are requested only when there is a leader. A session's first lease starts when the request is sent, so
+    // the lease could run out during the wait for a leader.
     const { identity, requested } = this.#sessions
     if (identity === undefined || !this.#isServed) return
     outbox.request(requested.take(identity, this.#heartbeats.now()))
   }
 
-  /** Tells the replica which durations have subscribers, if that has changed. It reports only those. */
+  /**
+   * Tells the replica which trace channels have subscribers, if that has changed. The replica traces only for those.
+   */
   #listen(): void {
     const on = this.#traces.change()
     if (on !== undefined) this.#outbox.push({ kind: 'trace', on })
@@ -310,10 +313,10 @@ export class View implements SessionHost {
   }
 
   #onTxn(entry: Positioned): void {
-    // After a divergence, txns cannot be applied until the snapshot has arrived. And a listener may have closed the
-    // View during this batch.
+    // After a divergence, txns cannot be applied until the snapshot has arrived. `#refusal` is set if a listener has
+    // closed the View during this batch.
     if (this.#isDiverged || this.#refusal !== undefined) return
-    // A replica that has loaded its disk again sends earlier txns once more.
+    // A replica that has reloaded its state from disk resends txns that this View has already applied.
     if (entry.zxid <= this.localState.tree.lastZxid) return
     const applied = this.localState.apply(entry)
     if (applied === undefined) {
@@ -325,8 +328,8 @@ export class View implements SessionHost {
   }
 
   /**
-   * The txn is committed, so its watches fire, although it could not be applied. The outcome of its request comes with
-   * the snapshot.
+   * Handles a committed txn that could not be applied, and asks for a snapshot. The txn's watches still fire. The
+   * snapshot will contain the outcome of the txn's request.
    */
   #onDivergence(entry: Positioned): void {
     this.#outbox.push({ kind: 'diverged', zxid: entry.zxid })

@@ -16,7 +16,7 @@ interface Waiting {
 }
 
 export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefined> {
-  /** The waiting events, oldest first, start at `#head`. */
+  /** The events, oldest first. The application has already read the entries before index `#head`. */
   #buffer: WatchEvent[] = []
   #head = 0
   readonly #waiting: Waiting[] = []
@@ -38,12 +38,12 @@ export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefine
     } else if (this.#buffer.length - this.#head < WATCH_EVENTS_BUFFERED_MAX) {
       this.#buffer.push(event)
     } else {
-      const message = `${WATCH_EVENTS_BUFFERED_MAX} watch events were not taken in time; read the state again`
+      const message = `${WATCH_EVENTS_BUFFERED_MAX} watch events were not consumed in time; read the state again`
       this.end({ reason: new ZooKeeperError('OVERLOADED', message, { path: event.path }) })
     }
   }
 
-  /** Ends the iterator after the buffered events. If there is an error, the iterator throws it first. */
+  /** Ends the iterator after the buffered events. With `error`, it throws `error.reason` after those events. */
   end(error?: { readonly reason: unknown }): void {
     if (this.#ended) return
     this.#ended = true

@@ -11,11 +11,11 @@ import { viewOf } from './remote-sessions.js'
 export interface SessionEntry {
   readonly id: SessionId
   readonly timeoutMs: number
-  /** True if it belongs to a client of a gateway. */
+  /** True if the session belongs to a client of a gateway. */
   readonly isRemote: boolean
   /** The replica to which the session is connected. */
   readonly origin: SessionOrigin
-  /** Paths of its ephemerals. */
+  /** Paths of the session's ephemerals. */
   readonly ephemerals: ReadonlySet<string>
 }
 
