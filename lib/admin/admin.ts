@@ -1,9 +1,9 @@
 /**
- * A request handler for `node:http`, Express and Fastify. It has the health, metrics and status of the replica in this
- * process, and a console.
+ * A request handler for `node:http`, Express and Fastify. It serves the health, metrics and status of the replica in
+ * this process, and a console.
  *
- * Health and metrics are for all clients that can reach the server. The other answers contain names of znodes and
- * members. They are only for clients with the token. If there is no token, they are only for clients on this machine.
+ * Every client that can reach the server gets health and metrics. The other answers contain names of znodes and
+ * members, so a client must send the token. If no token is set, only clients on this machine get them.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../session/arguments.js'
@@ -35,7 +35,7 @@ export interface AdminOptions {
 export interface AdminHandler {
   /** Answers a request. If the path does not belong to this handler, calls `next`. */
   (request: IncomingMessage, response: ServerResponse, next?: () => void): void
-  /** Stops the measurements. The replica continues. */
+  /** Stops collecting durations for the metrics and samples for the console. The replica keeps running. */
   close(): void
 }
 
@@ -131,7 +131,8 @@ function fullPath(request: IncomingMessage): string {
 }
 
 /**
- * Redirects to the same path with a slash at the end. The page needs it, because it loads its files by relative paths.
+ * Redirects to the same path with a slash at the end. The console's page needs the slash, because it loads its files by
+ * relative paths.
  */
 function withSlash(path: string): Answer {
   const location = `./${path.slice(path.lastIndexOf('/') + 1)}/`

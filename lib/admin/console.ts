@@ -28,8 +28,8 @@ const WRITES = ['POST', 'PUT', 'DELETE']
 const ZNODE = '/api/znode'
 
 /**
- * The HTTP status for each error code. For all others it is 409, because the request does not fit the state of the
- * znodes.
+ * The HTTP status for each error code. Any other code gets 409 (Conflict), because the request does not fit the state
+ * of the znodes.
  */
 const STATUS: ReadonlyMap<unknown, number> = new Map([
   ['BAD_ARGUMENTS', 400],
@@ -63,7 +63,7 @@ export class Console {
   }
 
   /**
-   * @param path The part of the path below that of the handler.
+   * @param path The path of the request, relative to where the handler is mounted.
    * @returns `undefined` for a path that does not belong to the console.
    */
   answerTo(path: string, request: IncomingMessage): Promise<Answer> | Answer | undefined {
@@ -82,8 +82,8 @@ export class Console {
   }
 
   /**
-   * Returns a file of the page. The files contain nothing private. If there is a token, all clients get them, because a
-   * browser requests them without the token.
+   * Returns a file of the page. The files contain nothing private. If a token is set, all clients get the files,
+   * because a browser requests them without the token.
    */
   #page(request: IncomingMessage, file: Answer): Answer {
     if (this.#options.token !== undefined) return file
@@ -116,7 +116,7 @@ export class Console {
     return refusedWrite(request) ?? (await writeZnode(this.#current(), request))
   }
 
-  /** Returns the session. If it has expired, the console continues with the next one. */
+  /** Returns the current session. If it has expired, also asks for the next session, which later calls return. */
   #current(): Session {
     const session = this.#session
     if (session === undefined) throw badArguments('the console needs a session: admin(session)')

@@ -1,6 +1,6 @@
 /**
- * Measures how long requests, fsyncs and elections take, by the diagnostics channels, and how late the timers of this
- * thread are. The measurements begin when the object is created, and end with `close`.
+ * Measures how long writes, fsyncs and elections take, using the diagnostics channels. Also measures the delay of this
+ * thread's event loop. The measurements begin when the object is created, and end with `close`.
  */
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel'
 import type { RequestContext } from '../session/diagnostics.js'
@@ -81,14 +81,14 @@ function secondsOf(message: unknown): number {
   return (message as { readonly durationMs: number }).durationMs / 1000
 }
 
-/** The limits of the histogram in seconds. The range is from a fast fsync to a long election. */
+/** The upper bounds of the histogram's buckets in seconds. They range from a fast fsync to a long election. */
 const BOUNDS = [
   0.0001, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
 ]
 
-/** A histogram as in Prometheus: for each limit, the number of durations that are at most as long. */
+/** A histogram as in Prometheus: for each bucket, it reports the number of durations up to the bucket's bound. */
 class Histogram {
-  /** The number of durations in each range, and of those above all limits. Only the output is cumulative. */
+  /** The number of durations in each bucket; the last bucket is `+Inf`. `lines` makes the counts cumulative. */
   readonly #counts: number[] = Array.from({ length: BOUNDS.length + 1 }, () => 0)
   #sum = 0
 

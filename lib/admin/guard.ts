@@ -1,9 +1,9 @@
 /**
  * Decides which requests are allowed.
  *
- * If there is a token, a request must contain it. Otherwise it must come from this machine, and its `Host` header must
- * name this machine. The second check is needed because another site can make its own name resolve to this machine (DNS
- * rebinding).
+ * If a token is set, a request must contain it. If no token is set, the request must come from this machine, and its
+ * `Host` header must name this machine. The second check is needed because another site can make its own name resolve
+ * to this machine (DNS rebinding).
  */
 import { createHash, timingSafeEqual } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
@@ -16,8 +16,8 @@ const LOOPBACK_HOST = /^(?:localhost|127(?:\.\d+){3}|\[::1\])(?::\d+)?$/i
 const PROXY_HEADERS = ['forwarded', 'x-forwarded-for', 'x-forwarded-host', 'x-real-ip', 'via']
 
 /**
- * The header that every write must have. If a page of another site wants to send it, the browser first asks this server
- * (CORS), which refuses.
+ * The header that every write must have. Before a page of another site can send this header, the browser sends a CORS
+ * preflight request, which this server refuses.
  */
 const WRITE_HEADER = 'x-vivarium-write'
 
@@ -71,7 +71,7 @@ function isFromElsewhere(headers: IncomingMessage['headers']): boolean {
 }
 
 /**
- * True if the request comes from this machine. With the header of a proxy it is false, because a local proxy may pass
+ * True if the request comes from this machine. False if the request has a proxy header, because a local proxy may pass
  * on requests of other machines.
  */
 function isLocal({ socket, headers }: IncomingMessage): boolean {

@@ -1,6 +1,6 @@
 /**
- * The last minutes of the ensemble: the writes per second and the lag of each member. They are measured all the time,
- * so a console also shows the minutes before it was opened.
+ * Records the writes per second and the lag of each member for the last few minutes. They are measured all the time, so
+ * a console also shows the minutes before it was opened.
  */
 import { counterOf, epochOf } from '../protocol/zxid.js'
 import type { ReplicaHandle } from '../session/handle.js'
@@ -27,7 +27,7 @@ export interface Sample {
   readonly members: Readonly<Record<string, MemberSample>>
 }
 
-/** The newest zxids at the time of a sample. The next sample is the difference from them. */
+/** The newest zxids at the time of a sample. The next sample computes its rates from the increase since then. */
 interface Positions {
   readonly at: number
   readonly applied: number
@@ -88,10 +88,7 @@ export class History {
   }
 }
 
-/**
- * Returns the number of txns between two zxids. In a new epoch the counter starts at 0, so its value is the number of
- * new txns.
- */
+/** Returns the number of txns between two zxids. If their epochs differ, counts only the txns in the epoch of `to`. */
 function txnsBetween(from: number, to: number): number {
   const isSameEpoch = epochOf(from) === epochOf(to)
   return isSameEpoch ? Math.max(0, to - from) : counterOf(to)

@@ -1,11 +1,11 @@
-/** The contenders of one recipe at one path: those that hold it, and those that wait, in their order. */
+/** Collects the znodes (contenders) of one recipe, such as a lock, and splits them into holders and waiters. */
 import type { ZnodeEntry } from '../session/whole-state.js'
 import { Smallest } from './smallest.js'
 import type { Contender, Place, RecipeKind } from './recipe-znodes.js'
 
 /**
- * The number of contenders that are kept for each recipe. It is greater than the number shown, because the first
- * waiting contender comes after all holders.
+ * The number of contenders that are kept for each recipe. The overview shows far fewer, but the waiters are sorted
+ * after the holders, so all holders must be kept to find the first waiter.
  */
 const KNOWN = 1000
 
@@ -83,7 +83,7 @@ export class RecipeGroup {
     return Math.max(1, this.#readers.filter((sequence) => sequence < this.#writer).length)
   }
 
-  /** Counts the items of a queue. A locked item is in the queue until it is done. */
+  /** For a queue, the holders are the locks and the waiters are the unlocked items. `items` includes locked items. */
   #queue(items: readonly Contender[], locks: readonly Contender[]): Contention {
     const locked = new Set(locks.map(({ name }) => name))
     const waiting = Math.max(0, this.#count - this.#lockCount)

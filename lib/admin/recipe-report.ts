@@ -1,6 +1,6 @@
 /**
- * Reports the holders and the waiting contenders of every lock, election, queue and barrier in the tree. Those with the
- * most waiting contenders come first. All znodes are searched, in short steps.
+ * Reports the holders and the waiting contenders of every lock, election, queue and barrier in the tree. The recipes
+ * with the most waiters come first. The search visits all znodes, and yields to the event loop every few ms.
  */
 import { codeOf } from '../base/kind.js'
 import type { Session } from '../session/session.js'
@@ -51,7 +51,7 @@ export interface RecipeReport {
 }
 
 export interface RecipesReport {
-  /** The number of recipes that match the request, also if not all are listed. */
+  /** The number of recipes that match the request, even if not all are listed. */
   readonly total: number
   readonly recipes: readonly RecipeReport[]
 }

@@ -33,7 +33,10 @@ export interface Place {
   readonly contender: Contender
 }
 
-/** The label of a member of a double barrier. That of a member of a `GroupMembership` has no session id. */
+/**
+ * Matches the label (the znode's name without its sequence number) of a double barrier's member. The session id at the
+ * start distinguishes it from the label of a member of a `GroupMembership`.
+ */
 const MEMBER_OF_BARRIER = new RegExp(`^\\d+-${LABEL.member}$`)
 
 const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' | 'writer'])[] = [
@@ -47,7 +50,7 @@ const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
 export function placeOf(path: string, znode: ZnodeEntry): Place | undefined {
   const slash = path.lastIndexOf('/')
-  // This quick test excludes most znodes.
+  // Only ephemerals and queue items can be contenders. This quick test excludes most znodes.
   if (znode.owner === 0 && !path.startsWith(ITEM_START, slash + 1)) return undefined
   const name = path.slice(slash + 1)
   const parent = slash === 0 ? '/' : path.slice(0, slash)
@@ -68,8 +71,8 @@ export function placeOf(path: string, znode: ZnodeEntry): Place | undefined {
 }
 
 /**
- * Recognizes an item of a queue, or its lock. A queue has one znode with its items, and another with a lock of the same
- * name for each item in progress.
+ * Recognizes an item of a queue, or its lock. The items are children of the queue's znode `ITEMS`. An item in progress
+ * has a lock of the same name under `LOCKS`.
  */
 function itemOf(parent: string, contender: Contender): Place | undefined {
   const isLock = contender.session !== 0

@@ -8,7 +8,7 @@ export const SESSION_PARAMETERS: readonly string[] = ['id', 'after', 'member', '
 
 const SESSIONS_DEFAULT = 100
 const SESSIONS_MAX = 1000
-/** The number of paths that a list of sessions contains for each. With the parameter `id` there are more. */
+/** The most ephemeral paths shown for each session of a list. A request for one session (`id`) gets `PATHS_MAX`. */
 const PATHS_IN_LIST = 5
 const PATHS_MAX = 1000
 

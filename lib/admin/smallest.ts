@@ -1,9 +1,9 @@
-/** Keeps the first few of many items in their order, without sorting all of them. */
+/** Keeps the `max` smallest of the added items, without sorting all items. */
 export class Smallest<T> {
   readonly #max: number
   readonly #compare: (left: T, right: T) => number
   #items: T[] = []
-  /** The last of the kept items. Items after it need not be added. */
+  /** The largest item that `#cut` has kept. `add` skips larger items. */
   #last: T | undefined
 
   constructor(max: number, compare: (left: T, right: T) => number) {

@@ -6,7 +6,7 @@ import type { Query } from './query.js'
 
 export const ZNODE_PARAMETERS: readonly string[] = ['path', 'after', 'filter', 'limit']
 
-/** Longer data is cut here. `/api/data` returns all of it. */
+/** A report truncates a znode's data to this length. `/api/data` returns the complete data. */
 const DATA_BYTES_SHOWN = 64 * 1024
 const CHILDREN_DEFAULT = 200
 const CHILDREN_MAX = 1000
@@ -15,7 +15,7 @@ type Stat = NonNullable<ReturnType<Session['existsSync']>>
 type Acl = Awaited<ReturnType<Session['getACL']>>['acl']
 
 export interface DataReport {
-  /** The length of the whole data, also if it is cut. */
+  /** The length of the whole data, even if the report truncates it. */
   readonly bytes: number
   readonly isCut: boolean
   /** The data, if it is UTF-8. */

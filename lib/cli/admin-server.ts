@@ -1,4 +1,4 @@
-/** The HTTP server of `vivarium serve --admin-port`. It has health, metrics and status. */
+/** The HTTP server of `vivarium serve --admin-port`. It serves health, metrics and status. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

@@ -51,7 +51,7 @@ export async function writeBackup(
   })
 }
 
-/** Runs `run` with a signal that SIGINT or SIGTERM aborts. `run` then cleans up and ends. */
+/** Runs `work` with a signal that SIGINT or SIGTERM aborts. `work` must then clean up and end. */
 async function unlessInterrupted(
   work: (signal: AbortSignal, progress: Progress) => Promise<void>,
 ): Promise<ExitCode> {
@@ -99,7 +99,7 @@ export async function restoreBackup(
   })
 }
 
-/** Returns the ids of the voters; `undefined` for those of the ensemble that was backed up. */
+/** Returns the voter ids from `--voters` or `--size`. `undefined` means: keep the voters that the backup lists. */
 function votersIn(given: Given): readonly number[] | undefined {
   const [size, voters] = [textOf(given, 'size'), textOf(given, 'voters')]
   if (size !== undefined && voters !== undefined) throw usageFailure('--size excludes --voters')

@@ -84,7 +84,7 @@ export interface ConnectOptions {
   readonly readOnly?: boolean | undefined
   /** A session to continue. Default: a new one. */
   readonly session?: ClientSession | undefined
-  /** Identities to prove. They are sent in this order before any request. */
+  /** The credentials for `addAuth`. They are sent in this order before any request. */
   readonly auth?: readonly Credential[] | undefined
   /**
    * Called for each watch event, in the order of arrival. An event comes before the answers that the server has sent
@@ -103,10 +103,7 @@ export interface ConnectOptions {
  */
 export type Askable = Exclude<ClientRequest, { kind: 'unknown' | 'ping' | 'auth' }>
 
-/**
- * An answer without an error in its header. A failed multi has such an answer too, because its results contain the
- * error.
- */
+/** An answer whose header has no error code. This includes a failed multi, whose error is in its results. */
 export interface Answer<Kind extends RequestKind> extends ReplyHeader {
   readonly body: ReplyBodyOf<Kind>
 }
@@ -153,7 +150,7 @@ export class ZooKeeperClient {
   readonly #cutter: FrameCutter
   readonly #writer: JuteWriter = new JuteWriter()
   readonly #pending = new Map<number, Pending>()
-  /** The unanswered proofs of identities. They are answered in their order, but may overtake other requests. */
+  /** The unanswered `auth` requests. They are answered in their order, but may overtake other requests. */
   readonly #pendingAuth: Pending[] = []
   readonly #onEvent: (event: Notification) => void
   #settleConnected: { resolve: () => void; reject: (error: ClientError) => void } | undefined
@@ -202,7 +199,7 @@ export class ZooKeeperClient {
   }
 
   /**
-   * Sends a request at the end of this turn.
+   * Sends a request in a microtask, together with other requests made before then.
    *
    * @throws ClientError The error of the server, or `CONNECTION_LOSS`. In the second case the request may have taken
    *   effect.
@@ -326,7 +323,8 @@ export class ZooKeeperClient {
     if (pending === undefined) {
       throw new JuteError('BAD_VALUE', `an answer to request ${xid} out of turn`)
     }
-    // The request is removed only after its answer was decoded. If that fails, it is rejected with the others.
+    // The request is removed only after its answer was decoded. If decoding throws, the request is still pending, so
+    // `#fail` rejects it.
     const reply = decodeReply(frame, pending.request.kind)
     if (xid === XID.auth) this.#pendingAuth.shift()
     else this.#onAnswered(xid)
@@ -336,8 +334,9 @@ export class ZooKeeperClient {
   }
 
   /**
-   * Sends a ping after an event, unless another request is sent in this turn. Only an answer proves that all events up
-   * to its zxid have arrived. Without one, another server would send the event again after a reconnect.
+   * Sends a ping after a watch event, unless a request is about to be sent anyway. The answer advances `#lastZxid`. An
+   * event cannot do so, because only an answer proves that all events up to its zxid have arrived. With an old
+   * `#lastZxid`, the server would send the event again after a reconnect.
    */
   #askOn(): void {
     if (!this.#isFlushing) this.#write(XID.ping, { kind: 'ping' })
@@ -403,7 +402,7 @@ function following(xid: number): number {
 
 function refusal(err: number, request: Answerable): ClientError {
   const path = 'path' in request ? request.path : undefined
-  // The protocol has several kinds of create. In the message they have one name.
+  // The protocol has several kinds of create. The error message calls them all `create`.
   const isCreate = request.kind.startsWith('create')
   const name = isCreate ? 'create' : request.kind
   const what = path === undefined ? name : `${name} ${path}`

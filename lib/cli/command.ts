@@ -34,7 +34,7 @@ export interface Command {
   readonly options: OptionTable
   /** The least and the greatest number of arguments that are not options. */
   readonly words: readonly [number, number]
-  /** Runs the command, and loads its code first. Resolves with the exit code, or throws. */
+  /** Loads the command's module and runs the command. Resolves with the exit code, or throws. */
   run(given: Given, words: readonly string[], output: Output): Promise<ExitCode>
 }
 

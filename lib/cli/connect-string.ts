@@ -12,7 +12,7 @@ export interface Server {
 
 export interface ConnectString {
   readonly servers: readonly Server[]
-  /** The path under which all paths of the user are; '' for none. */
+  /** The prefix for all paths that the user gives; '' for none. */
   readonly chroot: string
 }
 

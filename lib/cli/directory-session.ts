@@ -5,7 +5,7 @@ import { openLiveState } from '../session/live-state.js'
 import type { Session } from '../session/session.js'
 import { EXIT, Failure } from './failure.js'
 
-/** @throws Failure if no replica runs there, or if the directory alone is not enough to join. */
+/** @throws Failure if no replica runs there, or if its replica was configured with `peers` instead of `size`. */
 export async function joinDirectory(
   dir: string,
   options: Pick<JoinOptions, 'superDigest'> = {},
@@ -13,7 +13,7 @@ export async function joinDirectory(
   return join({ dir, size: await sizeOf(dir), observer: true, ...options })
 }
 
-/** Returns the number of voting slots of the directory. */
+/** Returns the ensemble's `size`: how many of the processes that share the directory vote. */
 async function sizeOf(dir: string): Promise<number> {
   const live = await openLiveState(dir)
   if (live === undefined) {

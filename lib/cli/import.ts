@@ -1,4 +1,4 @@
-/** `vivarium import`: creates and changes znodes, so that a subtree is like the one in an exported file. */
+/** `vivarium import`: creates and changes znodes, so that they match a file from `vivarium export`. */
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { CREATE_FLAGS } from '../gateway/jute/opcodes.js'
@@ -53,7 +53,7 @@ export async function importTree(
 }
 
 /**
- * An ACL of the scheme `auth` means the identities of the writer. An import into a directory has none, so such an ACL
+ * An ACL of the scheme `auth` means the identities of the writer. With `--dir` the user has no identity, so such an ACL
  * is refused.
  */
 function checkIdentities(wanted: readonly WantedZnode[]): void {
@@ -84,7 +84,7 @@ async function write(steps: readonly Step[], writer: TreeWriter, output: Output)
 /**
  * Compares the wanted znodes with the existing ones, and returns the necessary steps.
  *
- * @throws Failure BAD_DATA for a znode whose parent neither exists nor is in the file.
+ * @throws Failure NO_NODE for a znode whose parent neither exists nor is in the file.
  */
 async function stepsFor(
   reader: ZnodeReader,

@@ -97,7 +97,7 @@ class Tokens {
     const token = this.#tokens[this.#at]
     if (token === undefined || (!token.isQuoted && /^[{}=;]$/.test(token.text)))
       throw usageFailure(`line ${this.line}: ${key} has no value`)
-    // Java would replace this by one of its system properties.
+    // Java would replace `${name}` by a system property. Vivarium has no such properties, so it refuses the value.
     if (token.text.includes('${'))
       throw usageFailure(`line ${token.line}: ${key}: \${…} is not replaced`)
     this.#at += 1

@@ -15,7 +15,7 @@ export interface MemberState {
   readonly zxid?: number | undefined
   readonly znodes?: number | undefined
   readonly sessions?: number | undefined
-  /** The number of txns that it is behind the leader. */
+  /** The number of txns by which the member is behind the leader. */
   readonly lag?: number | undefined
   readonly pid?: number | undefined
   readonly waitingFor?: string | undefined
@@ -57,7 +57,7 @@ export function membersOf(statuses: readonly LiveStatus[]): readonly MemberState
   })
 }
 
-/** Orders the statuses by how much they show. The leader knows most about the other members. */
+/** Ranks a replica's status by how much it knows about the other members. The leader's status ranks highest. */
 function rankOf({ role, established }: LiveStatus): number {
   return role === 'leading' ? 2 : established ? 1 : 0
 }

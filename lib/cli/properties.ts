@@ -1,8 +1,8 @@
 /**
  * Parses Java's property files (`java.util.Properties.load`). ZooKeeper's configuration has this syntax.
  *
- * The file is read as UTF-8 and not as Latin-1. Most such files are ASCII, and in the others the special letters are
- * usually in names of directories. The file may begin with a byte order mark.
+ * The file is read as UTF-8 and not as Latin-1. Most such files are ASCII; other characters usually occur only in names
+ * of directories. The file may begin with a byte order mark.
  */
 import { usageFailure } from './failure.js'
 

@@ -31,7 +31,7 @@ export async function ls(
     let hidden = 0
     const onHidden = (of: string): void => {
       hidden += 1
-      output.note(`${of}: NO_AUTH, it and what is below it are left out`)
+      output.note(`${of}: NO_AUTH, this znode and its subtree are left out`)
     }
     const found = isDeep ? walk(reader, path, onHidden) : list(reader, path, isLong)
     if (isLong && !output.isJson) {

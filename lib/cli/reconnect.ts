@@ -3,10 +3,7 @@ import { ClientError, connect } from './client.js'
 import type { ConnectOptions, ZooKeeperClient } from './client.js'
 
 export interface ReconnectOptions {
-  /**
-   * The servers to try one after the other. The one after the present server comes first. Default: only the present
-   * server.
-   */
+  /** The servers to try in turn, starting after the current server. Default: only the current server. */
   readonly servers?: readonly { readonly host: string; readonly port: number }[] | undefined
   /** The time in ms after which to give up. Default: the session timeout. */
   readonly withinMs?: number | undefined

@@ -46,7 +46,7 @@ export class ReconnectingClient {
     ended.catch(() => undefined)
     const { servers } = this.#remote
     this.#client = await reconnect(this.#client, { servers, options: { onEnd } })
-    // `end` was called while there was no connection.
+    // If `end` was called during the reconnect, it could not close the session, so the session is closed here.
     if (this.#isEnding) await this.#client.close()
     else await this.#setUp(this.#client)
     return { ended }
@@ -56,7 +56,7 @@ export class ReconnectingClient {
     try {
       await this.#onMoved(client)
     } catch (error) {
-      // This connection has ended too. After a pause, the next attempt begins.
+      // If the new connection was lost too, `lost` reconnects again after this pause.
       if (failureOf(error).code !== 'CONNECTION_LOSS') throw error
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     }

@@ -1,6 +1,6 @@
 /**
  * The keys of zoo.cfg that restrict access or encrypt. An operator relies on them, so none may be ignored. For each of
- * them, vivarium applies the value or refuses to start. This includes misspelt keys.
+ * them, vivarium applies the value or refuses to start. A key is also recognized if its letter case is wrong.
  */
 import { usageFailure } from './failure.js'
 import type { Property } from './properties.js'
@@ -18,12 +18,12 @@ const HONOURED: readonly string[] = [
 
 interface Rule {
   readonly keys: RegExp
-  /** The values that describe what vivarium does anyway. Default: only `false`. */
+  /** The values that are accepted, because vivarium already behaves as they ask. Default: only `false`. */
   readonly kept?: RegExp
   readonly why: string
 }
 
-/** The rules. For each key, the first one that matches counts. */
+/** For each key, the first matching rule applies. */
 const RULES: readonly Rule[] = [
   {
     keys: /^(sslQuorumReloadCertFiles|client\.certReload|ssl\.(quorum\.)?handshakeDetectionTimeoutMillis)$/i,
@@ -99,8 +99,8 @@ export function isRestriction(key: string): boolean {
 }
 
 function objectionTo({ key, value }: Property): string | undefined {
-  // Invisible letters are removed, because a key may be copied from a web page. So is the prefix `zookeeper.`, which
-  // the key has as a Java property.
+  // Removes invisible characters, which a key copied from a web page may contain. Also removes the prefix `zookeeper.`,
+  // which the key has as a Java system property.
   const name = key.replaceAll(/\p{Cf}/gu, '').replace(/^zookeeper\./i, '')
   const honoured = HONOURED.find((each) => each.toLowerCase() === name.toLowerCase())
   if (honoured !== undefined) return honoured === key ? undefined : `it is written ${honoured}`

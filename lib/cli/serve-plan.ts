@@ -34,8 +34,8 @@ export interface ServePlan {
 }
 
 /**
- * The interval between two checks of containers, as in ZooKeeper. It is long, because a client may leave its container
- * empty for a moment.
+ * The interval between two searches for empty container znodes to delete, as in ZooKeeper. It is long, because a client
+ * may leave its container empty for a moment.
  */
 const CONTAINER_INTERVAL_MS = 60_000
 
@@ -206,8 +206,8 @@ function gatewayOf(config: ZooCfg, own: ServerLine | undefined): GatewayOptions 
 }
 
 /**
- * Returns the settings of TLS for clients, from the options or from the file. `secureClientPort` is another port than
- * `clientPort`.
+ * Adds TLS for clients to the gateway's options, from the command line or from zoo.cfg. If both `clientPort` and
+ * `secureClientPort` are set, the secure port gets a second gateway.
  *
  * @throws Failure
  */

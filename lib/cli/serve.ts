@@ -21,8 +21,8 @@ import type { ServeFlags, ServePlan } from './serve-plan.js'
 const NOTE_AFTER_MS = 3000
 
 /**
- * The time to wait for the end of this command's own session. It owns no znodes, so a longer time would be useless
- * without a majority.
+ * The longest wait at shutdown for this command's own session to close. Without a quorum the close cannot finish.
+ * Giving up early is harmless, because the session owns no znodes.
  */
 const CLOSE_MS_MAX = 200
 
@@ -40,7 +40,7 @@ export async function serve(
   try {
     return await run(plan, output, interruption)
   } catch (error) {
-    // The command was interrupted while `join` was waiting.
+    // An interruption makes a waiting `join` reject. The command then ends without an error.
     if (interruption.signal.aborted) return EXIT.ok
     throw explained(error)
   } finally {
@@ -49,7 +49,7 @@ export async function serve(
 }
 
 async function run(plan: ServePlan, output: Output, interruption: Interruption): Promise<ExitCode> {
-  // This code loads while the replica reads its files.
+  // The import is awaited later, so the gateway's module loads while the replica reads its files.
   const loading = import('../gateway/index.js')
   // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the replica waits for the
   // other members.
@@ -92,8 +92,8 @@ async function administered(
 }
 
 /**
- * Prints when clients are served, and errors of the disk. Resolves when the command is interrupted. Rejects when the
- * replica fails.
+ * Prints one line once the replica serves clients, and a note for each disk error that it retries. Resolves when the
+ * command is interrupted. Rejects when the replica fails.
  */
 function served(
   session: Session,
@@ -116,7 +116,7 @@ function served(
         reject(error ?? new Failure(EXIT.refused, 'REPLICA_FAILED', 'the replica has stopped'))
         return
       }
-      // When this session is committed and applied here, the replica has all earlier txns too.
+      // `connected` means that the txn that opened this session was applied here, and so were all earlier txns.
       if (session.state !== 'connected') return
       session.off('state', check)
       session.on('state', failed)

@@ -37,7 +37,7 @@ export function parseServerLine(key: string, value: string): ServerLine {
   const lower = role.toLowerCase()
   if (lower !== 'participant' && lower !== 'observer') throw bad(`there is no role '${role}'`)
   const listens = client === undefined ? {} : parseClient(client.trim())
-  if (listens === undefined) throw bad('the part behind the ; is neither port nor address:port')
+  if (listens === undefined) throw bad('the part after the ; is neither port nor address:port')
   return {
     id,
     host,

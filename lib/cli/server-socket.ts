@@ -63,13 +63,13 @@ function readPem(name: string, path: string): Buffer {
   }
   const start = bytes.indexOf('-----BEGIN ')
   if (start < 0) throw usageFailure(`--${name}: ${path} is not a PEM file`)
-  // The byte order mark is removed, because OpenSSL does not accept it.
+  // The bytes before `-----BEGIN` are removed, because OpenSSL does not accept a byte order mark there.
   return bytes.subarray(start)
 }
 
 function checked(tls: ClientTls): ClientTls {
   try {
-    // This check is needed because Node.js ignores an authority that is not a certificate.
+    // This check is needed because Node.js ignores a `ca` value that is not a certificate.
     new X509Certificate(tls.ca)
   } catch (error) {
     throw usageFailure(`--tls-ca contains no certificate: ${reasonOf(error)}`)

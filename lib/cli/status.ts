@@ -101,7 +101,7 @@ function unclear(server: string, answer: string): ServerStatus {
   }
 }
 
-/** Returns the answer to `mntr`; `undefined` if the server does not allow it, as is usual. */
+/** Returns the answer to `mntr` as `metrics`; an empty object if the server does not allow `mntr`, as is usual. */
 async function metricsOf(
   server: Server,
   timeoutMs: number,

@@ -1,4 +1,4 @@
-/** Formats tables as plain text. They have no lines and colours, so scripts can parse them easily. */
+/** Formats tables as plain text. They have no borders or colours, so scripts can parse them easily. */
 
 /**
  * Formats rows under a line of titles. Each column is as wide as its widest cell, and there are two blanks between
@@ -37,7 +37,7 @@ function aligned(rows: readonly (readonly (string | number)[])[]): string {
   return `${lines.join('\n')}\n`
 }
 
-/** Returns the number of characters. `length` would count some characters twice. */
+/** Returns the number of characters. `length` would count a surrogate pair as two. */
 function widthOf(text: string): number {
   return text.length - (text.match(/[\uDC00-\uDFFF]/g)?.length ?? 0)
 }

@@ -12,7 +12,7 @@ export interface TlsFlags {
   readonly 'tls-allow-plain'?: boolean | undefined
 }
 
-/** @throws Failure if there is no authority, because members always check each other's certificates. */
+/** @throws Failure if TLS is used without `--tls-ca`, because members always check each other's certificates. */
 export function memberTls(flags: TlsFlags): MemberTlsOptions | undefined {
   const tls = tlsOf(flags)
   if (tls === undefined) return undefined

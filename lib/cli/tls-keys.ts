@@ -80,7 +80,7 @@ export function tlsKeysOf(
   }
 }
 
-/** Returns the files of one side. Without `ca`, the other side needs no certificate. */
+/** Returns the TLS options from the keys with this prefix. If the result has no `ca`, peers need no certificate. */
 function storesOf(
   settings: Settings,
   prefix: Prefix,
@@ -112,7 +112,7 @@ function locationOf(settings: Settings, prefix: Prefix, store: 'keyStore' | 'tru
   throw settings.failure(key, `only PEM files can be used. ${adviceFor(path, type, store)}`)
 }
 
-/** Returns the type of a store by the ending of its name, as ZooKeeper does. */
+/** Returns the type of a store from its file extension, as ZooKeeper does. */
 function typeOf(path: string): string {
   const [, ending = ''] = /\.(pem|jks|p12|pfx|bcfks)$/i.exec(path) ?? []
   if (/^(p12|pfx)$/i.test(ending)) return 'PKCS12'
@@ -124,7 +124,7 @@ function adviceFor(path: string, type: string, store: 'keyStore' | 'trustStore')
   const part = store === 'keyStore' ? '-nodes' : '-nokeys'
   const convert = (from: string): string => `openssl pkcs12 -in ${from} ${part} -out ${base}.pem`
   if (type === 'PKCS12') return `Convert it: ${convert(path)}`
-  if (type !== 'JKS' && type !== 'BCFKS') return 'If it is one, set its type to PEM'
+  if (type !== 'JKS' && type !== 'BCFKS') return 'If this is a PEM file, set its type to PEM'
   const way = `keytool -importkeystore -srckeystore ${path} -srcstoretype ${type} -destkeystore ${base}.p12 -deststoretype PKCS12`
   return `Convert it: ${way} && ${convert(`${base}.p12`)}`
 }

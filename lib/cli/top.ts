@@ -75,8 +75,8 @@ async function sampleOf(source: Source): Promise<Sample> {
 }
 
 /**
- * Returns the writes per second: the difference of the newest zxids, because each write has one. `null` if the epoch
- * has changed in between.
+ * Returns the writes per second between two samples. Each write increases the newest zxid by one. Returns `null` if the
+ * epoch has changed in between.
  */
 function rateOf(before: Sample, now: Sample): number | null {
   const [from, to] = [before, now].map(({ members }) => {

@@ -25,7 +25,7 @@ export interface WantedZnode {
   readonly path: string
   readonly data: Uint8Array | undefined
   readonly acl: readonly WireAcl[]
-  /** When the znode is deleted by itself. 0: never. −1: it is a container. Otherwise: its time to live in ms. */
+  /** 0 for a persistent znode, −1 for a container, otherwise the time to live in ms. */
   readonly retention: number
 }
 
@@ -116,7 +116,7 @@ function dataIn(place: string, data: unknown, base64: unknown): Uint8Array | und
 
 function aclIn(place: string, acl: unknown): readonly WireAcl[] {
   if (acl === undefined) return parseAcl(OPEN_ACL_TEXT)
-  if (!Array.isArray(acl) || acl.length === 0) throw bad(place, '"acl" is a list in brackets')
+  if (!Array.isArray(acl) || acl.length === 0) throw bad(place, '"acl" must be a non-empty array')
   return acl.map((text: unknown) => {
     const entry = typeof text === 'string' ? parseAclEntry(text) : undefined
     if (entry !== undefined) return entry
@@ -126,12 +126,12 @@ function aclIn(place: string, acl: unknown): readonly WireAcl[] {
 
 function retentionIn(place: string, container: unknown, ttl: unknown): number {
   if (container !== undefined && container !== true && container !== false) {
-    throw bad(place, '"container" is true or false')
+    throw bad(place, '"container" must be true or false')
   }
   if (ttl === undefined) return container === true ? -1 : 0
   if (container === true) throw bad(place, 'a container has no "ttl"')
   if (Number.isSafeInteger(ttl) && Number(ttl) > 0 && Number(ttl) <= TTL_MS_MAX) return Number(ttl)
-  throw bad(place, `"ttl" is a number of ms from 1 to ${TTL_MS_MAX}`)
+  throw bad(place, `"ttl" must be a number of ms from 1 to ${TTL_MS_MAX}`)
 }
 
 function bad(place: string, message: string): Failure {

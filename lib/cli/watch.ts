@@ -30,7 +30,7 @@ export async function watch(
   const enough = new Promise<void>((resolve) => {
     onEnough = resolve
   })
-  // `remote` is set when this function is called, because events come only after a request.
+  // `onEvent` may use `remote`, which is declared below, because events arrive only after the watch is set.
   const onEvent = (event: Notification): void => {
     if (seen >= count || event.type === 'None') return
     seen += 1
@@ -40,8 +40,8 @@ export async function watch(
   checkWatched(path)
   const remote: Remote = await openRemote(given, onEvent)
   const wish: WatchFlags = { path: remote.toServer(path), isRecursive }
-  // The last connection on which the watch was set. Only answers on this connection prove that all earlier events have
-  // arrived.
+  // The last connection on which the watch was set. A reconnect resumes from its `lastZxid`. A newer connection that
+  // ended before the watch was set got no events, so resuming from its zxid could skip some.
   let hearing = remote.client
   const lasting = new ReconnectingClient(remote, async (client) => {
     await setAgain(client, wish, hearing.session.lastZxid)

@@ -26,7 +26,8 @@ export async function create(
 ): Promise<ExitCode> {
   const wish = createFlagsOf(given)
   const data = text === undefined ? undefined : await dataOf(text)
-  // With the option `hold`, signals are handled before the znode is created, so that it is not left behind.
+  // With the option `hold`, signals are handled before the znode is created, so that an early signal still closes the
+  // session and leaves no ephemeral behind.
   const interruption = isSet(given, 'hold') ? new Interruption() : undefined
   const remote = await openRemote(given)
   // After a reconnect nothing must be set again, because the znode belongs to the session and not to the connection.
@@ -56,7 +57,7 @@ function createFlagsOf(given: Given): CreateFlags {
   const ttl = textOf(given, 'ttl')
   const isContainer = isSet(given, 'container')
   if (isContainer && (isEphemeral || isSequential || ttl !== undefined)) {
-    throw usageFailure('--container goes with none of --ephemeral, --sequential and --ttl')
+    throw usageFailure('--container cannot be used with --ephemeral, --sequential or --ttl')
   }
   if (isEphemeral && ttl !== undefined) throw usageFailure('--ephemeral does not go with --ttl')
   if (isEphemeral && !isSet(given, 'hold')) {
@@ -134,7 +135,7 @@ async function removeAll(remote: Remote, path: string): Promise<number> {
   return deleted
 }
 
-/** @returns false if the znode was deleted before. */
+/** @returns false if the znode was already deleted. */
 async function removeOne({ client, toServer }: Remote, path: string): Promise<boolean> {
   try {
     await client.request({ kind: 'delete', path: toServer(path), version: -1 })

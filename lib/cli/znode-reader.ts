@@ -17,15 +17,15 @@ export interface ZnodeReader {
 export interface ZnodeSettings {
   readonly acl: readonly WireAcl[]
   /**
-   * When the znode is deleted by itself. 0: never. −1: it is a container. Otherwise: its time to live in ms. Absent if
-   * a server is read, because its protocol does not contain this.
+   * 0 for an ordinary znode, −1 for a container, otherwise the time to live in ms. Absent if the znode is read from a
+   * server, because ZooKeeper's protocol does not report this value.
    */
   readonly retention?: number
 }
 
 /**
- * Opens the source that the options name. If files are read that do not show whether the last txns are decided, prints
- * a note.
+ * Opens the server or directory that the options name. Prints a note if it reads the files of a stopped replica whose
+ * last txns may not be committed.
  */
 export async function openReader(given: Given, output: Output): Promise<ZnodeReader> {
   const dir = textOf(given, 'dir')

@@ -35,17 +35,17 @@ export interface ZooCfg {
   readonly enforceQuota: boolean
   /** `readonlymode.enabled`: allows clients that ask for it to read without a leader. */
   readonly readOnly: boolean
-  /** The schemes of which a client must have proved one. */
+  /** A client must authenticate with one of these schemes. Empty if no authentication is required. */
   readonly requiredAuth: readonly string[]
-  /** The file with the passwords for SASL logins, and its section. This key exists only in vivarium. */
+  /** `vivarium.loginFile`: the JAAS file with the passwords for SASL logins. This key exists only in vivarium. */
   readonly loginFile: string | undefined
   readonly loginSection: string
-  /** The line that makes such a file necessary, for messages. */
+  /** The line of zoo.cfg that turns on SASL and so requires `loginFile`. Error messages quote it. */
   readonly needsLogins: string | undefined
   readonly tls: TlsKeys
   /** The file with the secret that all members share. This key exists only in vivarium. */
   readonly secretFile: string | undefined
-  /** `quorumListenOnAllIPs`: makes a member listen for the others on all addresses of its host. */
+  /** `quorumListenOnAllIPs`: makes a member listen for other members on all addresses of its host. */
   readonly listensEverywhere: boolean
   /** The members, ascending by id; empty for a single server. */
   readonly servers: readonly ServerLine[]
@@ -53,7 +53,7 @@ export interface ZooCfg {
   readonly warnings: readonly string[]
 }
 
-/** The keys for which there is no general warning. The last five are checked but have no effect here. */
+/** The keys that cause no "is ignored" warning. The last five are checked but have no effect here. */
 const KNOWN: ReadonlySet<string> = new Set([
   'dataDir',
   'clientPort',
@@ -172,7 +172,9 @@ function requiredAuthOf(settings: Settings): readonly string[] {
   throw settings.failure('enforce.auth.schemes', `'${unknown}' is none of ip, digest, sasl`)
 }
 
-/** Returns the servers in the file. If the file names a dynamic configuration file, returns only those in that one. */
+/**
+ * Returns the servers in the file. If the file names a dynamic configuration file, returns the servers listed there.
+ */
 function serversOf(
   properties: readonly Property[],
   dynamicFile: string | undefined,
@@ -250,7 +252,7 @@ function listOf(text: string | undefined): string[] {
   return (text ?? '').split(',').flatMap((word) => word.trim() || [])
 }
 
-/** Returns one warning for each key, in the order of the file. */
+/** Returns one warning for each ignored key, in the order of the file. */
 function warningsOf(properties: readonly Property[]): string[] {
   const ignored = new Map<string, Property>()
   for (const property of properties) {

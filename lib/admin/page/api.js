@@ -1,8 +1,8 @@
-/** Asks the server that served this page. Paths are relative to it, so it works wherever it is mounted. */
+/** Sends requests to the server of this page. The paths are relative, so the console works at any mount path. */
 
 const TOKEN = 'vivarium-token'
 
-/** What the server said instead of an answer; status 0 if it could not be reached. */
+/** The error of a failed request. `status` is the HTTP status, or 0 if the server could not be reached. */
 export class Refusal extends Error {
   constructor(status, code, message) {
     super(message)
@@ -11,7 +11,7 @@ export class Refusal extends Error {
   }
 }
 
-/** The token lives as long as this tab. */
+/** Stores the token for later requests, until this browser tab is closed. */
 export function useToken(token) {
   sessionStorage.setItem(TOKEN, token.trim())
 }
@@ -26,7 +26,7 @@ export async function read(path, parameters = {}) {
   return response.json()
 }
 
-/** All data of a znode. @throws {Refusal} */
+/** Returns the complete data of a znode. @throws {Refusal} */
 export async function readData(path) {
   const response = await ask('api/data', { path })
   return new Uint8Array(await response.arrayBuffer())
@@ -58,9 +58,9 @@ async function ask(path, parameters, { headers = {}, ...request } = {}) {
 function proof() {
   const token = sessionStorage.getItem(TOKEN)
   if (token === null) return {}
-  // A header has no other characters.
+  // An HTTP header can carry the token only if it consists of printable Latin-1 characters.
   if (/^[\x20-\x7e\xa0-\xff]+$/.test(token)) return { authorization: `Bearer ${token}` }
-  throw new Refusal(401, 'BAD_TOKEN', 'This is no token that a browser can send.')
+  throw new Refusal(401, 'BAD_TOKEN', 'A browser cannot send this token in a header.')
 }
 
 async function refusalOf(response) {

@@ -1,19 +1,19 @@
-/** Dialogs that ask before anything is written, and the one that asks for the token. */
+/** The dialogs in which the user confirms a write, and the dialog that asks for the token. */
 import { readData, useToken, write } from './api.js'
 import { element } from './elements.js'
 import { plural } from './words.js'
 
 const CONFLICTS = {
-  BAD_VERSION: 'It has changed meanwhile. Cancel to see how; what you typed is not saved.',
+  BAD_VERSION: 'The znode has changed meanwhile. Cancel to see it; your input is not saved.',
   NODE_EXISTS: 'There is a znode of this name already.',
-  NOT_EMPTY: 'It has children: delete those first.',
-  NO_NODE: 'It is gone.',
-  OUTCOME_UNKNOWN: 'There was no answer in time. It may still happen: cancel and look.',
+  NOT_EMPTY: 'The znode has children: delete them first.',
+  NO_NODE: 'The znode or its parent no longer exists.',
+  OUTCOME_UNKNOWN: 'No answer came in time. The write may still take effect: cancel and check.',
 }
 
 /**
- * @param act Called when the user agrees. If it rejects, the dialog says why and stays.
- * @returns Resolves with true once `act` has; false if the user does not agree.
+ * @param act Called when the user agrees. If it rejects, the dialog shows the error and stays open.
+ * @returns Resolves when the dialog closes: with true if `act` has succeeded, with false if the user has cancelled.
  */
 function ask({ title, button, isDangerous = false, act }, ...content) {
   const problem = element('p', { class: 'problem', role: 'alert' })
@@ -63,7 +63,7 @@ export function askForToken(isWrong) {
   )
 }
 
-/** @returns The path of the new znode, or `undefined`. */
+/** @returns The path of the new znode; `undefined` if the user has cancelled. */
 export async function askToCreate(parent) {
   const prefix = parent === '/' ? '/' : `${parent}/`
   const name = element('input', { required: true, autocomplete: 'off', spellcheck: 'false' })
@@ -106,25 +106,28 @@ export function askToDelete({ path, stat }) {
   )
 }
 
-/** @param text `undefined` if a text field would change the data. */
+/** @param text The initial text. `undefined` if the data cannot be edited as text: only a file can replace it. */
 function dataFields(text) {
   const area = element('textarea', { rows: '10', spellcheck: 'false' })
   const file = element('input', { type: 'file' })
   const lineEnd = text?.includes('\r\n') ? '\r\n' : '\n'
   area.value = text ?? ''
   const typed = text === undefined ? undefined : element('label', {}, 'Data', area)
-  const label = text === undefined ? 'The data is no plain text. Replace it by a file' : 'Or a file'
+  const label = text === undefined ? 'The data is not plain text. Upload a file' : 'Or a file'
   const data = async () => {
     const [chosen] = file.files
     if (chosen !== undefined) return chosen
     if (text === undefined) throw new Error('Choose a file.')
-    // A text field has line feeds only.
+    // A textarea turns CRLF into LF, so the original line ends are restored here.
     return area.value.replaceAll('\n', lineEnd)
   }
   return { fields: [typed, element('label', {}, label, file)], data }
 }
 
-/** `undefined` for bytes that are no text, and for text whose line ends a text field would change. */
+/**
+ * Decodes UTF-8. Returns `undefined` for binary data, and for text with mixed line ends or a lone CR, because editing
+ * in a textarea would change those line ends.
+ */
 function textOf(bytes) {
   try {
     const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)

@@ -1,10 +1,10 @@
-/** Makes the elements of the page. Text goes in as text: nothing here reads HTML. */
+/** Creates the DOM elements of the page. Strings become text nodes and are never parsed as HTML. */
 
 const SVG = 'http://www.w3.org/2000/svg'
 
 /**
- * @param properties Attributes; `on…` are listeners, `false` and `undefined` are left out.
- * @param children Elements and texts, in lists too; `undefined` is left out.
+ * @param properties The attributes. A name `on…` adds a listener. The values `false` and `undefined` are skipped.
+ * @param children Elements and strings, or arrays of them. `false` and `undefined` are skipped.
  */
 export function element(name, properties = {}, ...children) {
   return fill(document.createElement(name), properties, children)
@@ -24,7 +24,7 @@ function fill(made, properties, children) {
   return made
 }
 
-/** Replaces the content. The element of the same `data-key` has the focus again. */
+/** Replaces the children. If the focus was inside, it moves to the new element with the same `data-key`. */
 export function replace(container, ...children) {
   const { activeElement } = document
   const key = container.contains(activeElement) ? activeElement.dataset.key : undefined
@@ -36,13 +36,13 @@ export function replace(container, ...children) {
   same?.focus({ preventScroll: true })
 }
 
-/** True while the user selects text in it, which a new content would undo. */
+/** True if the user has selected text in the container. Replacing the content would clear the selection. */
 export function isSelected(container) {
   const selection = document.getSelection()
   return selection !== null && !selection.isCollapsed && container.contains(selection.anchorNode)
 }
 
-/** The address of a view. Views know it as `parameters`. */
+/** Returns the URL fragment that opens a view of the console with these parameters, such as `#sessions?id=7`. */
 export function address(view, parameters = {}) {
   const given = Object.entries(parameters).filter(
     ([, value]) => value !== undefined && value !== '',

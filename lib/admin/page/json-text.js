@@ -1,8 +1,8 @@
 /** Indents JSON without parsing it into values. */
 
 /**
- * Indents JSON for people. `undefined` for anything but an object or a list. It changes the white space alone: numbers beyond 2⁵³ and names
- * that are there twice stay as they are stored.
+ * Indents JSON for display. Returns `undefined` unless the text is a JSON object or array. Only white space changes, so
+ * numbers beyond 2⁵³ and duplicate keys appear as they are stored.
  */
 export function indent(text) {
   if (!/^\s*[[{]/.test(text)) return undefined

@@ -1,6 +1,6 @@
 /**
- * Shows the view that the address names, and keeps it up to date. A view has `controls`, made once for an address, `load`,
- * which asks the server, and `show`, which makes elements of the answer.
+ * Shows the view of the console that the URL fragment names, and keeps it up to date. A view has up to three methods:
+ * `controls` creates its inputs when it opens, `load` fetches its data, and `show` turns the data into DOM elements.
  */
 import { hasToken, read } from './api.js'
 import { askForToken } from './dialogs.js'
@@ -19,7 +19,7 @@ const ROLES = {
   looking: 'looking',
 }
 const INTERVAL_MS = 2000
-/** Slow answers are requested less often: the pause is so many times their duration. */
+/** The pause after a refresh is at least this many times its duration, so a slow server is asked less often. */
 const PAUSE_FACTOR = 10
 
 const [state, notice, main, controls, content] = [
@@ -33,7 +33,7 @@ const [state, notice, main, controls, content] = [
 let view = members
 let parameters = {}
 let timer
-/** Counts the loads. Only the answer to the latest one is used. */
+/** Counts the calls of `refresh`. Only the answers to the latest call are shown. */
 let turn = 0
 let shown = ''
 
@@ -52,7 +52,7 @@ function open() {
   void refresh()
 }
 
-/** The user has changed a control, which stays as it is. */
+/** Called when the user changes an input. Updates the URL and reloads the data, but does not recreate the inputs. */
 function change(next) {
   parameters = next
   const given = Object.entries(next).filter(([, value]) => value !== undefined && value !== '')
@@ -170,7 +170,7 @@ async function logIn() {
   )
 }
 
-/** Arrow keys go through lists. A slash goes to the filter, as in many consoles. */
+/** The up and down keys move the focus through a list. The key `/` focuses the filter, as in many consoles. */
 document.addEventListener('keydown', (event) => {
   const { target, key } = event
   if (event.ctrlKey || event.metaKey || event.altKey) return

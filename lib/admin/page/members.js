@@ -1,12 +1,12 @@
-/** The ensemble: who leads, who follows and how far behind, and how much is written. */
+/** The console's view of the ensemble: the role and lag of each member, and the writes per second. */
 import { read } from './api.js'
 import { element, empty, table } from './elements.js'
 import { measured, sparkline } from './plot.js'
 import { count, duration, rate, size } from './words.js'
 
-/** As many samples as the server keeps. */
+/** The page keeps as many samples for its plots as the server does (history.ts). */
 const SAMPLES_MAX = 150
-/** A plot is at least so long, however few samples there are. */
+/** The time axis of a plot has room for at least this many samples. */
 const SPAN_MIN = 30
 /** A zxid is `epoch × 2³² + counter`. */
 const COUNTERS = 2 ** 32
@@ -22,7 +22,7 @@ export const members = {
     const after = samples.at(-1)?.at
     const history = await read('api/history', { after })
     intervalMs = history.intervalMs
-    // An earlier request that was slow may bring the same ones.
+    // Overlapping requests may return the same samples, so only newer samples are added.
     samples.push(...history.samples.filter(({ at }) => at > (samples.at(-1)?.at ?? 0)))
     samples.splice(0, samples.length - SAMPLES_MAX)
     return { status, latest: samples.at(-1)?.at }
@@ -113,6 +113,6 @@ function stateOf({ connected, adopter, state }) {
 
 function hint({ role: own, leader }) {
   if (own === 'leading' || leader === undefined) return undefined
-  const text = `Only the leader knows how far the others are: see the console of member ${leader}.`
+  const text = `Only the leader knows the lag of the members: see the console of member ${leader}.`
   return element('p', { class: 'quiet' }, text)
 }

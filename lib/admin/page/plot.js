@@ -7,7 +7,7 @@ const HEIGHT = 60
 
 /**
  * @param values Oldest first; `undefined` leaves a gap.
- * @param span As many values fill the width; fewer begin on the right.
+ * @param span The number of values that fill the width. A plot with fewer values is aligned to the right.
  */
 export function sparkline(label, values, span) {
   const known = values.filter((value) => value !== undefined)
@@ -36,7 +36,7 @@ export function sparkline(label, values, span) {
   )
 }
 
-/** A plot with its present value in words. */
+/** Shows the latest value as a number, with a plot of all values beside it. */
 export function measured(label, values, span) {
   const now = values.at(-1)
   return element(
@@ -47,7 +47,7 @@ export function measured(label, values, span) {
   )
 }
 
-/** Neighbours that are known. */
+/** Splits the values at each `undefined` into runs of consecutive values. */
 function runs(values) {
   const found = []
   let run

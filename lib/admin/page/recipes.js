@@ -1,4 +1,4 @@
-/** Who holds and who waits: locks, elections, queues and barriers. */
+/** The console's view of the holders and waiters of locks, elections, queues and barriers. */
 import { read } from './api.js'
 import { address, element, empty, sessionLink, znodeLink } from './elements.js'
 import { count, since } from './words.js'
@@ -63,7 +63,7 @@ export const recipes = {
 
   show({ total, recipes: shown, isAll, isFiltered }) {
     if (shown.length === 0 && isAll) return empty('Nobody holds it or waits for it now.')
-    if (shown.length === 0 && isFiltered) return empty('None is like this.')
+    if (shown.length === 0 && isFiltered) return empty('No recipe matches the filter.')
     if (shown.length === 0) {
       return empty(
         'Nobody holds a lock, leads or waits. Recipes of vivarium/recipes appear here while they are in use.',
@@ -119,7 +119,7 @@ function card({ kind, path, permits, holding, waiting, holders, waiters }, isAll
   )
 }
 
-/** @param path Where all of them are shown; `undefined` if that is here. */
+/** Shows "and N more" below a truncated list. With `path`, the text links to the page of that recipe. */
 function rest(more, path) {
   if (more <= 0) return undefined
   const text = `and ${count(more)} more`

@@ -39,7 +39,7 @@ export const sessions = {
     const { total, sessions: shown, next, id, owners, member, after } = report
     if (id !== undefined) return single(shown[0], id)
     if (shown.length === 0)
-      return empty(total === 0 ? 'There are no sessions.' : 'No session is like this.')
+      return empty(total === 0 ? 'There are no sessions.' : 'No session matches the filter.')
     const page = (text, to) => {
       const href = address('sessions', { owners, member, after: to })
       return element('a', { class: 'button', 'data-key': text, href }, text)

@@ -1,4 +1,4 @@
-/** Numbers and times as people read them. */
+/** Formats numbers and times for display. */
 import { element } from './elements.js'
 
 const STEPS = [
@@ -17,7 +17,7 @@ const short = new Intl.NumberFormat('en', { maximumFractionDigits: 1 })
 let aheadMs = 0
 
 export function setServerTime(at) {
-  // Reports are some hundred milliseconds old: only a clock that is wrong makes a difference.
+  // `at` is the time of the replica's last report, so it lags a little. Only a large difference counts as clock skew.
   const difference = at - Date.now()
   aheadMs = Math.abs(difference) > 5 * SECOND_MS ? difference : 0
 }
@@ -53,7 +53,7 @@ export function duration(ms) {
   return '0 s'
 }
 
-/** The time since then. The interval below keeps it up to date. */
+/** Returns an element that shows the time elapsed since `at`. The timer below keeps it up to date. */
 export function since(at) {
   const date = new Date(at)
   const properties = { datetime: date.toISOString(), title: date.toLocaleString(), 'data-at': at }

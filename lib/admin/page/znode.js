@@ -1,4 +1,4 @@
-/** The tree: one znode with its data, stat and ACL, and its children page by page. */
+/** The console's view of the tree: one znode with its data, stat and ACL, and its children page by page. */
 import { read } from './api.js'
 import { askToCreate, askToDelete, askToSet } from './dialogs.js'
 import { address, element, empty, sessionLink, table, znodeLink } from './elements.js'
@@ -141,13 +141,13 @@ function statList(stat) {
   return element('dl', {}, rows)
 }
 
-/** The znodes that every ensemble begins with have no time. */
+/** Shows how long ago a ctime or mtime was. The initial znodes of an ensemble have the time 0. */
 function ago(at) {
   return at === 0 ? 'with the ensemble' : [since(at), ' ago']
 }
 
 function aclList(acl) {
-  if (acl === undefined) return empty('Access is known only while there is a leader.')
+  if (acl === undefined) return empty('The ACL can be read only while there is a leader.')
   const rows = acl.map(({ perms, scheme, id }) => {
     const names = PERMISSIONS.filter((_, bit) => perms & (1 << bit)).join(', ')
     return [element('span', { class: 'path' }, `${scheme}:${id}`), names || 'nothing']
