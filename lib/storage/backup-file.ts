@@ -39,7 +39,7 @@ const truncateAsync = promisify(ftruncate)
 const syncAsync = promisify(fsync)
 const closeAsync = promisify(close)
 
-/** Upper limit for the first line, also of newer formats. */
+/** The maximum length of a backup file's first line. Future formats must keep to it too. */
 const MAGIC_BYTES_MAX = 64
 
 export interface WrittenBackup extends BackupEnd {
@@ -58,7 +58,7 @@ export class BackupWriter {
   #place = 0
   #end: BackupEnd | undefined
 
-  /** @throws StorageError if no file can be made there. */
+  /** @throws StorageError if no file can be created at `path`. */
   constructor(path: string) {
     this.#path = path
     this.#temporary = temporaryNameOf(path)
@@ -90,7 +90,7 @@ export class BackupWriter {
     }
   }
 
-  /** Completes the file and gives it its name. @throws StorageError */
+  /** Syncs the temporary file and renames it to the final path. @throws StorageError */
   async finish(): Promise<WrittenBackup> {
     const end = this.#end
     if (end === undefined) {
@@ -231,7 +231,7 @@ function temporaryNameOf(path: string): string {
   return `${path}.${randomBytes(4).toString('hex')}.part`
 }
 
-/** A part, and the bytes of the file from its beginning to the end of that part. */
+/** A decoded part of a backup. `read` is the file offset at which the part ends; `size` is the size of the file. */
 export interface ReadPart {
   readonly part: BackupPart
   readonly read: number
@@ -241,14 +241,14 @@ export interface ReadPart {
 interface Frame {
   readonly header: FrameHeader
   readonly bytes: Uint8Array
-  /** Its first byte in the file, and the one after its last. */
+  /** The frame's offsets in the file. `end` is exclusive. */
   readonly start: number
   readonly end: number
   readonly size: number
 }
 
 /**
- * The parts of a backup file. All checksums are compared before the first part is given.
+ * The parts of a backup file. All checksums are compared before the first part is yielded.
  *
  * @throws StorageError DAMAGED for a file that is no backup, was cut or changed; NEWER_FORMAT, OLDER_FORMAT; STORAGE.
  */

@@ -1,10 +1,10 @@
 /**
- * The format of a backup: a line that names it, then frames. Their contents are encoded as on disk, so a backup has the
- * version of the disk format.
+ * The format of a backup: a first line with the format's name and version, then frames. The frames' contents are
+ * encoded as on disk, so a backup has the version of the disk format.
  *
- * Like a database, a backup holds znodes as they were at some moment while txns went on, and the log that makes them
- * exact. The frames come in this order: `about`, any number of `znodes`, `tail` (absent if there is no snapshot), any
- * number of `log`, `end`. A frame has a kind, a length, a checksum that also covers its index, and its bytes.
+ * Like a database, a backup holds a fuzzy snapshot and the log entries that make the snapshot consistent. The frames
+ * come in this order: `about`, any number of `znodes`, `tail` (absent if there is no snapshot), any number of `log`,
+ * `end`. A frame has a kind, a length, a checksum that also covers its index, and its bytes.
  */
 import type { SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Digest, Txn } from '../tree/txn.js'
@@ -19,10 +19,10 @@ import { FORMAT_VERSION } from './database-file.js'
 
 const NAME = 'vivarium backup, format '
 
-/** The first line. */
+/** The first line of a backup file. */
 export const MAGIC: Uint8Array = Buffer.from(`${NAME}${FORMAT_VERSION}\n`)
 
-/** The number of the format in a first line; `undefined` if the file is no backup. */
+/** Parses the format version from a file's first line; `undefined` if the file is not a backup. */
 export function formatIn(line: Uint8Array): number | undefined {
   const text = Buffer.from(line).toString('latin1')
   const digits = text.startsWith(NAME) ? /^(\d+)\n/.exec(text.slice(NAME.length)) : null
@@ -38,7 +38,7 @@ export interface BackupOrigin {
   readonly time: number
 }
 
-/** The position and the digest that the state has after all parts were applied. */
+/** The zxid and the digest of the tree after the whole backup was applied. */
 export interface BackupEnd {
   readonly zxid: Zxid
   readonly digest: Digest
@@ -63,7 +63,7 @@ export interface FrameHeader {
   readonly checksum: number
 }
 
-/** Makes frames of parts. */
+/** Encodes each `BackupPart` as one frame of the backup file. */
 export class BackupEncoder {
   #place = 0
 
@@ -81,7 +81,7 @@ export class BackupEncoder {
   }
 }
 
-/** `undefined` if the bytes begin no frame. */
+/** Parses a frame header; `undefined` if its first byte is not a known frame kind. */
 export function readHeader(bytes: Uint8Array): FrameHeader | undefined {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const kind = KINDS[view.getUint8(0)]

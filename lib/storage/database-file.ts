@@ -34,8 +34,8 @@ const HEADER_BYTES = 100
 /** `PRAGMA synchronous` as a number. */
 const SYNCHRONOUS_FULL = 2
 /**
- * Pages of a new database. Entries of about a kilobyte take a third less processor time than with SQLite's default of
- * 4 KiB, which older databases keep.
+ * The page size of a new database. With it, log entries of about 1 KB take a third less CPU time than with SQLite's
+ * default of 4 KiB. Older databases keep that default.
  */
 export const PAGE_BYTES = 8192
 /** The size to which a longer WAL is truncated. */
@@ -89,14 +89,14 @@ export function walPathOf(path: string): string {
   return path + WAL
 }
 
-/** Where a damaged database is kept with its WAL, for people to examine. Only the last one is kept. */
+/** Where a damaged database is kept with its WAL, for people to examine. Only the latest is kept. */
 export function damagedPathOf(path: string): string {
   return `${path}.damaged`
 }
 
 /**
- * True if the file exists. Throws every error except "not found". Otherwise a file that could not be examined would be
- * replaced.
+ * True if the file exists. Throws every error except "not found", so that a caller never takes an inaccessible file for
+ * a missing one and replaces it.
  */
 export function isThere(path: string): boolean {
   return lstatSync(path, { throwIfNoEntry: false }) !== undefined
@@ -128,7 +128,8 @@ export function createDatabase(path: string, meta: MetaRow): void {
   try {
     writeEmptyDatabase(temporary, meta)
     const isNew = SUFFIXES.every((suffix) => !isThere(path + suffix))
-    // Otherwise SQLite would replay a WAL that is left of another database into the new one.
+    // If a database exists, this makes room to move it aside. If none exists, this deletes any leftover WAL, which
+    // SQLite would replay into the new database.
     removeDatabase(isThere(path) ? aside : path)
     for (const suffix of SUFFIXES.filter((each) => isThere(path + each))) {
       renameSync(path + suffix, aside + suffix)
@@ -150,7 +151,7 @@ function writeEmptyDatabase(path: string, meta: MetaRow): void {
   try {
     database.pragma(`page_size = ${PAGE_BYTES}`)
     database.pragma('locking_mode = EXCLUSIVE')
-    // Commits need no sync here: the whole file is synced below, before it gets its name.
+    // Commits need no sync here: the whole file is synced below, before it is renamed to its final path.
     database.pragma('synchronous = OFF')
     database.pragma('journal_mode = MEMORY')
     database.exec('BEGIN')
@@ -207,7 +208,7 @@ export function inspectHeader(path: string): HeaderFinding {
       `${path} has a newer format: expected at most ${FORMAT_VERSION}, found ${version}`,
     )
   }
-  // The file is not damaged, so it is not changed. The release that wrote it can still open it.
+  // An older format is not damage, so the file is left unchanged. The release that wrote it can still open it.
   if (isSqlite && version > 0 && version < FORMAT_VERSION) {
     throw new StorageError(
       'OLDER_FORMAT',
@@ -215,7 +216,7 @@ export function inspectHeader(path: string): HeaderFinding {
         'open it with the version that wrote it, or move it away to start without its data',
     )
   }
-  // Bytes 18 and 19 are 2 for WAL mode. If a tool has changed the mode, they are 1 and it left no WAL.
+  // Bytes 18 and 19 are 2 for WAL mode. They are 1 if a tool has left WAL mode; then no WAL should exist.
   const mode = header.readUInt16BE(18)
   const isReadable = mode === 0x0202 || (mode === 0x0101 && !hasWal(path))
   return isSqlite && version === FORMAT_VERSION && isReadable ? 'sound' : 'damaged'
@@ -223,7 +224,7 @@ export function inspectHeader(path: string): HeaderFinding {
 
 /** Opens an existing database exclusively for this process. */
 export function openDatabase(path: string): Database.Database {
-  // SQLite would create the WAL with the mode of the database, but not with its group.
+  // The WAL is created here because SQLite would give it the database file's permissions, but not that file's group.
   createFile(walPathOf(path))
   const database = new Database(path, { timeout: 0, fileMustExist: true })
   try {
@@ -249,8 +250,8 @@ export function openDatabase(path: string): Database.Database {
 }
 
 /**
- * Checks that SQLite really uses the settings. Call it after a write transaction. Before one, SQLite reports the
- * requested value even if it cannot use it.
+ * Checks that SQLite really uses the settings. Call it after a write transaction. Until then, SQLite reports a
+ * requested value even if it cannot apply that value.
  */
 export function checkSettings(path: string, database: Database.Database): void {
   expectSetting(path, database, 'synchronous', SYNCHRONOUS_FULL)
@@ -275,7 +276,7 @@ function expectSetting(
 interface WalState {
   /** Frames up to the last commit. */
   readonly log: number
-  /** How many of them are also in the database itself. */
+  /** The number of WAL frames that were already copied into the database file. */
   readonly checkpointed: number
 }
 
@@ -298,8 +299,8 @@ export function checkpoint(database: Database.Database): void {
 }
 
 /**
- * Closes a database without using it, and keeps its WAL. SQLite would move the WAL into the database and delete
- * it, even if it could read only a part of it.
+ * Closes a database without using it, and keeps its WAL. On a plain close, SQLite would checkpoint and delete the WAL,
+ * even if only a part of the WAL was readable.
  */
 export function closeUnused(path: string, database: Database.Database): void {
   const wal = walPathOf(path)
@@ -311,7 +312,7 @@ export function closeUnused(path: string, database: Database.Database): void {
   else renameSync(kept, wal)
 }
 
-/** False if the file system has no links. */
+/** Creates a hard link. Returns false on failure, for example if the file system has no hard links. */
 function link(from: string, to: string): boolean {
   try {
     rmSync(to, { force: true })
@@ -348,7 +349,7 @@ export function withCopy<T>(path: string, look: (database: Database.Database) =>
 
 /** Makes a rename in the directory of `path` durable. */
 export function syncDirectory(path: string): void {
-  // Windows does not support this and does not need it.
+  // Windows neither supports nor needs an fsync of a directory.
   if (process.platform === 'win32') return
   const directory = openSync(dirname(path), 'r')
   try {

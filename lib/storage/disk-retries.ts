@@ -5,7 +5,7 @@ export const PAUSES_MS = [10, 100, 500] as const
 
 const NEVER = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
 
-/** Thrown if the disk returned impossible data. Its code is that of a failed read. */
+/** Thrown if the disk returned incomplete or inconsistent data. Has the code `EIO`, like any failed read. */
 export class ReadError extends Error {
   override readonly name = 'ReadError'
   readonly code = 'EIO'

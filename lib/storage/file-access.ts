@@ -1,7 +1,7 @@
 /**
  * Permissions of the files that this library creates: access for this user only, and for the directory's group if that
- * may write to the directory. Existing files and directories keep their mode. If their mode keeps this process from
- * using them, the error says how to fix that.
+ * group may write to the directory. Existing files and directories keep their mode. If their mode keeps this process
+ * from using them, the error says how to fix that.
  */
 import { randomBytes } from 'node:crypto'
 import {
@@ -38,8 +38,9 @@ export function openNewFile(path: string): number {
 /**
  * Creates an empty file if it is missing, before SQLite would do so with a mode that depends on the umask.
  *
- * The file is closed before it gets its name, because closing it later could drop a lock that this process has on
- * it (slot-lock.ts). Errors are ignored here: SQLite will meet and report them.
+ * The file is created under a temporary name, closed, and then linked to `path`. Closing it after the link could drop a
+ * POSIX lock that this process has taken on it meanwhile (slot-lock.ts). Errors are ignored here: SQLite will meet and
+ * report them.
  */
 export function createFile(path: string): void {
   if (existsSync(path)) return
@@ -48,7 +49,8 @@ export function createFile(path: string): void {
     closeSync(openNewFile(own))
     linkSync(own, path)
   } catch {
-    // Either another process was faster, or the file system has no modes or hard links. Then SQLite creates the file.
+    // Either another process created the file first, or the file system has no modes or hard links. In the second case
+    // SQLite creates the file.
   } finally {
     rmSync(own, { force: true })
   }
@@ -73,12 +75,10 @@ export function checkWritable(path: string): void {
   }
 }
 
-/**
- * Returns the error explained by the permissions of `path`, or `undefined` if they are not the reason.
- */
+/** If missing permissions on `path` explain `cause`, returns an error that names them; otherwise `undefined`. */
 export function accessErrorOf(path: string, cause: unknown): StorageError | undefined {
   const code = codeOf(cause)
-  // SQLite does not say whether permissions are the reason.
+  // Every SQLite error is examined, because SQLite does not say whether permissions are the reason.
   if (!REFUSED.test(code) && !code.startsWith('SQLITE')) return undefined
   const problem = findProblem(path)
   return problem === undefined ? undefined : new StorageError('STORAGE', problem, cause)
@@ -97,13 +97,13 @@ function findProblem(path: string): string | undefined {
   return code === undefined ? undefined : `${code}: ${demand('read and write', found)}`
 }
 
-/** From the root down. */
+/** All ancestor directories of `path`, the root first. */
 function parentsOf(path: string): string[] {
   const parent = dirname(path)
   return parent === path ? [] : [...parentsOf(parent), parent]
 }
 
-/** Returns the error code if it means that this process has no permission. */
+/** Tests access to `path`. Returns the error code if permission is denied; otherwise `undefined`. */
 function refusalOf(path: string, mode: number): string | undefined {
   try {
     accessSync(path, mode)
@@ -126,7 +126,7 @@ function demand(what: string, path: string): string {
 
 /**
  * Gives the file to the directory's group. Returns false if that group may not write to the directory, or if the
- * directory is sticky: there each user keeps his own files.
+ * directory is sticky: users of a sticky directory do not share their files.
  */
 function giveToGroupOf(dir: string, file: number): boolean {
   const { mode, gid } = statSync(dir)
@@ -135,7 +135,7 @@ function giveToGroupOf(dir: string, file: number): boolean {
     fchownSync(file, -1, gid)
     return true
   } catch {
-    // This user is not in that group, so the file keeps its own.
+    // This user is not in the directory's group, so the group of the file stays unchanged.
     return false
   }
 }

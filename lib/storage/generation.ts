@@ -16,13 +16,13 @@ import { createFile } from './file-access.js'
 import type { MetaRow } from './meta-row.js'
 import type { Position } from './position-row.js'
 
-/** Generations of one incarnation are consecutive. Those of two incarnations differ by at least this much. */
+/** The first generation after each opening of the database is a multiple of this number. Later ones count up by 1. */
 const GENERATIONS_PER_OPENING = 2 ** 20
 /** Digits of the largest safe integer. */
 const DIGITS = 16
 
 /**
- * The first generation of an incarnation. It is random, so that the file of another database, or of an old
+ * The first generation of an incarnation. It is random, so that the `.witness` file of another database, or of an old
  * copy, never matches.
  *
  * @param random  Returns a uint32.
@@ -48,7 +48,10 @@ function readAckedGeneration(path: string): number | undefined {
   return text === textOf(generation) ? generation : undefined
 }
 
-/** The newest acknowledged generation of an open database. Its file stays open, so the directory may be moved. */
+/**
+ * The `.witness` file, which stores the newest generation with an acknowledged write. The file is kept open, so writes
+ * still work if its directory is moved.
+ */
 export class AckedGeneration {
   readonly #file: number
 
@@ -87,9 +90,9 @@ export function lossOf(
   if (clean || hadWal) return undefined
   const missing = 'its WAL is missing'
   const acked = readAckedGeneration(database.name)
-  // If the database is one generation ahead of the file, its newest write was stored but never acknowledged.
+  // If the database is one generation ahead of the `.witness` file, its newest write was stored but never acknowledged.
   if (acked === undefined || (generation !== acked && generation !== acked + 1)) return missing
-  // The WAL may have been lost while it was moved into the database. Then some pages are old.
+  // The WAL may have been lost during a checkpoint. Then some pages are stale, so SQLite checks the structure.
   const found = database.pragma('quick_check(1)', { simple: true })
   return found === 'ok' ? undefined : `${missing}, and SQLite reports: ${String(found)}`
 }

@@ -2,11 +2,11 @@
  * Housekeeping of the SQLite database, in steps of a few milliseconds. It moves the WAL into the database and
  * deletes old data: the trimmed part of the log, and old and unfinished snapshots.
  *
- * SQLite's automatic checkpoint would run as a whole during some commit and make that commit a hundred times
- * slower.
+ * SQLite's automatic checkpoint is turned off, because it would run inside a commit and make that commit a hundred
+ * times slower.
  *
- * SQLite writes each page that a deletion frees. So under load the appends delete the trimmed rows (`makeRoom`): they use
- * the freed pages in the same transaction, and each page is written once.
+ * SQLite writes each page that a deletion frees. So under load, each append deletes trimmed rows itself (`makeRoom`)
+ * and reuses the freed pages in the same transaction. Each page is then written only once.
  */
 import type Database from 'better-sqlite3'
 import type { Zxid } from '../protocol/zxid.js'
@@ -18,13 +18,13 @@ import type { Position } from './position-row.js'
 const CHECKPOINT_BYTES = 2 * 1024 * 1024
 /** Size of the WAL at which a write does a checkpoint before it returns. */
 const CHECKPOINT_BYTES_MAX = 32 * 1024 * 1024
-/** Pages that a commit writes besides its rows: the changed leaves and the row of positions. */
+/** Pages that a commit writes besides its rows: the changed B-tree leaves and the `position` row. */
 const PAGES_PER_COMMIT = 3
 /** Log rows deleted in one step. */
 const LOG_ROWS_PER_STEP = 512
-/** An append of this many rows counts as load. */
+/** An append of at least this many rows means that the replica is under load (see `makeRoom`). */
 const LOAD_ROWS = 16
-/** The load has ended after this many steps without such an append. */
+/** The load counts as over after this many idle calls of `step` without an append of at least `LOAD_ROWS` rows. */
 const QUIET_STEPS = 50
 
 export class Housekeeping {
@@ -44,9 +44,12 @@ export class Housekeeping {
   #pendingBytes: number = 0
   /** True if there may be old data to delete. */
   #hasGarbage: boolean = true
-  /** Above 0 under load. */
+  /** Idle calls of `step` left until the write load counts as over. Each large append resets it to `QUIET_STEPS`. */
   #stepsUntilQuiet: number = 0
-  /** The base of the log before its last trim. Steps delete the rows up to it also under load, which limits the file. */
+  /**
+   * The base of the log before its last trim. `step` deletes the rows up to this zxid even under load, which limits the
+   * size of the file.
+   */
   #formerBase: Zxid = 0
 
   /** @param onCheckpoint  Called when the whole WAL has been moved into the database. */
@@ -90,7 +93,10 @@ export class Housekeeping {
     this.addGarbage()
   }
 
-  /** Called in the transaction of an append. Deletes as many trimmed rows as it adds, unless enough pages are free. */
+  /**
+   * Deletes as many trimmed rows as a large append adds, unless enough pages are free. Runs in the append's
+   * transaction.
+   */
   makeRoom(base: Zxid, rows: number, bytes: number): void {
     if (rows < LOAD_ROWS) return
     this.#stepsUntilQuiet = QUIET_STEPS

@@ -1,9 +1,9 @@
 /**
  * Keeps the owner of a slot from starting while its files are copied, without changing any file.
  *
- * An owner holds an exclusive lock on the lock file (slot-lock.ts). A shared lock is refused while that owner lives,
- * and then keeps a new owner from starting. A shared lock needs no write permission, and several readers can hold one
- * at the same time.
+ * An owner holds an exclusive lock on the lock file (slot-lock.ts). A shared lock is refused while that owner lives.
+ * Once granted, the shared lock keeps a new owner from starting. A shared lock needs no write permission, and several
+ * readers can hold one at the same time.
  */
 import { existsSync } from 'node:fs'
 import Database from 'better-sqlite3'

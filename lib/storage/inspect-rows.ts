@@ -9,7 +9,7 @@ import { checksumOf } from './checksum.js'
 import type { Position } from './position-row.js'
 import { batchId } from './recovery.js'
 
-/** This number of faults is described. Further ones are only counted. */
+/** A report describes at most this many faults and only counts the rest. */
 const FAULTS_NAMED = 5
 
 export interface LogFinding {
@@ -36,7 +36,7 @@ export interface SnapshotFinding {
   readonly znodes: number
   readonly bytes: number
   readonly sessions: number
-  /** Set only for the snapshot in use, because the others are never read. */
+  /** The faults found. Set only for the snapshot in use, because a replica never loads another snapshot. */
   readonly problem: string | undefined
 }
 
@@ -74,7 +74,7 @@ export function inspectLog(
   let last: Zxid = base
   for (const { zxid, txn, crc } of rows.iterate(base) as Iterable<LogRow>) {
     const key = Number(zxid)
-    // If the row of positions is missing, it is unknown where the log should begin.
+    // Without the `position` row the base of the log is unknown, so the first entry is not checked for a hole.
     const isFirstOfAll = first === undefined && position === undefined
     if (!isFirstOfAll && !follows(last, key)) {
       faults.add(`the log has a hole between ${formatZxid(last)} and ${formatZxid(key)}`)
@@ -96,7 +96,7 @@ export function inspectLog(
   return { base, first, last: end, count, bytes, trimmed, problem: faults.text }
 }
 
-/** Describes the fault of a blob that is stored under a key. The text is the end of a sentence. */
+/** Checks a stored blob. Returns a phrase such as "has a wrong checksum", or `undefined` if the blob is valid. */
 function faultOf(
   key: number,
   bytes: unknown,

@@ -40,7 +40,7 @@ import type { Contents } from './recovery.js'
 import { StorageError } from './storage-error.js'
 import { checkWal } from './wal-check.js'
 
-/** One check. */
+/** The result of one check of the database. */
 export interface Check {
   readonly name: string
   /** What is wrong; `undefined` if the check passed. */
@@ -65,7 +65,8 @@ export interface DatabaseFinding {
 }
 
 /**
- * @param use  Gets the result while the copy exists, because the snapshot's nodes are read from it.
+ * @param use  Called with the result before the temporary copy of the database is deleted, because the snapshot's
+ *   znodes are read lazily from that copy.
  * @throws StorageError SLOT_TAKEN if a living process owns the slot (its database is not touched); STORAGE if the
  *   file is missing, or there is no room for the copy.
  */
@@ -143,7 +144,7 @@ function open(path: string): Database.Database | string {
   }
 }
 
-/** A database of another version or application is not read any further. */
+/** Checks the file header. `isForeign` means another format version or application; the inspection then stops. */
 function headerProblem(
   path: string,
   copy: string,
@@ -177,7 +178,7 @@ function readAll(
   hadWal: boolean,
 ): Found {
   const checks = [...before]
-  /** Runs one check. An error is its result. */
+  /** Runs `read` and records the outcome in `checks`. If `read` throws because of damage, the check has failed. */
   const check = <T>(name: string, read: () => T): T | undefined => {
     try {
       const value = read()
@@ -222,10 +223,7 @@ function readAll(
   }
 }
 
-/**
- * Returns the message if the error means damage. Throws errors of the disk again, because they say nothing about the
- * data.
- */
+/** Returns the message if the error means damage. Rethrows disk errors, because they say nothing about the data. */
 function problemOf(error: unknown): string {
   const damage = damageOf(error)
   if (damage instanceof Damage) return damage.message

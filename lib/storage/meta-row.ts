@@ -6,9 +6,9 @@ import type { StorageIdentity } from './storage.js'
 
 export interface MetaRow extends StorageIdentity {
   readonly meta: Meta
-  /** The incarnation of the last opening. */
+  /** Counts how often a replica has opened this database. */
   readonly incarnation: number
-  /** The reason why the database before this one was replaced. Kept until this one has a vote again. */
+  /** The damage for which the previous database was replaced. Kept until this replica may vote again. */
   readonly damage: string | undefined
   /**
    * True if the database contains every acknowledged write even without a WAL. If false, generation.ts decides whether
@@ -82,8 +82,8 @@ function toRow({ meta, replicaId, voterIds, incarnation, damage, clean }: MetaRo
   return {
     cluster_id: meta.clusterId,
     replica_id: replicaId,
-    // After a change of the voters, this contains the new ids. So earlier releases refuse the database: they would
-    // still count by the first list.
+    // After a reconfiguration, this column holds the new voter ids. That makes older releases refuse the database, as
+    // they must: they would still count quorums by the initial voters.
     voter_ids: JSON.stringify(meta.registry.voterIds ?? voterIds),
     database_id: meta.databaseId,
     voter: meta.voter ? 1 : 0,

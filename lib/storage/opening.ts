@@ -57,7 +57,8 @@ export interface Opened {
 export function openIncarnation(options: OpeningOptions): Opened {
   const { path } = options
   if (!isThere(path)) create(options, '', undefined)
-  // Checked first, because a failed attempt may move the WAL into the database and delete it.
+  // Look for the WAL before the first attempt to open, because a failed attempt may move the WAL into the database and
+  // delete it.
   const hadWal = hasWal(path)
   let finding = ''
   for (let attempt = 0; ; attempt += 1) {
@@ -72,7 +73,7 @@ export function openIncarnation(options: OpeningOptions): Opened {
       if (pauseMs === undefined) {
         throw error instanceof Damage
           ? new ReadError(
-              `each attempt to read it finds something else, the last one: ${error.message}`,
+              `repeated reads gave different results; the last read found: ${error.message}`,
             )
           : error
       }
@@ -155,8 +156,8 @@ function begin(
 ): Contents {
   const meta = { ...found.meta, incarnation: found.meta.incarnation + 1, clean: false }
   const position = { ...found.position, generation: firstGeneration(random) }
-  // Written before the clean mark is removed. So at every moment the file or the mark proves that the database is
-  // complete.
+  // The `.witness` file is written before the `clean` flag is cleared. So at every moment one of the two proves that
+  // the database is complete.
   ackedGeneration.write(position.generation)
   database.exec('BEGIN IMMEDIATE')
   addColumns(database)
@@ -164,8 +165,8 @@ function begin(
   writePosition(database, position)
   database.exec('COMMIT')
   checkSettings(path, database)
-  // Removes the clean mark from the database file before anything is acknowledged. It also begins a new WAL. So old
-  // frames that a crash has left after the end of the former WAL cannot be taken for new ones.
+  // The checkpoint clears the `clean` flag in the database file itself before any write is acknowledged. It also begins
+  // a new WAL, so stale frames that a crash left at the end of the old WAL cannot be mistaken for new frames.
   checkpoint(database)
   return { ...found, meta, position }
 }
@@ -196,7 +197,7 @@ function replace(options: OpeningOptions, finding: Damage | StorageError): Opene
   return open(options, false)
 }
 
-/** Reads the durable variables of a damaged database, if at least they are valid. */
+/** Reads the `meta` row of a damaged database; `undefined` if that row is damaged too. */
 function salvageMeta(path: string): MetaRow | undefined {
   try {
     return withCopy(path, readMeta)
@@ -214,8 +215,8 @@ function haveVotersChanged({ meta, entries }: Contents): boolean {
 }
 
 /**
- * True if the voters may have changed while this replica was away. Then others know it. A replica that was to be the only
- * voter could ask nobody, and would lead without the writes of the former voters.
+ * True if this replica may have missed a reconfiguration and can learn it from another voter. False if it is configured
+ * as the only voter: it could ask nobody, and would lead without the writes of the former voters.
  */
 function mayLackChange({ position }: Contents, { replicaId, voterIds }: StorageIdentity): boolean {
   return position.last > 0 && voterIds.some((id) => id !== replicaId)

@@ -1,9 +1,9 @@
 /**
- * The row that says where the log ends and which snapshot is in use. The other tables contain the same. But if the last
- * rows of the log were lost with their page, nothing else would show it, because this row is on another page.
+ * The row that says where the log ends and which snapshot is in use. The other tables imply the same facts. But this
+ * row is on another page, so it reveals the loss of the page with the last rows of the log.
  *
- * It also contains the checksum of the durable variables that it was written with, the generation (generation.ts), and
- * the part of the log that is known to be decided.
+ * The row also contains the checksum of the `meta` row at the time of writing, the generation (generation.ts), and the
+ * part of the log that is known to be decided.
  */
 import type Database from 'better-sqlite3'
 import type { Zxid } from '../protocol/zxid.js'
@@ -16,9 +16,9 @@ export interface Position {
   readonly last: Zxid
   /** The number of the complete snapshot in use, or 0. Housekeeping deletes the others. */
   readonly snapshot: number
-  /** The generation of the newest write; 0 if unknown, because a release without generations has written since. */
+  /** The generation (generation.ts) of the newest write; 0 (unknown) if an older release wrote last. */
   readonly generation: number
-  /** The log is known to be decided up to this zxid; 0 if unknown, because an older release has written since. */
+  /** The log is known to be decided up to this zxid; 0 (unknown) if an older release wrote last. */
   readonly decided: Zxid
 }
 
@@ -33,7 +33,7 @@ export function addColumns(database: Database.Database): void {
   }
 }
 
-/** The durable variables must be written before the position. */
+/** Returns a function that writes the `position` row. Write the `meta` row first, because its checksum is copied. */
 export function preparePosition(database: Database.Database): (position: Position) => void {
   const statement = database.prepare(
     `INSERT OR REPLACE INTO position (id, base, last, snapshot, crc, generation, meta_crc, decided, decided_crc)

@@ -1,8 +1,9 @@
 /**
  * Reads a database back. Every row in use is checked before any of the data is used.
  *
- * SQLite has no partly written rows. So a wrong checksum, a gap in the log, and a log or snapshot that ends too
- * early are always damage. A damaged database loses its vote (the amnesia rule).
+ * SQLite has no partly written rows. So a wrong checksum, a gap in the log, and a log or snapshot that ends too early
+ * are always damage. A replica with a damaged database loses its vote, because it may have forgotten what it
+ * acknowledged (the amnesia rule).
  */
 import type Database from 'better-sqlite3'
 import { isBytes } from '../base/kind.js'
@@ -35,7 +36,7 @@ export interface Contents {
   readonly nextSnapshot: number
 }
 
-/** Ids of the voters by the newest list, which may be in the log. */
+/** The voter ids of the last reconfiguration in the log or, if there is none, of the `meta` row. */
 export function votersIn({ meta, entries }: Pick<Contents, 'meta' | 'entries'>): readonly number[] {
   for (const { txn } of entries.toReversed())
     if (txn.body.kind === 'reconfigure') return txn.body.voterIds
@@ -76,7 +77,7 @@ export function damageOf(error: unknown): unknown {
   return error
 }
 
-/** Checks the type too, because a flipped bit can change the type of a column. */
+/** Checks a blob's checksum. Checks its type too, because a flipped bit can change the type of a column. */
 function isSound(key: number, bytes: unknown, checksum: unknown): boolean {
   return isBytes(bytes) && checksumOf(key, bytes) === checksum
 }
@@ -108,15 +109,15 @@ function readLog(database: Database.Database, { base, last }: Position): Entry<T
   return entries
 }
 
-/** Rows in one run. */
+/** The number of log rows that `logRuns` joins into one buffer. */
 const RUN_ROWS = 250
 const ZXID_DIGITS = 16
 const CRC_DIGITS = 10
 const LENGTH_DIGITS = 8
 
 /**
- * The rows of the log after `base`, many in one value: for each row the zxid, the checksum and the length of the txn as decimal
- * numbers, then the txn. An object for each row would take five times as long.
+ * Yields the log rows after `base`, many in one buffer. Each row is its zxid, checksum and txn length as fixed-width
+ * decimal numbers, then the txn. Reading each row as an object would take five times as long.
  */
 function* logRuns(database: Database.Database, base: Zxid): Iterable<Buffer> {
   const head = `printf('%0${ZXID_DIGITS}d%0${CRC_DIGITS}d%0${LENGTH_DIGITS}d', zxid, crc, length(txn))`
@@ -134,7 +135,7 @@ function* logRuns(database: Database.Database, base: Zxid): Iterable<Buffer> {
   }
 }
 
-/** A damaged row may have something other than digits there. Then its checksum is wrong too. */
+/** Parses a fixed-width decimal number. The digits are not validated, because a damaged row fails its checksum. */
 function numberIn(run: Buffer, at: number, digits: number): number {
   let number = 0
   for (let index = at; index < at + digits; index++) number = number * 10 + (run[index] ?? 0) - 48
@@ -210,7 +211,7 @@ function checkBatches(database: Database.Database, snapshot: number, batches: nu
   for (let batch = 0; batch < batches; batch++) read(batch)
 }
 
-/** The batches were checked a moment ago. So an invalid one now means that the disk fails. */
+/** Yields the znodes of each batch. `checkBatches` has just passed, so an invalid batch now means a failing disk. */
 function* readBatches(
   database: Database.Database,
   snapshot: number,

@@ -1,10 +1,9 @@
 /**
- * The lock of a slot: a separate file, locked as long as its owner lives.
+ * The lock of a slot (one replica's files). It is a separate file that stays locked while the owning process lives.
  *
- * A lock on the database itself is not enough. The POSIX locks of a file vanish when any code in the owning
- * process closes any descriptor of that file, for example a backup script that reads the database. No other code
- * has a reason to open this lock file, and Vivarium opens it only here. The kernel releases the lock with the
- * process.
+ * A lock on the database itself is not enough. The POSIX locks of a file vanish when any code in the owning process
+ * closes any descriptor of that file, for example a backup script that reads the database. No other code has a reason
+ * to open this lock file, and Vivarium opens it only through SQLite. The kernel releases the lock at process exit.
  */
 import { randomInt } from 'node:crypto'
 import Database from 'better-sqlite3'
@@ -25,8 +24,9 @@ export class SlotLock {
   }
 
   /**
-   * Tries for some milliseconds. Two processes that try at the same moment can refuse each other a free slot,
-   * because each holds what the other needs on the way to the exclusive lock. An owner keeps the lock.
+   * Takes the lock, with retries for some milliseconds. Two simultaneous attempts can both fail on a free slot, because
+   * SQLite locks in stages and each process can block the other's next stage. If the slot has an owner, all retries
+   * fail.
    *
    * @throws StorageError SLOT_TAKEN if another process holds it.
    */
@@ -57,8 +57,8 @@ export class SlotLock {
       // Needs no journal file: the transaction only holds the lock and is never committed.
       database.pragma('journal_mode = MEMORY')
       database.exec('BEGIN EXCLUSIVE')
-      // If this process may only read the file, SQLite takes no lock and reports that at the first write.
-      // This write is never committed.
+      // If this process may only read the file, SQLite takes no lock and reports that at the first write. This write
+      // reveals that case, and is never committed.
       database.pragma('user_version = 1')
     } catch (error) {
       this.release()

@@ -129,7 +129,7 @@ export class SqliteStorage implements Storage {
       statements.commit.run()
       this.#committedMeta = this.#meta
       this.#committedPosition = this.#position
-      // If the generation has changed, the file must be on the disk before the caller may acknowledge the write.
+      // A new generation must be synced to the `.witness` file before the caller may acknowledge the write.
       if (this.#position.generation !== generation)
         this.#ackedGeneration?.write(this.#position.generation)
     })
@@ -270,7 +270,7 @@ export class SqliteStorage implements Storage {
     )
     this.#meta = { ...this.#meta, meta, damage: meta.voter ? undefined : this.#meta.damage }
     writeMeta(database, this.#meta)
-    // The row of positions contains the checksum of the durable variables, so it must be written again.
+    // The `position` row contains the checksum of the `meta` row. A new object makes `write` store the position again.
     this.#position = { ...this.#position }
   }
 
@@ -354,7 +354,7 @@ function insertRows({ append, appendMany }: Statements, values: readonly unknown
   for (; at < values.length; at += LOG_COLUMNS) append.run(...values.slice(at, at + LOG_COLUMNS))
 }
 
-/** Joins consecutive appends. A leader requests one for each txn. */
+/** Merges consecutive appends into one, because a leader requests a separate append for each txn. */
 function joinAppends(writes: readonly Write[]): Write[] {
   const joined: Write[] = []
   let append: { kind: 'append'; entries: Entry<Txn>[]; decided?: number } | undefined
@@ -376,7 +376,8 @@ function prepare(database: Database.Database): Statements {
     begin: database.prepare('BEGIN IMMEDIATE'),
     commit: database.prepare('COMMIT'),
     append: database.prepare('INSERT INTO log (zxid, txn, crc) VALUES (?, ?, ?)'),
-    // With OR FAIL, SQLite keeps no journal for the statement. After an error the whole transaction is rolled back.
+    // With OR FAIL, SQLite keeps no journal for the statement. None is needed: after an error the whole transaction is
+    // rolled back.
     appendMany: database.prepare(
       `INSERT OR FAIL INTO log (zxid, txn, crc) VALUES (?, ?, ?)${', (?, ?, ?)'.repeat(MANY_ROWS - 1)}`,
     ),

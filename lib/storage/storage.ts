@@ -13,15 +13,15 @@ export interface StorageIdentity {
   readonly replicaId: number
   /** Ids of all voters, ascending. */
   readonly voterIds: readonly number[]
-  /** The database may have been created for other voters. */
+  /** If true, the database is accepted even if it stores other voter ids than `voterIds`. */
   readonly haveVotersChanged?: boolean | undefined
 }
 
 export interface Storage {
   /**
-   * Takes the slot, checks all data, and durably increases the incarnation. Can be called once.
+   * Locks the replica's files, checks all data, and durably increases the incarnation. Can be called once.
    *
-   * @throws StorageError; then nothing was changed and nothing is held.
+   * @throws StorageError; then nothing was changed and no lock is held.
    */
   open(): Recovered
   /**
@@ -42,6 +42,6 @@ export interface Storage {
    * @throws StorageError like `write`.
    */
   maintain(budgetMs: number): boolean
-  /** Closes the database and releases the slot. Never throws. Written data is safe with or without this call. */
+  /** Closes the database and releases its lock. Never throws. Written data is safe with or without this call. */
   close(): void
 }

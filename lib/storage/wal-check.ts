@@ -2,10 +2,10 @@
  * Checks SQLite's write-ahead log before SQLite opens it.
  *
  * When SQLite recovers a WAL, it silently stops at the first frame with a wrong checksum. That is right for a
- * transaction that was being written during a power failure. But after a flipped bit in the middle, every
- * acknowledged commit behind it is lost, and no check of SQLite notices. The two cases can be distinguished: a
- * commit is synced before the next one begins, so only the last transaction can be incomplete. Then at most one
- * commit of the current generation (salts) follows at or after the bad frame.
+ * transaction that was being written during a power failure. But after a flipped bit in the middle, every acknowledged
+ * commit behind it is lost, and no check of SQLite notices. The two cases can be distinguished: a commit is synced
+ * before the next one begins, so only the last transaction can be incomplete. So after a power failure, at most one
+ * commit frame with the WAL header's salts lies at or after the bad frame.
  *
  * A flipped bit in the very last transaction cannot be distinguished from an incomplete write.
  *
@@ -103,7 +103,7 @@ function checkFrames(file: number, size: number, header: WalHeader): WalFinding 
   return { frames, damage: undefined }
 }
 
-/** True if the frame continues the current generation and its checksum is right. */
+/** True if the frame has the salts of the WAL header and the right running checksum. Updates `checksum`. */
 function continues(frame: Buffer, header: WalHeader, checksum: Checksum): boolean {
   if (!hasSalts(frame, header)) return false
   addTo(checksum, frame, 0, 8, header.littleEndian)
@@ -111,7 +111,7 @@ function continues(frame: Buffer, header: WalHeader, checksum: Checksum): boolea
   return checksum.first === frame.readUInt32BE(16) && checksum.second === frame.readUInt32BE(20)
 }
 
-/** The last frame of a transaction contains the size of the database. */
+/** True for the last frame of a transaction. Only that frame has a database size other than 0 in its header. */
 function isCommit(frame: Buffer, header: WalHeader): boolean {
   return hasSalts(frame, header) && frame.readUInt32BE(4) !== 0
 }

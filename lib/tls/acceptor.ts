@@ -63,8 +63,8 @@ export class Acceptor {
     this.#events = events
     this.#context = credentials.context
     const requestCert = credentials.hasAuthorities
-    // The reason of a refusal can be sent only after a completed handshake. So Node.js must accept every certificate,
-    // and `#onSecure` checks it.
+    // The reason of a refusal can be sent only after a completed handshake. So with `explains`, Node.js must accept
+    // every certificate, and `#onSecure` checks it.
     const rejectUnauthorized = !options.explains
     this.#server = createServer({ ...this.#context, requestCert, rejectUnauthorized })
     this.#server.on('secureConnection', (socket) => this.#onSecure(socket))
@@ -125,11 +125,11 @@ export class Acceptor {
   }
 
   #onFailure(error: Error, socket: TLSSocket): void {
-    // If the certificate is not valid, Node.js sets this field. `error` does not contain the reason then.
+    // If the certificate is not valid, Node.js puts the reason in `authorizationError`, not in `error`.
     const code = socket.authorizationError as unknown
     const objection = typeof code === 'string' ? reasonOfCode(code) : objectionIn(error)
     socket.destroy()
-    // The other side has closed the connection. It reports the reason itself.
+    // A connection reset is not reported here: the other side closed the connection, and reports its own reason.
     if (objection === undefined && 'code' in error && error.code === 'ECONNRESET') return
     const refusal = objection === undefined ? 'TLS_FAILED' : 'BAD_CERTIFICATE'
     this.#events.refused(refusal, describe(socket, objection ?? error.message))

@@ -71,7 +71,7 @@ export class Credentials {
   #context: SecureContextOptions
   /** Identifies the versions of the files in use (`stampOf`). */
   #stamp: string
-  /** Identifies changed files that cannot be used, after a warning about them. */
+  /** The `stampOf` value of the unusable files that were last warned about. Prevents repeated warnings. */
   #warnedStamp: string | undefined
   #checkedAtMs: number = performance.now()
 
@@ -102,8 +102,8 @@ export class Credentials {
   }
 
   /**
-   * Reads the files if they have changed. If the new ones cannot be used, for example because only one of two was
-   * written yet, the former ones stay in use.
+   * Reads the files if they have changed. If the new files are unusable (say, the certificate is replaced but the key
+   * not yet), the previous credentials stay in use.
    */
   #reload(): void {
     const stamp = stampOf(this.#tls)
@@ -147,7 +147,7 @@ function load(tls: CheckedTls): SecureContextOptions {
     crl,
     minVersion: 'TLSv1.2',
     maxVersion: 'TLSv1.3',
-    // Without tickets, no TLS session is resumed. A resumed one would not be checked against new authorities and lists.
+    // Without tickets, no TLS session is resumed. A resumed session would not be checked against a new `ca` or `crl`.
     secureOptions: constants.SSL_OP_NO_TICKET,
   }
   try {
@@ -171,10 +171,10 @@ function read(name: string, given: string | undefined): string | undefined {
 }
 
 /**
- * Splits a PEM text into its certificates, keys or lists, because Node.js reads only the first list of a text. Removes
- * a byte order mark, which OpenSSL does not accept.
+ * Splits a PEM text into its certificates, keys or CRLs, because Node.js reads only the first CRL of a text. Removes a
+ * byte order mark, which OpenSSL does not accept.
  *
- * @throws Error if the last block is not complete. Without one of the lists, a replica would accept revoked
+ * @throws Error if the last block is not complete. If a truncated CRL were skipped, a replica would accept revoked
  *   certificates.
  */
 function blocksOf(name: string, text: string | undefined): string[] | undefined {

@@ -1,4 +1,4 @@
-/** The opening side of TLS. */
+/** The client side of TLS: encrypts a socket that this process has opened. */
 import { isIP, type Socket } from 'node:net'
 import { connect, type TLSSocket } from 'node:tls'
 import type { Credentials } from './credentials.js'

@@ -1,6 +1,6 @@
 /**
  * Closes an encrypted socket after everything written was sent. `destroy` would lose data, because a TLS socket sends
- * only the first part of the writes of a turn in that turn.
+ * only the first of several writes at once, and the rest in a later turn of the event loop.
  */
 import type { Socket } from 'node:net'
 

@@ -45,7 +45,7 @@ export function reasonOfCode(code: string): string {
  * Checks that a certificate is for `host`. The name or address of the host must be in `subjectAltName`. Node.js would
  * also accept the common name, which may be the name of a client.
  *
- * @returns An error if it is not.
+ * @returns An error if the certificate is not for `host`.
  */
 export function checkName(host: string, certificate: PeerCertificate): Error | undefined {
   const { subjectaltname = '' } = certificate
@@ -71,7 +71,7 @@ export function certificateOf(socket: TLSSocket): PeerCertificate {
   return certificate ?? ({} as PeerCertificate)
 }
 
-/** Makes one short line of a text from the other side. */
+/** Reduces untrusted text to one short line of printable ASCII. */
 export function printable(text: string): string {
   return text.slice(0, TEXT_UNITS_MAX).replaceAll(/[^\x20-\x7e]/g, '?')
 }

@@ -25,8 +25,8 @@ export interface GuestOptions {
   readonly listen: Address
   readonly insecure: boolean
   /**
-   * The hosts whose certificates are enough for a guest. If all links over TCP use TLS, these are the hosts of the
-   * peers.
+   * A guest with a certificate for one of these hosts needs no secret. Contains the hosts of the members if TLS is
+   * required, and is empty otherwise.
    */
   readonly provedHosts: ReadonlySet<string>
 }
@@ -52,7 +52,7 @@ export class Guests {
   /**
    * Returns the pairing for a member that `find` does not know.
    *
-   * @param check  Throws if the sender is not at one of the addresses.
+   * @param check  Throws if the member's TLS certificate matches none of the addresses.
    * @throws HandshakeError if the guest is not allowed.
    */
   admit(member: Member, check: (addresses: readonly Address[]) => void): Pairing {
@@ -111,12 +111,12 @@ export class Guests {
   }
 
   /**
-   * True if a guest at this address has proved enough.
+   * True if a guest at this address can be authenticated, or if `insecure` is set.
    *
-   * Without a secret, a listed peer is known by its address, but a guest is not. Any user of this machine could read
-   * all data over TCP, also on loopback. With TLS, a guest on the host of a peer has the same certificate as that peer.
-   * Other certificates of the authority may belong to clients. For a Unix socket, its mode decides which users can
-   * connect to it (socket-file.ts).
+   * Without a secret, a listed peer is authenticated by its configured address. A guest has no such address, so over
+   * plain TCP, even on loopback, any user could join and read all data. With TLS, only a certificate for a member's
+   * host counts, because other certificates of the authority may belong to clients. A Unix socket is protected by its
+   * file mode (socket-file.ts).
    */
   #isSafe(address: Address): boolean {
     const { listen, insecure, provedHosts } = this.#options

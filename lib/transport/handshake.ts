@@ -5,7 +5,7 @@
  * sent in both directions:
  *
  *   HELLO    the sender's identity, a nonce for this socket, and, only if there is a link already, the nonce of the
- *            receiver's socket that this one answers. With a secret, a seal made with it
+ *            receiver's HELLO that caused this dial. With a secret, an HMAC of the message (the seal) follows
  *   ANSWER   the nonce of the receiver's HELLO, and a proof made of the secret and both HELLOs
  *   WELCOME  the receiver's proof is valid, and the sender's host accepts the receiver
  *
@@ -13,8 +13,8 @@
  * recorded handshake proves nothing later. Without the secret, a process cannot make a valid seal, and so cannot make a
  * replica dial an arbitrary address. If it repeats a recorded HELLO, the replica dials the original sender once.
  *
- * The encoding is fixed and small. From a peer without a proof, only one JSON text of limited size reaches a general
- * decoder.
+ * The encoding is fixed and small. The only input of an unauthenticated peer that reaches a general parser is one JSON
+ * text of limited size.
  *
  * A HELLO begins with the oldest protocol version that its sender knows. The member's JSON contains the newest. A
  * release that knows only the oldest version accepts this HELLO as one of its own. Two newer releases use the newest
@@ -37,7 +37,7 @@ const BODY_AT: number = KIND_AT + 1
 const PROOF_BYTES = 32
 /**
  * The layout of a HELLO: oldest version, flags, nonce, nonce of the answered socket (zeros for none), the member as
- * JSON. With a secret, the seal follows.
+ * JSON. With a secret, an HMAC of all these bytes (the seal) follows.
  */
 const FLAGS_AT: number = BODY_AT + 4
 const NONCE_AT: number = FLAGS_AT + 1
@@ -53,11 +53,11 @@ export interface Hello {
   readonly kind: 'hello'
   readonly member: Member
   readonly nonce: Uint8Array
-  /** The nonce of the socket that this one answers. */
+  /** Set if the sender dials back while a link is up: the nonce of the HELLO that made it dial. */
   readonly answers: Uint8Array | undefined
-  /** True if the sender has a secret and expects a proof of it. */
+  /** True if the sender has a secret and expects the receiver to prove that it knows the same secret. */
   readonly isSecured: boolean
-  /** The bytes of the whole message. The proofs are made of them. */
+  /** The bytes of the whole message. `prove` computes its HMAC over these bytes. */
   readonly bytes: Uint8Array
 }
 
@@ -98,8 +98,7 @@ export function encodeHello(
 }
 
 /**
- * True if this HELLO was made by a process that knows the secret. Its sender may be another process that has recorded
- * it.
+ * True if this HELLO was made by a process that knows the secret. The HELLO may still be a replay by another process.
  */
 export function isSealed(hello: Hello, secret: Uint8Array): boolean {
   const end = hello.bytes.length - PROOF_BYTES
@@ -121,7 +120,7 @@ export function encodeWelcome(): Uint8Array {
 }
 
 /**
- * Reads one message. The result contains copies and no parts of `frame`.
+ * Reads one message. The result shares no memory with `frame`.
  *
  * @throws HandshakeError for an invalid message, or if the sender and this replica have no common version.
  */

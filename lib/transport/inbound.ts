@@ -33,7 +33,7 @@ export interface LinkEvents extends PartEvents {
 export class Inbound {
   /** The HELLO of the other side. Its content is not proved yet. */
   hello: Hello | undefined
-  /** The number of received answers to sockets that are closed. */
+  /** The number of ANSWER messages on this socket that matched no pending dial of this replica. */
   strayAnswers = 0
   readonly #socket: Socket
   readonly #events: InboundEvents
@@ -44,7 +44,7 @@ export class Inbound {
   /** True if a frame was completed by the latest bytes. */
   #hasFrame = false
   #heardAt = -Infinity
-  /** A text for the peer. It is written before the socket is closed. */
+  /** Why the peer's certificate was refused. The text is sent to the peer before the socket is closed. */
   #explanation: string | undefined
   #isClosed = false
 
@@ -60,7 +60,7 @@ export class Inbound {
     socket.once('end', () => this.#onEnd('the peer closed its socket'))
     socket.on('error', (error) => {
       this.#onEnd(error.message)
-      // Without this call, a TLS socket would stay open after a wrong record.
+      // Without this call, a TLS socket would stay open after an invalid TLS record.
       socket.destroy()
     })
     socket.once('close', () => this.#onEnd('the socket was closed'))
@@ -112,7 +112,7 @@ export class Inbound {
     this.#finish(detail)
   }
 
-  /** Ends the socket without an event. With `other`, waits until that socket is closed. */
+  /** Ends the socket without an event. If `other` is given, this socket stays open until `other` has closed. */
   hangUp(other?: Socket): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -153,8 +153,8 @@ export class Inbound {
   #onEnd(reason: string): void {
     if (this.#isClosed) return
     const isCut = this.#reader.isInsideFrame
-    // If a link breaks inside a frame, the peer has died. That is no invalid input. A socket without any bytes was only
-    // a test whether this replica listens.
+    // Only a truncated handshake frame counts as invalid input. If an established link breaks inside a frame, the peer
+    // has died. A socket that sent no bytes only probed whether this replica listens.
     if (this.#link === undefined && this.#hasBytes && isCut) {
       this.refuse('FRAME_TRUNCATED', `the handshake was cut: ${reason}`)
     } else {

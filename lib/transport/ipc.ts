@@ -50,7 +50,7 @@ export function dial(address: Address, events: DialEvents): Socket {
   assert(client !== undefined, 'node-ipc creates its client before it returns')
   const { socket } = client
   let reason = 'the socket was closed'
-  // This listener replaces the one of node-ipc. Without any, the socket would not report its end.
+  // Replace node-ipc's `data` listener. A socket without a `data` listener would not report its end.
   socket.removeAllListeners('data')
   socket.on('data', () => events.unexpectedBytes())
   // The socket is closed at once, because the peer will not read the queued data.
@@ -118,9 +118,8 @@ function bind(address: Address, onSocket: (socket: Socket) => void): Promise<Ser
   const ipc = createIpc()
   if (address.kind === 'unix') ipc.serve(address.path)
   else ipc.serveNet(address.host, address.port)
-  // node-ipc reads this setting after it has created the server and before it listens. This getter is the only way to
-  // run code between the two steps. The setting itself is not needed, because the transport limits the sockets without
-  // a proof.
+  // node-ipc reads `maxConnections` after it has created the server and before it listens. This getter is the only way
+  // to run code between the two steps. No limit is needed here, because the transport limits unfinished handshakes.
   Object.defineProperty(ipc.config, 'maxConnections', {
     get: () => {
       listenExclusively(ipc.server.server, address)
@@ -172,8 +171,8 @@ function createIpc(): NodeIpc.IPCModule {
   ipc.config.unlink = false
   ipc.config.stopRetrying = true
   ipc.config.maxRetries = 0
-  // Two settings stay as they are. The delimiter would apply to every user of the module. The default host does not
-  // work for IPv6, so each call passes a host.
+  // node-ipc's delimiter is not set, because it would apply to every user of the module. Its default host is not set
+  // either: that setting does not work for IPv6, so each call passes a host.
   return ipc
 }
 

@@ -15,9 +15,9 @@ import type { Lane } from './transport.js'
 export interface OutboundOptions {
   readonly address: Address
   readonly member: Member
-  /** The nonce of the peer's socket that this one answers. */
+  /** Set when dialing back while a link is up: the nonce of the peer's HELLO that caused this dial. */
   readonly answers: Uint8Array | undefined
-  /** Empty if there is none. */
+  /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
   /** The certificate for TLS; `undefined` without TLS. Not used for Unix sockets. */
   readonly credentials: Credentials | undefined
@@ -83,7 +83,7 @@ export class Outbound {
     return this.#queue !== undefined && !this.#isClosed
   }
 
-  /** True if the peer has ended the TLS handshake without a reason. It may be a member without TLS. */
+  /** True if the peer has ended the TLS handshake without a reason. Such a peer may not use TLS at all. */
   get isPlainPeer(): boolean {
     return this.#isEncrypting
   }
@@ -97,7 +97,7 @@ export class Outbound {
     return this.#opened.push(frame, lane)
   }
 
-  /** Sends all later frames in parts. */
+  /** From now on, splits frames into checksummed parts (parts.ts). */
   cut(): void {
     this.#opened.cut()
   }
@@ -117,8 +117,8 @@ export class Outbound {
   }
 
   /**
-   * Ends the socket without an event. Data that the kernel has not taken by then is lost. With TLS there is a short
-   * time for it.
+   * Ends the socket without an event. Data that the kernel has not taken by then is lost. A TLS socket first gets a
+   * short time to flush its data.
    */
   hangUp(): void {
     if (this.#isClosed) return

@@ -3,8 +3,8 @@
  * link of two sockets that belong together. While a link exists, there is at most one attempt to make another. The
  * newest pair of sockets with valid proofs becomes the link.
  *
- * An accepted socket whose HELLO claims to be from this peer is a *candidate*. It has proved nothing yet. So its answer
- * is not sent back on its own path, but over the socket opened to the peer's address, which no other process can read.
+ * An accepted socket whose HELLO claims to be from this peer is a *candidate*. It has proved nothing yet. So this
+ * replica sends its ANSWER over the socket that it opened to the peer's address, which no other process can read.
  *
  * A *guest* is a member that is not in this replica's list, but has this replica in its own. It is dialled only while
  * it asks for a link.
@@ -27,8 +27,8 @@ const log = createDebug('vivarium:transport')
 const DIAL_DELAY_MIN_MS = 20
 const DIAL_DELAY_MAX_MS = 1000
 /**
- * The delay between two dials, as a part of the time since the last link. So a peer that returns soon is found quickly,
- * and dialing one that stays away costs little.
+ * The delay between two dials, as a fraction of the time since the last stable link ended. So a peer that returns soon
+ * is found quickly, and dialing one that stays away costs little.
  */
 const DIAL_DELAY_PART = 0.1
 /** After a link that has lasted this long, dialing begins with the shortest delay again. */
@@ -39,7 +39,7 @@ const STRAY_ANSWERS_MAX = 64
 export interface PairingContext {
   readonly identity: () => Member
   readonly accept: (peer: Member) => string | undefined
-  /** Empty if there is none. */
+  /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
   /** The certificate for links over TCP; `undefined` without TLS. */
   readonly credentials: Credentials | undefined
@@ -55,7 +55,7 @@ export interface PairingContext {
 
 /** Events for the owner of a guest's pairing. */
 export interface GuestEvents {
-  /** The guest has proved its identity. Its link is up next. */
+  /** The guest has proved its identity. Called just before its link comes up. */
   proved(): void
   /** The guest has no link and does not ask for one. The pairing has closed itself. */
   gone(): void
@@ -76,7 +76,7 @@ export class Pairing {
   #addresses: readonly Address[]
   #dials = 0
   readonly #context: PairingContext
-  /** Set if the peer is a guest. A listed peer is dialled again and again. */
+  /** Set if the peer is a guest: it is not in the list of peers, and is dialled only after it has dialled here. */
   #guest: GuestEvents | undefined
   readonly #candidates = new Set<Inbound>()
   #attempt: Attempt | undefined
@@ -85,7 +85,7 @@ export class Pairing {
   #dialTimer: NodeJS.Timeout | undefined
   #dialDueAtMs = Infinity
   #dialedAtMs = -Infinity
-  /** The time at which the last lasting link ended. */
+  /** The time at which the last stable link (see `STABLE_MS`) ended. */
   #goneSinceMs: number = performance.now()
   /** True if TLS is optional and the peer refused it at the last attempt. The next attempt is then without TLS. */
   #isPlainNext = false
@@ -140,8 +140,8 @@ export class Pairing {
   onHello(inbound: Inbound, hello: Hello): void {
     const attempt = this.#attempt
     if (this.#link !== undefined && hello.answers !== undefined) {
-      // While a link is up, a HELLO may answer only the socket of the present attempt. Otherwise a third process could
-      // send a HELLO to both members and make them replace their link again and again.
+      // While a link is up, `hello.answers` must be the nonce of this replica's current dial. Otherwise a third process
+      // could send a HELLO to both members and make them replace their link again and again.
       const isOurs = attempt !== undefined && isSame(hello.answers, attempt.outbound.nonce)
       if (!isOurs)
         return inbound.refuse('BAD_HANDSHAKE', 'a hello answers a socket that is not open')
@@ -161,9 +161,8 @@ export class Pairing {
       attempt?.partner === undefined &&
       attempt?.outbound.isOpen === true &&
       isSame(answer.nonce, attempt.outbound.nonce)
-    // The answer may belong to an earlier attempt, which the peer does not know to be over. A recorded handshake ends
-    // here too, because its nonce belongs to a closed socket. In both cases the accepted socket closes after its
-    // timeout.
+    // An unexpected ANSWER may be for an earlier dial, whose end the peer has not noticed yet. It may also be a replay,
+    // with the nonce of a closed socket. Either is ignored, and the handshake timeout of the socket keeps running.
     if (!isMeant) return this.#onStrayAnswer(inbound)
     const expected = prove(this.#context.secret, hello.bytes, attempt.outbound.hello)
     if (!isSame(answer.proof, expected)) {
@@ -193,20 +192,20 @@ export class Pairing {
   }
 
   #linkUp(attempt: Attempt, inbound: Inbound, hello: Hello): void {
-    // The database has got another id during the handshake. On this link, the peer would always know the old one.
+    // If this replica's database id changed during the handshake, the peer would keep the old id for the whole link.
     if (attempt.member.databaseId !== this.#context.identity().databaseId)
       return this.#failAttempt('the database has another id now')
-    // This call must come before the candidate is removed. Otherwise a guest would have neither a link nor a candidate,
-    // and its pairing would close.
+    // End the old link before `inbound` leaves `#candidates`. A guest's pairing closes itself as soon as it has neither
+    // a link nor a candidate.
     this.#link?.end('the peer made a newer link')
     this.#guest?.proved()
     clearTimeout(attempt.timer)
     this.#attempt = undefined
     this.#candidates.delete(inbound)
-    // The other candidates are older than this pair, or come from other processes. If one of them is a newer attempt of
-    // the peer, the peer repeats it.
+    // The other accepted sockets are older than this pair, or come from other processes. If one of them was a newer
+    // attempt of the peer after all, the peer dials again.
     this.#dropCandidates()
-    assert(!this.#isClosed && !inbound.isClosed, 'a handler of `down` ends nothing from inside')
+    assert(!this.#isClosed && !inbound.isClosed, 'a handler of `down` closes no pairing or socket')
     const version = commonProtocol(attempt.member, hello.member)
     assert(version !== undefined, 'a hello without a common version is refused')
     const link = new SocketLink({
@@ -314,7 +313,7 @@ export class Pairing {
     if (this.#attempt === undefined) return
     log('no link to peer %d: %s', this.#id, reason)
     this.#endAttempt()
-    // A guest dials again by itself. So a recorded HELLO that was repeated causes only one dial.
+    // Drop a guest's accepted sockets, so that a replayed HELLO causes only one dial. A real guest dials again.
     if (this.#guest !== undefined) this.#dropCandidates()
     this.#redial()
   }
@@ -335,7 +334,7 @@ export class Pairing {
     this.#candidates.clear()
   }
 
-  /** True if this replica should dial: a listed peer has no link, or a candidate asks for one. */
+  /** True if this replica should dial: a listed peer has no link, or an accepted socket waits for an ANSWER. */
   #isWanted(): boolean {
     const isMissed = this.#link === undefined && this.#guest === undefined
     return !this.#isClosed && (isMissed || this.#candidates.size > 0)

@@ -22,7 +22,7 @@ export const PART_HEADER_BYTES = 12
 export const LANES = 4
 
 /**
- * Marks a part as a receipt, in the header's field for the lane. The part contains the number of bytes that were
+ * This value in the header's lane field marks a part as a receipt. The part contains the number of bytes that were
  * received since the last receipt.
  */
 const RECEIPT = 0x0f
@@ -59,7 +59,7 @@ function joinedPart(content: Uint8Array): Part {
 /**
  * Writes the header of a part.
  *
- * @param number  The position of the part on the socket.
+ * @param number  The sequence number of the part on its socket.
  */
 export function sealPart(part: Part, lane: number, goesOn: boolean, number: number): void {
   writeHeader(part, goesOn ? lane | GOES_ON : lane, number)
@@ -90,7 +90,10 @@ function newPart(): Buffer {
   return Buffer.allocUnsafeSlow(PART_HEADER_BYTES + PART_BYTES)
 }
 
-/** All readers of a thread share it, because each delivers its frame before another one runs. */
+/**
+ * The buffer in which parts are joined. All `PartReader`s of a thread can share it, because each reader delivers its
+ * frame before another reader runs.
+ */
 const scratch = new Scratch()
 
 /** Joins the contents of parts. The result is valid until the next call. */
@@ -114,7 +117,7 @@ export interface PartEvents {
   receipt(bytes: number): boolean
 }
 
-/** Joins the parts of one stream to frames. Checks everything, because the peer and the line may be faulty. */
+/** Reassembles frames from the parts of one stream. Checks everything, because peer and network may be faulty. */
 export class PartReader {
   readonly #frameBytesMax: number
   readonly #events: PartEvents

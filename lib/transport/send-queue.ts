@@ -2,8 +2,8 @@
  * Queues frames for one socket and writes them as soon as possible. The queue has a limit.
  *
  * Until `cut` is called, frames are sent whole and in order. Afterwards they are sent in parts, and only as fast as the
- * line carries them. The lanes take turns after each part, so that short frames do not wait for long ones. But a frame
- * waits for every older one of an earlier lane, as `Lane` (transport.ts) requires.
+ * network carries them. The lanes take turns after each part, so that short frames do not wait for long ones. But a
+ * frame waits for every older one of an earlier lane, as `Lane` (transport.ts) requires.
  */
 import { assert } from '../base/assert.js'
 import { FRAME_HEADER_BYTES, writeFrameHeader } from '../wire/frame.js'
@@ -11,7 +11,7 @@ import { LANES, cutIntoParts, receiptOf, sealPart, type Part } from './parts.js'
 import { RECEIPT_BYTES_MIN, SendWindow } from './send-window.js'
 import type { Lane } from './transport.js'
 
-/** The members of a socket that a queue uses. */
+/** The subset of `net.Socket` that `SendQueue` uses. */
 export interface Sink {
   readonly destroyed: boolean
   readonly writableLength: number
@@ -39,8 +39,8 @@ interface Queue {
   first: Held | undefined
   last: Held | undefined
   /**
-   * The bytes that this lane has sent. The lane with the fewest is next. When a lane was empty, this number is raised
-   * to that of the other lanes, so that it gets no advantage.
+   * The bytes that this lane has sent. The lane with the fewest is next. When an empty lane gets a frame, its count is
+   * raised to that of the lane that sent last, so that idle time earns no extra turns.
    */
   turnBytes: number
 }
@@ -75,7 +75,7 @@ export class SendQueue {
     return this.#heldBytes + this.#socket.writableLength
   }
 
-  /** Sends all later frames in parts. */
+  /** From now on, splits frames into checksummed parts (parts.ts) and limits the bytes in transit. */
   cut(): void {
     this.#window = new SendWindow()
   }
@@ -95,8 +95,8 @@ export class SendQueue {
     this.#frames += 1
     const held = { number: this.#frames, isCut, parts, left: 0, next: undefined }
     this.#hold(isCut ? lane : 0, held)
-    // The frame is written now and not at the end of the turn. The host waits for its own disk next, and the disk of
-    // the peer can work at the same time.
+    // Write now, not at the end of the event loop's turn. This replica blocks on its own disk next, and the peer can
+    // write to its disk meanwhile.
     this.#flush()
     return true
   }
@@ -113,7 +113,7 @@ export class SendQueue {
    * @returns false if they were never sent.
    */
   received(bytes: number): boolean {
-    assert(this.#window !== undefined, 'receipts are for parts')
+    assert(this.#window !== undefined, 'receipts arrive only on links that send frames in parts')
     const isRight = this.#window.received(this.#clock(), bytes)
     this.#flush()
     this.#window.measure(this.#clock())
@@ -121,8 +121,8 @@ export class SendQueue {
   }
 
   /**
-   * Writes the queued data as far as possible, because the last messages often contain the reason for the end. Drops
-   * the rest and writes nothing more.
+   * Writes the queued data as far as possible, because the last messages often contain the reason why the link closes.
+   * Drops the rest and writes nothing more.
    */
   stop(): void {
     if (!this.#socket.destroyed) this.#flush()

@@ -1,31 +1,31 @@
 /**
- * Limits the bytes that are in transit on one line, from `send` until the other side has acknowledged them.
+ * Limits the bytes that are in transit on one connection, from `send` until the other side has acknowledged them.
  *
- * Urgent frames cannot overtake data that is in the kernel's buffer already. That buffer takes about a megabyte, for
- * which a line of 1 Mbit/s needs eight seconds. So the sender keeps only as many bytes in transit as the line carries
- * in a short time.
+ * Urgent frames cannot overtake data that is in the kernel's buffer already. That buffer holds about a megabyte, which
+ * takes eight seconds to send at 1 Mbit/s. So the sender keeps only as many bytes in transit as the network carries in
+ * a short time.
  *
  * The size of this window is measured by *flights*. A flight is all data that is in transit at one moment. It ends when
  * all of it has arrived. If that took hardly longer than the quickest flight, the window grows to at most twice the
- * flight. If it took longer, the bytes have waited for each other, and the window shrinks. So lines with a long delay
- * are fully used, too.
+ * flight. If it took longer, the bytes were queued on the way, and the window shrinks. Only the extra time counts, so
+ * connections with high latency are fully used too.
  */
 
 /**
- * The first window of a line, before anything was measured. In most turns less is sent. A line of 1 Mbit/s needs half a
- * second for it.
+ * The window size before the first measurement. Most turns of the event loop send less. Sending this much takes half a
+ * second at 1 Mbit/s.
  */
 const FIRST_BYTES: number = 64 * 1024
-/** The smallest window. Smaller flights are not measured. */
+/** The smallest window. No measurement starts while fewer bytes than this are in transit. */
 const LEAST_BYTES: number = 16 * 1024
 /**
  * A receipt acknowledges at least this many bytes. The number must be less than the smallest window. Otherwise the
  * window could stay closed forever.
  */
 export const RECEIPT_BYTES_MIN: number = 8 * 1024
-/** The longest time for which the last byte of a flight may wait for the bytes before it. */
+/** The tolerated queueing delay. The window shrinks if a measured transfer exceeds the quickest one by more. */
 const QUEUE_MS = 150
-/** After this time without a flight, the measurements of the line are forgotten. */
+/** After this time without a completed measurement, the window returns to `FIRST_BYTES`. */
 const KNOWN_MS = 10_000
 
 interface Flight {
@@ -50,15 +50,19 @@ export class SendWindow {
 
   sent(now: number, bytes: number): void {
     this.#underWayBytes += bytes
-    // The first flight of a line begins with the first bytes. It is short, and so shows the delay of the line.
+    // The first measurement starts as early as possible. It covers few bytes, and so shows the network's latency.
     if (this.#quickestMs === Infinity) this.measure(now)
   }
 
-  /** Begins a flight if there is none. Call it when as much was sent as the window allows. */
+  /**
+   * Starts to time the bytes now in transit, unless a measurement is running. Call it after sending all that the window
+   * allows.
+   */
   measure(now: number): void {
     const bytes = this.#underWayBytes
     if (this.#flight !== undefined || bytes < LEAST_BYTES) return
-    // The last bytes may stay without a receipt until more data is sent. So they do not count.
+    // The peer may not acknowledge the last `RECEIPT_BYTES_MIN` bytes until more data follows. So the measurement does
+    // not wait for them.
     this.#flight = { bytes, since: now, left: bytes - RECEIPT_BYTES_MIN }
   }
 
@@ -86,8 +90,8 @@ export class SendWindow {
   #land(now: number, bytes: number, tookMs: number): void {
     this.#flight = undefined
     this.#landedAt = now
-    // In a flight of the smallest size, bytes hardly wait for each other. If it is slow, the delay of the line has
-    // grown, or the receiver is busy.
+    // The smallest window causes hardly any queueing. If a transfer is still slow, the latency has grown or the
+    // receiver is busy. So its duration becomes the new baseline.
     const isLeast = this.#size === LEAST_BYTES
     this.#quickestMs = isLeast ? tookMs : Math.min(this.#quickestMs, tookMs)
     const waitedMs = tookMs - this.#quickestMs

@@ -27,13 +27,14 @@ import { checkSocketPath } from './address.js'
 import { TransportError } from './transport-error.js'
 
 /**
- * Returns a path for one file in a new directory beside `path`.
+ * Creates a private directory beside `path`, and returns a temporary socket path inside that directory.
  *
  * @throws TransportError `PATH_TOO_LONG` or `LISTEN_FAILED`
  */
 export function temporaryName(path: string): string {
   const prefix = `${dirname(path)}/.`
-  // The actual name is three bytes longer than this. All systems accept up to 103 bytes.
+  // The returned path is 3 bytes longer than the path checked here. It still fits: the check allows 100 bytes, and all
+  // systems accept 103.
   checkSocketPath(`${prefix}12345`)
   try {
     return join(mkdtempSync(prefix), 's')
@@ -75,8 +76,8 @@ export class SocketFile {
   readonly #own: Stats
 
   /**
-   * Gives the socket at `temporary` its real name. Its owner can connect to it, and the members of `group` if there is
-   * one.
+   * Gives the socket at `temporary` its real name. Only the socket's owner and the members of `group`, if given, can
+   * connect.
    *
    * @throws TransportError `SLOT_TAKEN` if another listener was faster; `LISTEN_FAILED` for other errors.
    */
@@ -114,8 +115,8 @@ function probe(path: string): Promise<string | undefined> {
 }
 
 /**
- * Deletes the file of a socket without a listener. Since the check, another process may have replaced it by its own
- * socket. That one is put back.
+ * Deletes the file of a socket without a listener. Another process may have put its own socket at `path` since the
+ * probe. So the file is first moved aside, and is put back if it is not the probed file.
  */
 function removeStale(path: string, probed: Stats): void {
   const aside = temporaryName(path)

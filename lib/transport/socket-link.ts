@@ -78,8 +78,8 @@ export class SocketLink implements Link {
   }
 
   /**
-   * Closes both sockets. The inbound one stays open until the last frames are sent, because the peer stops reading when
-   * it notices the end.
+   * Closes both sockets. The inbound one stays open until the last frames are sent, because the peer stops reading as
+   * soon as either socket closes.
    */
   #hangUp(): void {
     this.outbound.hangUp()

@@ -1,6 +1,6 @@
 /**
  * Links over Unix sockets and TCP. This class has the parts that do not belong to a single peer: the listener, the
- * accepted sockets without a proof, the count of refusals, and the shutdown.
+ * accepted sockets that are still in their handshake, the count of refusals, and the shutdown.
  */
 import type { Socket } from 'node:net'
 import createDebug from 'debug'
@@ -20,7 +20,7 @@ import type { Refusal, Transport, TransportEvents } from './transport.js'
 
 const log = createDebug('vivarium:transport')
 
-/** The greatest number of accepted sockets without a proof. If there is one more, the oldest is closed. */
+/** The greatest number of accepted sockets in their handshake. If there is one more, the oldest is closed. */
 export const UNPROVEN_SOCKETS_MAX = 64
 const HANDSHAKE_TIMEOUT_MS = 5000
 
@@ -40,7 +40,7 @@ export interface SocketTransportOptions {
   readonly secret?: Uint8Array | undefined
   /** Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`. */
   readonly tls?: CheckedTls | undefined
-  /** Allow a TCP listener that other machines can reach, and guests over TCP, also without a secret and TLS. */
+  /** Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests` over TCP. */
   readonly insecure?: boolean | undefined
   /**
    * The host's policy. Called when the peer has proved its identity. Returns a reason to refuse the peer; `undefined`
@@ -51,9 +51,9 @@ export interface SocketTransportOptions {
    * The host's policy for members that are not in `peers`. Returns the address at which to dial such a member back;
    * `undefined` to refuse it. Default: all are refused.
    *
-   * The member's data is not proved yet. With a secret, at least it comes from a process that knows the secret. Without
-   * one, this function is used only for Unix sockets, unless `insecure` is set. Then make the path from the id, because
-   * the address in the member's data may be false.
+   * `member` is not authenticated yet. With a secret, it was at least written by a process that knows the secret.
+   * Without a secret, TLS or `insecure`, only Unix sockets are dialled back. Derive the socket path from the replica id
+   * then, because `member.address` may be forged.
    */
   readonly guests?: ((member: Member) => string | undefined) | undefined
   readonly frameBytesMax?: number | undefined
@@ -73,7 +73,7 @@ export class SocketTransport implements Transport {
   readonly #provedHosts = new Set<string>()
   #guests: Guests | undefined
   #context: PairingContext | undefined
-  /** The accepted sockets without a proof, oldest first. A socket is removed when its link is up. */
+  /** The accepted sockets that are still in their handshake, oldest first. A socket is removed when its link is up. */
   readonly #unproven = new Set<Inbound>()
   /** All sockets that are not closed yet. */
   readonly #sockets = new Set<Socket>()
@@ -119,8 +119,8 @@ export class SocketTransport implements Transport {
   }
 
   /**
-   * Sets the hosts whose certificates are enough for a guest: with TLS, those of all members. This member's own host is
-   * included, because other processes of this machine may join beside it.
+   * If TLS is required, records the hosts of all members. A certificate for one of these hosts admits a guest (an
+   * unlisted member) without a secret. The own host is included, because other processes of this machine may join too.
    */
   #proveHosts(listed: readonly Address[]): void {
     if (!isEncrypted(this.#options)) return
@@ -174,11 +174,11 @@ export class SocketTransport implements Transport {
   }
 
   async #close(): Promise<void> {
-    // This ensures that no event happens during the call, and that `start` notices the end.
+    // Yield first, so that no event fires during the call of `close`, and `#closing` is set for `start` to see.
     await Promise.resolve()
     for (const pairing of this.#pairings.values()) pairing.close('this replica closes')
     this.#guests?.close('this replica closes')
-    // This comes before the first `await`, because a HELLO that arrives later could add another guest.
+    // Unfinished handshakes end before the next `await`, because a HELLO during that wait could add another guest.
     for (const inbound of this.#unproven) inbound.hangUp()
     const listener = await this.#listening?.catch(() => undefined)
     // The sockets of links are not closed here. They close after their last frames.
@@ -217,8 +217,8 @@ export class SocketTransport implements Transport {
   /** Receives an accepted socket. If TLS is used, it is already encrypted. */
   #receive(socket: Socket): void {
     if (this.#closing !== undefined) return void socket.destroy()
-    // If there are too many, the oldest one is closed, because a correct handshake is short. So idle sockets cannot
-    // keep peers away.
+    // At the limit, the oldest unfinished handshake is closed, because a real peer finishes quickly. So idle sockets
+    // cannot lock peers out.
     const [oldest] = this.#unproven
     if (oldest !== undefined && this.#unproven.size >= UNPROVEN_SOCKETS_MAX) {
       oldest.refuse(
@@ -228,7 +228,7 @@ export class SocketTransport implements Transport {
     }
     const inbound = new Inbound(socket, this.#handshakeTimeoutMs, this.#inboundEvents)
     this.#unproven.add(inbound)
-    // This event also comes for sockets that a pairing has closed without one of its own events.
+    // `Inbound.hangUp` emits no `ended` event, so the entry is also removed when the socket closes.
     socket.once('close', () => this.#unproven.delete(inbound))
   }
 
@@ -261,7 +261,7 @@ export class SocketTransport implements Transport {
         return pairing.onAnswer(inbound, hello, message)
       case 'welcome':
         pairing.onWelcome(inbound, hello)
-        // The handshake is over, so the socket does not count as one without a proof any more.
+        // The handshake is over, so the socket no longer counts towards `UNPROVEN_SOCKETS_MAX`.
         this.#unproven.delete(inbound)
         return
       default:

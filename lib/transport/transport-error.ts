@@ -1,4 +1,4 @@
-/** The error class of the transports. Also replaces paths in its messages by readable ones. */
+/** The error class of the transports. In its messages, `/proc/self/fd/N` is replaced by the real path. */
 import { readlinkSync } from 'node:fs'
 
 export type TransportErrorCode =
@@ -6,7 +6,7 @@ export type TransportErrorCode =
   | 'BAD_ADDRESS'
   /** The path of a Unix socket is longer than all platforms accept. */
   | 'PATH_TOO_LONG'
-  /** There is a file of another kind where the socket should be. It was not changed. */
+  /** The socket's path is taken by a file that is not a socket. That file was not changed. */
   | 'NOT_A_SOCKET'
   /** A process answers on the Unix socket, so another replica has the slot. */
   | 'SLOT_TAKEN'

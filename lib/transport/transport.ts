@@ -1,6 +1,6 @@
 /**
- * The interface of a transport. A transport has links between the members of an ensemble. They carry frames, whose
- * content it does not know.
+ * The interface of a transport. A transport has links between the members of an ensemble. The links carry frames, which
+ * are opaque to the transport.
  *
  * A link may break at any moment. Then the last frames before the break are lost. Otherwise no frame is lost or
  * repeated. The host's policy decides which members may be linked.
@@ -9,8 +9,8 @@ import type { Member } from '../protocol/member.js'
 import type { TlsRefusal } from '../tls/acceptor.js'
 
 /**
- * A link has four lanes. A frame never overtakes one of its own lane or of an earlier lane. It may overtake frames
- * of later lanes. Lane 0 is for small, urgent frames, which are sent even when the line is full.
+ * A link has four lanes. A frame never overtakes one of its own lane or of an earlier lane. It may overtake frames of
+ * later lanes. Lane 0 is for small, urgent frames, which are sent even when the send window is full.
  */
 export type Lane = 0 | 1 | 2 | 3
 
@@ -23,8 +23,8 @@ export interface Link {
   /** Bytes accepted by `send` that the kernel has not taken yet. */
   readonly queuedBytes: number
   /**
-   * Sends one frame, at once unless others wait before it. The frame's bytes must not change any more. If the queue
-   * would exceed its limit, the link is closed instead. Does nothing once the link is closed.
+   * Sends one frame, at once unless other frames are queued before it. The frame's bytes must not change any more. If
+   * the queue would exceed its limit, the link is closed instead. Does nothing once the link is closed.
    *
    * @param lane  Default: 1.
    */
@@ -82,8 +82,8 @@ export interface Transport {
    */
   start(events: TransportEvents): Promise<void>
   /**
-   * Sets the peers to dial from now on. Each has a list of addresses, the preferred one first. Links to other members
-   * stay, and these members are guests from then on.
+   * Sets the peers to dial from now on. Each has a list of addresses, the preferred one first. Links to members that
+   * are not in `peers` stay up, but these members become guests: they are dialled only if they dial first.
    */
   setPeers(peers: ReadonlyMap<number, readonly string[]>): void
   /** The number of calls of `refused`. */
