@@ -10,7 +10,7 @@ export interface Report {
   readonly role: Status['role']
   /** The epoch of its leader. Without a leader, the last known epoch. */
   readonly epoch: number
-  /** The ids of the voters in this process: its own replica and adopted slots. */
+  /** The ids of the voters in this process: its own replica, and voters taken over from processes that are gone. */
   readonly votes: readonly number[]
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
@@ -67,16 +67,18 @@ export function reportIn(message: unknown): Report | undefined {
 }
 
 /**
- * True if this worker may be stopped: the voters in sync are a majority without it, or waiting would not help.
+ * True if the worker with the report `one` may be stopped: the voters in sync are a majority without it, or waiting
+ * would not help.
  *
- * @param all  The last report of every worker. That of a stopped worker may be old. That of the leader is current.
+ * @param all  The last report of every worker. A stopped worker's report may be stale; the leader's is current.
  * @param isLate  True if the slot of a voter has been free for long, so that perhaps no process can take it.
  */
 export function canSpare(one: Report, all: readonly Report[], isLate: boolean): boolean {
-  // A former leader that was stopped may still have a report that says it leads. The one with the newest epoch counts.
+  // The stale report of a stopped former leader may still say that it leads, so only the newest epoch counts.
   const epoch = Math.max(...all.map((report) => report.epoch))
   const leader = all.find((report) => report.epoch === epoch && report.votersInSync !== undefined)
-  // The leader is in a process that is not a worker, or is an adopted voter. Then no report lists the voters in sync.
+  // No report lists the voters in sync if the leader runs outside the workers, or is a voter that a worker took over
+  // from another process. The majority cannot be checked then, so the stop is allowed.
   if (leader?.votersInSync === undefined) return true
   const inSync = new Set(leader.votersInSync)
   const isMissing = all.some(({ votes }) => votes.some((id) => !inSync.has(id)))

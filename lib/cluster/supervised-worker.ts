@@ -16,8 +16,8 @@ import type { Report } from './report.js'
 const RETRY_MS_MIN = 100
 const RETRY_MS_MAX = 30_000
 /**
- * If a worker was ready for this long, its next death counts as the first. If its process runs for this long without
- * being ready, it counts as stuck.
+ * If a worker was ready for this long, its count of consecutive deaths is reset. If its process runs for this long
+ * without being ready, it counts as stuck.
  */
 const LASTING_MS = 10_000
 /** How long a new worker must be ready before a restart continues. A program may fail right after it has joined. */
@@ -44,13 +44,13 @@ export interface WorkerStatus {
   /** The id of its replica; `undefined` until the program has joined. */
   readonly replica: number | undefined
   readonly role: Status['role'] | undefined
-  /** True if the process has a vote: its own, or that of an adopted slot. */
+  /** True if the process hosts a voter: its own replica, or a voter that it took over from a process that is gone. */
   readonly votes: boolean
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
-  /** The number of deaths in a row. It starts again after ten seconds of being ready. */
+  /** The number of deaths in a row. The count restarts if the worker was ready for ten seconds. */
   readonly failures: number
-  /** How the process has ended unexpectedly the last time. */
+  /** The latest unexpected exit of this worker's process. */
   readonly death: Death | undefined
 }
 
@@ -75,7 +75,7 @@ export class SupervisedWorker {
   #retry: NodeJS.Timeout | undefined
   #report = NO_REPLICA
   #isListening = false
-  /** True if this worker is ready without listening on a port, because enough other workers do so. */
+  /** True if this worker need not listen on a port or call `ready` to be ready, because enough other workers do. */
   #isExcused = false
   #isReady = false
   #since = 0
@@ -113,12 +113,12 @@ export class SupervisedWorker {
     return this.#isReady ? 'ready' : 'starting'
   }
 
-  /** True if the worker was ready for long enough to continue a restart. */
+  /** True if the worker has been ready for `PROBATION_MS`, so a restart may go on to the next worker. */
   get isProven(): boolean {
     return this.state === 'ready' && performance.now() - this.#since >= PROBATION_MS
   }
 
-  /** True if the process runs for long without being ready. */
+  /** True if the process is running but has not been ready during the last `LASTING_MS`. */
   get isStuck(): boolean {
     return this.state === 'starting' && this.#isLasting
   }
@@ -198,7 +198,7 @@ export class SupervisedWorker {
     this.#changed()
   }
 
-  /** Makes the worker ready without listening on a port, if its replica is in sync. */
+  /** Lets the worker count as ready although it does not listen on a port, provided that its replica is in sync. */
   excuse(): void {
     if (this.#isExcused || !this.#report.inSync) return
     this.#isExcused = true
@@ -228,8 +228,8 @@ export class SupervisedWorker {
     if (this.#isStopping) return this.#ended
     this.#isStopping = true
     this.#changed()
-    // If the replica has failed, the process has got SIGTERM already. A program may take a second one as a demand to
-    // end at once.
+    // If the replica has failed, the process has got SIGTERM already. A program may take a second SIGTERM as a demand
+    // to end at once.
     if (this.#failure === undefined) this.#terminate()
     await this.#ended
   }
@@ -269,7 +269,7 @@ export class SupervisedWorker {
     this.#onChange(this)
   }
 
-  /** Sets the number of deaths to 0 if the worker was ready for long. */
+  /** Sets the number of deaths to 0 if the worker has been ready for at least `LASTING_MS`. */
   #forgiveIfStable(): void {
     if (this.#isReady && this.#isLasting) this.#failures = 0
   }

@@ -5,7 +5,7 @@ import type { ReplicaMessage } from '../session/join.js'
 import type { Session } from '../session/session.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
 
-/** How long to wait until requested writes are settled. */
+/** After SIGTERM, the worker waits at most this long for its pending writes. */
 const SETTLE_MS_MAX = 2000
 
 export class WorkerReporter {
@@ -50,8 +50,8 @@ export class WorkerReporter {
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return
     this.#reported = text
-    // With a callback, an error is passed to it. Without one, an error event in the application's process would follow
-    // if the channel closes right now.
+    // The empty callback swallows the error if the IPC channel closes right now. Without a callback, Node would emit an
+    // `error` event on the application's `process`.
     process.send?.(message, undefined, undefined, () => undefined)
   }
 
@@ -63,8 +63,8 @@ export class WorkerReporter {
       void this.#leave()
       return
     }
-    // This listener is removed before the others run. Some (signal-exit) end the process only if they are the only
-    // listeners.
+    // Remove this listener before the other SIGTERM listeners run. Some libraries, such as signal-exit, end the process
+    // only if no listener but their own is registered.
     process.off('SIGTERM', this.onTerminate)
     // The channel to the primary process does not keep this process running any more. So the process ends once the
     // program has closed everything.

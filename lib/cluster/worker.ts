@@ -1,6 +1,6 @@
 /**
- * `startWorkers` loads this file into its workers before their program (`--import`). It gets to know replicas by
- * `node:diagnostics_channel`, so the program needs no code for it.
+ * `startWorkers` loads this file into its workers before their program (`--import`). This file learns of the program's
+ * replicas through `node:diagnostics_channel`, so the program need not register them.
  *
  * Threads and child processes of a worker inherit its flags, and load this file too. There it does nothing.
  */
@@ -9,7 +9,7 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../session/join.js'
 import { WorkerReporter } from './worker-reporter.js'
 
-/** The interval of the reports. It is needed because some changes cause no event. */
+/** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */
 const REPORT_MS = 200
 
 if (cluster.worker !== undefined) {
@@ -19,7 +19,7 @@ if (cluster.worker !== undefined) {
   subscribe('vivarium:ready', () => reporter.serves())
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', reporter.onTerminate)
-  // Ctrl-C in a terminal sends SIGINT to the primary process too. That process then ends the workers in order. If it
-  // dies instead, the workers end too.
+  // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
+  // order. If the signal kills the primary, the workers exit too.
   process.on('SIGINT', () => undefined)
 }

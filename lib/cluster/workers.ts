@@ -17,9 +17,9 @@ import type { WorkerStatus } from './supervised-worker.js'
 const FAILURES_MAX = 3
 /** How long a restart waits for another process to take the slot of a missing voter. */
 const MISSING_MS = 10_000
-/** If a worker is in sync for this long without listening on a port, it is assumed to have another task. */
+/** If a worker has been ready for this long without listening on a port, a restart assumes that it never will. */
 const SETTLED_MS = 10_000
-/** The interval of additional checks, because some conditions depend on time. */
+/** How often `#until` polls its condition. Events are not enough, because some conditions depend on elapsed time. */
 const CHECK_MS = 100
 /** If the start takes longer than this, a warning names the workers that are missing. */
 const WARN_AFTER_MS = 10_000
@@ -42,7 +42,7 @@ export class Workers {
   readonly #readyMs: number
   /**
    * The greatest number of workers that have served at the same time. A worker serves if it listens on a port or has
-   * called `ready`. A new process is ready when it serves, or when this many others do.
+   * called `ready`. A new process is ready when it serves, or when `#servingMost` other workers serve.
    */
   #servingMost = 0
   #isClosing = false
@@ -90,10 +90,10 @@ export class Workers {
   /**
    * Replaces every process by a new one of the same program, one after the other, the leader last. The next process is
    * replaced only when all workers are ready again. If there are enough voters, a majority of them must also be in sync
-   * without it.
+   * without that process.
    *
-   * Calls may overlap. The later one also replaces the processes that the earlier one has started, and does not wait
-   * for it.
+   * Calls may overlap. A later call does not wait for an earlier call, and also replaces the processes that the earlier
+   * call has started so far.
    *
    * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row or was not ready in time, or if
    *   the workers were closed. The other workers continue unchanged. `signal.reason` if aborted.
@@ -103,15 +103,15 @@ export class Workers {
     const { signal } = options
     checkSignal(signal)
     const start = performance.now()
-    // Workers that wait after a death are started at once, because their program may have been repaired.
+    // Crashed workers in their backoff delay are started at once, because their program may have been repaired.
     for (const worker of this.#workers) worker.forgive()
     await this.#renew(start, signal)
   }
 
   /**
-   * Ends all workers: first those without a vote, then followers, then the leader. So the end of their sessions can
-   * still be committed. If a worker has not ended after `stopTimeout`, it is killed. Every call returns the same
-   * promise.
+   * Ends all workers: first those without a vote, then followers, then the leader. This order keeps a quorum as long as
+   * possible, to commit the end of the workers' sessions. If a worker has not ended after `stopTimeout`, it is killed.
+   * Every call returns the same promise.
    */
   close(): Promise<void> {
     this.#isClosing = true
@@ -133,7 +133,7 @@ export class Workers {
     }
     for (;;) {
       await this.#until(() => isRenewed() || this.#next(start) !== undefined, signal, start)
-      // This is computed again, because another call may have replaced the worker.
+      // Call `#next` again, because a concurrent `restart` may have begun to replace the worker during the `await`.
       const next = this.#next(start)
       if (next !== undefined) await this.#replace(next)
       else if (isRenewed()) return
@@ -157,8 +157,8 @@ export class Workers {
   }
 
   /**
-   * True if this worker does not serve yet, but may do so soon, because others serve. It is not replaced now. Otherwise
-   * it would not be known whether the new process must serve too.
+   * True if the worker became ready recently and may still begin to serve (listen on a port or call `ready`), as other
+   * workers have. A restart waits for such a worker, to learn whether its replacement must serve too.
    */
   #isUnsettled({ state, serves, since }: SupervisedWorker): boolean {
     const isYoung = performance.now() - since < SETTLED_MS
@@ -167,7 +167,7 @@ export class Workers {
 
   async #replace(worker: SupervisedWorker): Promise<void> {
     await worker.stop()
-    // `close` may have been called meanwhile. It would not end a process that starts now.
+    // Start no process if `close` was called during the `await`, because `close` would not stop the new process.
     if (!this.#isClosing) worker.start()
   }
 
@@ -240,7 +240,7 @@ export class Workers {
     if (this.#reported.get(worker) !== text) {
       this.#reported.set(worker, text)
       const isHopeless = status.state === 'waiting' && status.failures === FAILURES_MAX
-      // If a caller waits, the rejection of its promise reports this.
+      // Warn of the repeated deaths only if no start or restart is pending. A pending call rejects with the same text.
       if (isHopeless && this.#checks.size === 0) warn(describe(worker))
       this.#listeners.emit('worker', status)
     }
@@ -271,12 +271,12 @@ function describe(worker: SupervisedWorker): string {
 }
 
 /**
- * Starts processes of a program that joins an ensemble, as workers of node:cluster. Starts those that die again. The
- * program needs no code for that. The calling process does not become a replica. Resolves when the replica of every
- * worker is in sync.
+ * Starts processes of a program that joins an ensemble, as workers of node:cluster. Restarts workers that die. The
+ * program needs no code for this supervision. The calling process does not become a replica. Resolves when the replica
+ * of every worker is in sync.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) for wrong options, or in a worker; ZooKeeperError `WORKER_FAILED` if a worker
- *   died three times in a row before that; `signal.reason` if aborted. All workers have ended then.
+ *   died three times in a row during the start; `signal.reason` if aborted. All workers have ended then.
  */
 export async function startWorkers(options: WorkersOptions): Promise<Workers> {
   const checked = checkWorkersOptions(options)

@@ -28,10 +28,10 @@ export interface CacheOptions<E extends Encoding = Encoding> {
 
 /** The entry and its stat are frozen. A new stat always comes with a new entry. */
 export interface CacheEntry<D> {
-  /** `undefined` if the encoding cannot decode it. */
+  /** The decoded data; `undefined` if the znode's bytes are invalid in the chosen encoding. */
   readonly data: D | undefined
   readonly stat: Stat
-  /** `BAD_DATA`: why `data` is missing. */
+  /** The `BAD_DATA` error, if the data could not be decoded. */
   readonly error?: unknown
 }
 
@@ -55,7 +55,7 @@ export type CacheEvents<D> = {
 /**
  * Guarantees: a read returns the same state as `session.getDataSync` at that moment, also inside a watch listener that
  * runs before the cache's own. Iteration shows the state between two txns, never a part of a txn. Changes are reported
- * in zxid order, each before the next txn is applied. After a snapshot there is at most one per path and kind.
+ * in zxid order, each before the next txn is applied. After a snapshot there is at most one change per path and kind.
  *
  * Not guaranteed: that the cache shows the latest writes of other processes. Like every local read it can be old; call
  * `await ready()` first. A znode that the session may not read is missing. A change of its ACL shows with the next
@@ -201,7 +201,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     this.#notify()
   }
 
-  /** Reads fail while the local state is being repaired. They may succeed now. */
+  /** Catches up when the session's state changes: reads that failed during a repair of the replica may work now. */
   #onState(): void {
     this.#catchUp()
     this.#notify()
@@ -219,7 +219,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     this.#onState()
   }
 
-  /** Reports all changes, also those that a read in a listener finds meanwhile. */
+  /** Emits all queued changes. A listener that reads the cache may queue more changes, which are emitted too. */
   #notify(): void {
     for (let change = this.#untold.shift(); change !== undefined; change = this.#untold.shift()) {
       this.#listeners.emit('change', change)
@@ -250,7 +250,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       for (const path of gone.sort((left, right) => right.length - left.length)) this.#update(path)
       for (const path of there) this.#update(path)
     } catch {
-      // The reason is the same as in `#tryUpdate`.
+      // The local state is being repaired, or the session is ending. Keep the last known entries.
     }
   }
 

@@ -65,8 +65,8 @@ interface Shown {
  * never shows, also after catching up by a snapshot. Each state is newer than the one shown before. A value that is not
  * JSON is `undefined`.
  *
- * Without `ready`, a call of `change` shows as a whole. If another program changes the values znode by znode, each step
- * shows.
+ * Without `ready`, readers see each call of `change` atomically. If another program changes the values znode by znode,
+ * readers see each step.
  */
 export class ConfigSet {
   readonly path: string
@@ -165,8 +165,8 @@ export class ConfigSet {
     await this.#attempt(options?.signal, () => {
       const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
       if (!this.#hasReady) return ops
-      // The znode is created and deleted in the same txn. This fails if it exists, which means that another process is
-      // writing.
+      // The txn creates and deletes the znode `writing` only as a check: the create fails if another process is in the
+      // middle of a `replace`.
       const writing = this.#at(WRITING)
       const begin = op.create(writing, '', { ephemeral: true })
       return [begin, ...this.#seal(), ...ops, op.delete(writing)]
@@ -174,8 +174,8 @@ export class ConfigSet {
   }
 
   /**
-   * Replaces all values. Values that are not named are removed. There may be more of them than fit in a multi. They are
-   * not written in one transaction, but as in the paper, so this method needs the option `ready`.
+   * Replaces all values. Values that are not named are removed. The values need not fit in one multi: the method
+   * deletes the znode `ready`, writes them one by one, and creates the znode again. So it needs the option `ready`.
    *
    * No reader sees an incomplete state. Until the new values are complete, and also if the call fails, readers keep the
    * former values. A process that starts meanwhile waits. The call waits for other writers.
@@ -186,7 +186,7 @@ export class ConfigSet {
     const changes = new Map(this.#encode(values))
     const end = [op.delete(this.#at(WRITING)), op.create(this.#at(READY))]
     const undo = (): void => void this.#session.multi(end).catch(() => undefined)
-    // The request does not get the signal, because only its answer tells whether there is something to undo.
+    // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
     const beginning = this.#attempt(undefined, () => this.#beginning(), options?.signal)
     await abortable(beginning, options?.signal, undo)
     try {
@@ -236,7 +236,7 @@ export class ConfigSet {
     this.close()
   }
 
-  /** Sends the operations that `plan` makes for the local state. Repeats this until they succeed. */
+  /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
   async #attempt(
     signal: AbortSignal | undefined,
     plan: () => readonly Op[],
@@ -253,7 +253,8 @@ export class ConfigSet {
         await session.multi(ops, { signal })
         return
       } catch (error) {
-        // Another process has written first, and its txn is applied here by now. Or the path itself does not exist.
+        // These codes mean that another process wrote first. Its txn is applied locally by now, so the next plan sees
+        // it. NO_NODE can also mean that `this.path` does not exist yet.
         const code = codeOf(error)
         if (code === 'NODE_EXISTS' || code === 'BAD_VERSION') continue
         if (code !== 'NO_NODE') throw error
@@ -279,8 +280,8 @@ export class ConfigSet {
   }
 
   /**
-   * Returns operations that fail if the values are incomplete. If there are no values yet, they create the first
-   * `ready`.
+   * Returns operations that fail if the values are incomplete. If there are no values yet, the operations create the
+   * znode `ready` instead.
    */
   #seal(): Op[] {
     const ready = this.#at(READY)

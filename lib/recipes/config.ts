@@ -28,7 +28,7 @@ export type Validate<T> = (value: unknown) => T
 
 export interface ConfigOptions<T> {
   readonly validate: Validate<T>
-  /** The value while there is no znode. `ready` also writes it. */
+  /** The value while there is no znode. `ready()` creates a missing znode with this value. */
   readonly initial?: T
   /** Iterators continue when the session expires. Default: false; then they throw `SESSION_EXPIRED`. */
   readonly resume?: boolean | undefined
@@ -41,7 +41,7 @@ export interface SetOptions extends RequestOptions {
 
 export type ConfigEvents<T> = {
   change: (value: T, version: number) => void
-  /** The stored value is invalid and not shown. `error` is the reason. */
+  /** The stored value is invalid, so `value` does not return it. `error` is the reason. */
   invalid: (error: unknown) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
@@ -49,7 +49,7 @@ export type ConfigEvents<T> = {
   resume: (session: Session) => void
 }
 
-/** The value that is shown. */
+/** A validated value, as `Config.value` returns it. */
 interface Shown<T> {
   readonly value: T
   /** The version of the znode; −1 for `initial`. */
@@ -57,7 +57,7 @@ interface Shown<T> {
 }
 
 /**
- * Guarantees: `value` was always returned by `validate`. It is the newest value that this process knows. If the newest
+ * Guarantees: `value` is always a result of `validate`. It is the newest value that this process knows. If the newest
  * is invalid, the last valid one stays, and `invalid` fires. Changes are reported in order, each before the next txn is
  * applied. A slow iterator gets only the newest. `update` is a compare-and-set, so it never overwrites a concurrent
  * change.
@@ -77,7 +77,7 @@ export class Config<T> {
   readonly #latest: Latest<T>
   readonly #following: ResumingWatch
   #shown: Shown<T> | undefined
-  /** Why the stored value is not shown. */
+  /** The error from reading or validating the stored value; `undefined` if that value is valid. */
   #fault: unknown
   /** The stat of the znode that was read last. */
   #seen: Stat | null | undefined
@@ -119,7 +119,9 @@ export class Config<T> {
     })
   }
 
-  /** @throws The reason, if there was no valid value since this object was made and no `initial` was given. */
+  /**
+   * @throws The error in `fault`, if there was no valid value since this object was made and no `initial` was given.
+   */
   get value(): T {
     this.#refresh()
     if (this.#shown !== undefined) return this.#shown.value
@@ -128,13 +130,13 @@ export class Config<T> {
     throw this.#fault
   }
 
-  /** The version of the znode with `value`; −1 for `initial`. */
+  /** The znode version from which `value` was read; −1 for `initial`. */
   get version(): number {
     this.#refresh()
     return this.#shown?.version ?? -1
   }
 
-  /** Why the newest value is not shown; `undefined` if it is. */
+  /** The error that explains why the stored value is invalid or missing; `undefined` if there is no such error. */
   get fault(): unknown {
     this.#refresh()
     return this.#fault
@@ -164,8 +166,8 @@ export class Config<T> {
     }
     const read = (): Shown<T> | undefined => {
       const shown = this.#shownNow()
-      // If the invalid value is older than the call, it may stay forever. If it is newer, its writer may still correct
-      // it.
+      // Reject if the invalid value was already stored when `ready` was called, because it may stay forever. Keep
+      // waiting if it was written later, because its writer may still correct it.
       const isOld = there !== null && this.#seen?.mzxid === there.mzxid
       if (shown === undefined && isOld) throw invalid(this.path, this.#fault)
       return shown
@@ -184,7 +186,7 @@ export class Config<T> {
       try {
         return await reading
       } catch (error) {
-        // There was no leader at that moment, so the read is repeated.
+        // CONNECTION_LOSS: there was no leader at the time of the read, so the loop tries again.
         if (codeOf(error) !== 'CONNECTION_LOSS') throw error
       }
     }
@@ -214,8 +216,8 @@ export class Config<T> {
    *
    * @param change  Gets the stored value, or `initial` if there is no znode. Must not modify it.
    * @returns The new value.
-   * @throws The errors of `change` and `validate`. Also throws if the stored value is invalid, because it would be
-   *   lost.
+   * @throws The errors of `change` and `validate`. Also throws if the stored value is invalid, because the update would
+   *   overwrite that value unseen.
    */
   async update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
     checkOptions(options, ['signal'])
@@ -291,8 +293,8 @@ export class Config<T> {
   }
 
   /**
-   * Calls the listeners for all changes found so far. Only this object's own watch causes this, so that no listener
-   * runs during a read.
+   * Calls the listeners for all changes found so far. Only the callbacks of the watch call this method, so no listener
+   * runs inside a getter such as `value`.
    */
   #notify(): void {
     this.#refresh()

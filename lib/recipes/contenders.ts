@@ -1,7 +1,7 @@
 /**
  * The contenders of a queue: the ephemeral sequential children of one znode, in the order of their sequence numbers.
- * Each recipe decides which of them may proceed. waiting.ts waits for that, and entry.ts creates and deletes the
- * znodes.
+ * Each recipe decides which of them may proceed. waiting.ts waits for a contender's turn, and entry.ts creates and
+ * deletes the znodes.
  */
 import { joinPath } from '../protocol/path.js'
 import type { Session } from '../session/session.js'
@@ -31,8 +31,8 @@ export function parseContender(parent: string, name: string): Contender | undefi
  *
  * @param labels Endings of the labels of the contenders to count. The parent may also have znodes of other recipes and
  *   of the application.
- * @throws ZooKeeperError `NO_NODE` without the parent; the error that ended the session; `CONNECTION_LOSS` while the
- *   local state is being repaired.
+ * @throws ZooKeeperError `NO_NODE` if the parent is missing; the error that ended the session; `CONNECTION_LOSS` while
+ *   the local state is being repaired.
  */
 export function contendersOf(
   session: Session,

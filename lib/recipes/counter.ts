@@ -45,7 +45,7 @@ export class Counter {
   /**
    * The value in the local state; 0 if the znode does not exist.
    *
-   * @throws ZooKeeperError `BAD_DATA` if the data is no safe integer; the errors of the session's Sync methods.
+   * @throws ZooKeeperError `BAD_DATA` if the data is not a safe integer; the errors of the session's Sync methods.
    */
   get value(): number {
     return this.#read().value
@@ -53,7 +53,7 @@ export class Counter {
 
   /**
    * @returns The sum.
-   * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is no safe integer; then the count is unchanged.
+   * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is not a safe integer; then the count is unchanged.
    */
   add(n: number, options?: RequestOptions): Promise<number> {
     return quietAtEnd(this.#session, this.#add(n, options))

@@ -44,7 +44,7 @@ export class DeadLetter {
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   async retry(): Promise<void> {
-    // A new item gets a new number.
+    // Keep only `item-<priority>-` of the name. The sequential create appends a new sequence number.
     const [label = ''] = ITEM_LABEL.exec(this.path.slice(this.path.lastIndexOf('/') + 1)) ?? []
     const { data } = this.#session.getDataSync(this.path)
     const anew = op.create(`${this.#items}/${label}`, data, { sequential: true })

@@ -4,9 +4,9 @@
  * Each member has an ephemeral sequential znode below the path. The data of the znode `ready` lists the members of the
  * current round.
  *
- * ZooKeeper's recipe creates an empty `ready` and deletes it. A member that arrives during a round could then enter it,
- * and a slow member could delete the `ready` of the next round. Here one multi writes the list and checks that each
- * member exists, which prevents both.
+ * ZooKeeper's recipe creates an empty `ready` and deletes it. A member that arrives during a round could then join that
+ * round, and a slow member could delete the `ready` of the next round. Here one multi writes the list and checks that
+ * each member exists, which prevents both.
  *
  * @see ZooKeeper paper §2.4; org.apache.curator.framework.recipes.barriers.DistributedDoubleBarrier
  */
@@ -46,13 +46,13 @@ type Chance =
  * were waiting to enter. `leave` resolves only when every member of that round has called `leave` or its session has
  * ended. So a member that dies does not block the others.
  *
- * Only the list in `ready` lets members enter, and only the absence of the members' znodes lets them leave. An event of
- * the session never does (Curator's GH-1290).
+ * Only the list in `ready` lets members enter, and only the absence of the members' znodes lets them leave. A change of
+ * the session's state does neither (Curator's GH-1290).
  *
  * If more than `size` members are waiting when a round begins, all of them belong to it. Members that arrive later wait
  * for the next round. It begins when this one is over and `size` members are waiting again.
  *
- * A member that leaves watches one other member. Only when the last one leaves, all others get an event.
+ * A member that leaves watches one other member. Only the departure of the last member wakes all members.
  */
 export class DoubleBarrier {
   readonly path: string
@@ -95,14 +95,14 @@ export class DoubleBarrier {
       await this.#awaitRound(this.#entry, options?.signal)
     } catch (error) {
       this.#out().catch(() => undefined)
-      // When a session ends, its znodes disappear before its end is reported. The end of the session is the real
-      // reason.
+      // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
+      // error instead of the NO_NODE that it caused.
       throw endOf(this.#session) ?? error
     }
   }
 
   /**
-   * Waits until all members of the round have left. If the call is aborted, this member has left too.
+   * Waits until all members of the round have left. If the call is aborted, this member still leaves.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if this member has not entered.
    */
@@ -140,8 +140,8 @@ export class DoubleBarrier {
     const come = abortable(coming, signal, ({ path }) => {
       leave(session, path).catch(() => undefined)
     })
-    // This line comes after the call of `come`, so that the delete of an aborted `enter` is sent before a later `enter`
-    // sends anything.
+    // This line must follow the `abortable` call above, because promise callbacks run in order. So an aborted `enter`
+    // sends its delete before the next `enter`, which awaits `#coming`, sends its create.
     this.#coming = coming.catch(() => undefined)
     return come
   }
@@ -167,8 +167,8 @@ export class DoubleBarrier {
       round.members.includes(name) ? [] : [name],
     )
     if (waiting.length < this.size) return undefined
-    // Only the member that arrived last begins the round. If it dies, the others get an event, and another one is the
-    // last.
+    // Only the member that arrived last begins the round. If that member dies, a watch event wakes the remaining
+    // members, and the last of them begins the round.
     const members = waiting.slice(0, ROUND_MAX)
     return members.at(-1) === entry.name ? { kind: 'begin', after: round, members } : undefined
   }
@@ -190,8 +190,8 @@ export class DoubleBarrier {
   }
 
   /**
-   * Resolves when all other members have left. The first member that still exists stays until the others have left, and
-   * watches the last one. The others watch the first.
+   * Resolves when all other members have left. The first remaining member of the list keeps its znode and watches the
+   * last remaining member. Every other member deletes its own znode and watches the first.
    */
   async #awaitEnd(
     own: Entry,

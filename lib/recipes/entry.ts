@@ -3,8 +3,8 @@
  *
  * A session's write takes effect once, and its answer reports the outcome, also if the leader dies in between (promise
  * P3 in docs/promises.md). So either the create is answered, or the session ends and its znode is deleted. Curator
- * needs a "protection" for this case: after a lost connection it searches for its znode by a unique name. It is not
- * needed here.
+ * needs a "protection" for this case: after a lost connection it searches for its znode by a unique name. This code
+ * needs no such search.
  */
 import { codeOf } from '../base/kind.js'
 import { onAbort } from '../session/abort.js'
@@ -89,8 +89,8 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
 }
 
 /**
- * Writes the data of the queue's znode if it has none, because it was only created as a parent. `check` in `Queue`
- * decides whether existing data fits.
+ * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
+ * data stays; `Queue.check` (waiting.ts) validates it.
  */
 async function describeQueue(session: Session, path: string, data: Data): Promise<void> {
   try {
@@ -98,8 +98,8 @@ async function describeQueue(session: Session, path: string, data: Data): Promis
     if (stat === null || stat.dataLength > 0) return
     await retryWhileOverloaded(session, () => session.setData(path, data, stat.version))
   } catch {
-    // Another process was faster, or an ACL forbids the write, or the session is ending. `check` reads the result
-    // later.
+    // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
+    // `Queue.check` (waiting.ts) validates the znode's data later.
   }
 }
 

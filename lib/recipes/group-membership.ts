@@ -60,10 +60,10 @@ export type GroupEvents = {
  * Guarantees: `members` is this process's state of the group at that moment. It includes the process itself as soon as
  * its `join` has resolved. A member disappears in the txn that ends its session. For each member the events are `join`,
  * any number of `update`, then `leave`. Each event fires before the next txn is applied. Normally there is one event
- * for each change. After a snapshot there is one for each difference.
+ * for each change. If the replica catches up by a snapshot, the events report only the net differences.
  *
  * Not guaranteed: that a listed member is alive now, because its session may be about to expire, or that all processes
- * see a change at the same instant. Membership is no lock: use `token`s or a Lock to exclude others.
+ * see a change at the same instant. Membership is not a lock: use `token`s or a Lock to exclude others.
  */
 export class GroupMembership {
   readonly path: string
@@ -138,8 +138,8 @@ export class GroupMembership {
 
   /** Adds a listener. If a listener throws, the others are not affected. */
   on<Name extends keyof GroupEvents>(name: Name, listener: GroupEvents[Name]): this {
-    // The cache needs this listener itself, because it must know whether the program listens to the end
-    // (resumable-object.ts).
+    // `end` listeners are added directly to the cache. Their presence helps decide whether a new group object replaces
+    // an old one after a session expiry (resumable-object.ts).
     if (name === 'end') this.#cache.on('end', listener as GroupEvents['end'])
     else this.#listeners.add(name, listener, false)
     return this
@@ -188,8 +188,8 @@ export class GroupMembership {
   }
 
   /**
-   * Joins again under the same name after a loss. Another member may have taken the name. If the program chose the
-   * name, waits until it is free. Otherwise takes a new number.
+   * Joins again under the same name after a loss. Another member may have taken the name. In that case the method waits
+   * until the name is free if the application chose it (`chosen`). A generated name is replaced by a new one.
    */
   async #renew(
     session: Session,

@@ -27,7 +27,7 @@ export class Latest<T> {
     for (const iterator of this.#iterators) iterator.push(value)
   }
 
-  /** The session has ended. Each iterator returns its waiting value, then throws this reason once. */
+  /** The session has ended. Each iterator returns its unread value, then throws this reason once. */
   end(reason: Error): void {
     const isExpired = codeOf(reason) === 'SESSION_EXPIRED'
     if (!isExpired) this.#end ??= { how: { reason } }

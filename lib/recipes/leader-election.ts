@@ -65,7 +65,7 @@ export interface Leadership extends AsyncDisposable {
  *
  * Guaranteed: there are never two leaders at one instant, also when processes crash, are suspended or lose their
  * connection. Terms grow from leader to leader. A candidate leads only while the znode that its own campaign created is
- * the first one. The czxid proves that it is this znode (CURATOR-696).
+ * the first one. The znode is identified by its czxid, not only by its name (CURATOR-696).
  *
  * Not guaranteed: that work which a former leader began has ended. Use `signal` and `term` for that.
  *
@@ -131,8 +131,8 @@ export class LeaderElection {
 
   /**
    * Iterates over the current leader and then over each change; `undefined` means that there is none. A slow reader
-   * gets only the newest. Leaving the loop ends the watch. It throws `signal.reason` or the error that ended the
-   * session.
+   * gets only the newest. Leaving the loop ends the watch. The iterator throws `signal.reason` or the error that ended
+   * the session.
    */
   observe(options?: ObserveOptions): AsyncIterableIterator<Leader | undefined, undefined> {
     checkOptions(options, ['signal'])
@@ -159,7 +159,7 @@ function leadership(session: Session, entry: Entry): Leadership {
   })
   ownership.check()
   const resign = (): Promise<void> => {
-    // This is read before the release, because a leadership that was lost before cannot be resigned.
+    // Read `held` before `release` clears it. If the leadership is lost already, the abort must report the loss.
     isResigning = ownership.held
     return ownership.release()
   }

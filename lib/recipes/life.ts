@@ -31,7 +31,7 @@ const EXPIRED = {
 } as const
 
 /**
- * Waits for an event that may come only after the session has expired. Then it continues to wait in the next session.
+ * Runs `wait` with the session `first`. If the session expires and `resume` is set, runs it again in the next session.
  *
  * @param wait Called with each session until it resolves. It must reject when its session ends.
  * @throws The rejection of `wait`, unless its session has expired and `resume` is set.
@@ -72,7 +72,8 @@ const ENDS: readonly (string | undefined)[] = [
  * Marks the promise as handled if it rejects because its session or object has ended. So there is no unhandled
  * rejection if the application has dropped the promise. Code that awaits the promise still gets the error.
  *
- * @param session  `undefined`: only the error shows whether this is the case.
+ * @param session  If this session has ended, any rejection is marked as handled. If `undefined`, only the error code
+ *   decides.
  */
 export function quietAtEnd<T>(session: Session | undefined, promise: Promise<T>): Promise<T> {
   const quiet = promise.catch((error: unknown) => {

@@ -27,8 +27,8 @@ export interface Contest {
 }
 
 /**
- * Makes an ownership that ends with the lock object. The ownership may be lost already. Default of `token`: the znode's
- * czxid.
+ * Wraps an acquired znode in an `Ownership`, which is released when the lock object is disposed of. The ownership may
+ * already be lost when it is returned. Default of `token`: the znode's czxid.
  */
 export type Adopt = (own: Own, token?: number) => Ownership
 
@@ -91,7 +91,7 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
       token,
     )
     this.#held.add(ownership)
-    // The lock object may have been disposed of while the request was answered.
+    // The lock object may have been disposed of while the request that created the znode was in flight.
     if (this.#disposal.signal.aborted) ownership.release().catch(() => undefined)
     else ownership.check()
     return ownership

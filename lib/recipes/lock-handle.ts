@@ -11,8 +11,8 @@ export interface LockHandle extends AsyncDisposable {
    */
   readonly held: boolean
   /**
-   * Fencing token: the czxid of the lock's znode. A later holder has a greater token. So a storage can remember the
-   * greatest token that it has seen, and refuse all requests with a smaller one.
+   * Fencing token: the czxid of the lock's znode. A later holder has a greater token. So a storage system can remember
+   * the greatest token that it has seen, and refuse all requests with a smaller one.
    */
   readonly token: number
   /** Aborted with a `ZooKeeperError` as soon as the lock is known to be lost. A release does not abort it. */

@@ -33,7 +33,7 @@ export class Lock extends LockBase {
   }
 }
 
-/** Returns the contender right before this one; an empty list for the first. */
+/** Returns the contender right before `index`; an empty list for the first. */
 export function predecessor(contenders: readonly Contender[], index: number): readonly Contender[] {
   return contenders.slice(Math.max(0, index - 1), index)
 }

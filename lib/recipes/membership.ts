@@ -54,14 +54,14 @@ export class Membership {
    */
   async update(metadata: unknown, options?: RequestOptions): Promise<void> {
     const data = toJson(metadata)
-    // The membership may be lost by now, and another member may have its name.
+    // Do not write after a loss, because the path may belong to another member by now.
     if (!this.held) throw this.#ownership.whyNotHeld()
     await this.#ownership.session.setData(this.path, data, -1, options)
     this.#persistent.data = data
   }
 
   /**
-   * Resolves when the process is not a member any more. Ends also the membership that replaced this one after a loss.
+   * Resolves when the process is not a member any more. Also ends the membership that replaced this one after a loss.
    * Every call returns the same promise.
    */
   leave(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
  * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its session. If the
- * application removes all watches of a path, this one stays.
+ * application removes all watches of a path, this watch registers itself again.
  */
 import type { WatchListener } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
@@ -44,7 +44,7 @@ export function observe(
     if (event.type === 'PersistentWatchRemoved') add()
     else onEvent(event)
   }
-  // The session refuses a watch only if it has ended. Its state event reports that.
+  // A rejection is ignored: `addWatch` fails only if the session has ended, and `stateListener` reports the end.
   const add = (): void => void session.addWatch(path, mode, listener).catch(() => undefined)
   const stateListener = (state: Session['state'], error?: Error): void => {
     if (!isOpen) return

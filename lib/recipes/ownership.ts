@@ -61,7 +61,7 @@ export class Ownership implements LockHandle {
     return false
   }
 
-  /** Ends the ownership at once. Resolves when others can have it. Every call returns the same promise. */
+  /** Ends the ownership at once. Resolves when the znode is gone. Every call returns the same promise. */
   release(): Promise<void> {
     this.surrender()
     return this.#leave()
@@ -80,8 +80,8 @@ export class Ownership implements LockHandle {
   }
 
   /**
-   * False only if the znode certainly does not exist. While the local state is being repaired it is true, and only the
-   * lease counts.
+   * False only if the znode certainly does not exist. Reads fail while the local state is being repaired. The result is
+   * then true, so `held` depends on the session's lease alone.
    */
   get #isThere(): boolean {
     try {
@@ -101,18 +101,18 @@ export class Ownership implements LockHandle {
 
   #lose(): void {
     if (!this.surrender()) return
-    // The session may continue to live. Its znode would then block all other contenders.
+    // Delete the znode: the session may survive the loss, and the znode would then block all other contenders.
     this.#leave().catch(() => undefined)
     this.#ending.abort(this.whyNotHeld())
   }
 
-  /** Deletes the znode if it still exists. Otherwise another owner's znode may have the same name by now. */
+  /** Deletes the znode only if its czxid still matches, because another owner may have created the same path. */
   #leave(): Promise<void> {
     this.#releasing ??= this.#isThere ? leave(this.#session, this.#path) : Promise.resolve()
     return this.#releasing
   }
 
-  /** Returns the reason as an error: the session has ended, its lease has lapsed, or the znode was deleted. */
+  /** Returns why `held` is false: the session has ended, its lease has lapsed, or the znode was deleted. */
   whyNotHeld(): Error {
     const end = endOf(this.#session)
     if (end !== undefined) return end

@@ -25,7 +25,7 @@ export type PersistentEphemeralEvents = {
   created: (token: number, session: Session) => void
   /** The former session has expired, and this one has created the znode again. Fires after `created`. */
   resume: (session: Session) => void
-  /** The znode is not created any more because of this error. Does not fire after `close`. */
+  /** This error has stopped the object: it will not create the znode again. Does not fire after `close`. */
   failed: (error: unknown) => void
 }
 
@@ -33,8 +33,8 @@ export type PersistentEphemeralEvents = {
  * Guarantees: while the replica has a leader and is not closed, the znode exists, or is created as soon as the znode of
  * an earlier session is gone. There are never two.
  *
- * It does not delete the znode of an earlier session, because other processes may still rely on that session. It also
- * waits while another owner has an ephemeral with that name. If the znode is deleted, it is created again.
+ * This class does not delete the znode of an earlier session, because other processes may still rely on that session.
+ * It also waits while another owner has an ephemeral with that name. If the znode is deleted, it is created again.
  *
  * `close` leaves no znode behind (CURATOR-190). The requests of a session take effect in order. So if a create is on
  * its way, it comes before the end of the session, which deletes the znode.
@@ -200,12 +200,12 @@ export class PersistentEphemeral {
       for (;;) {
         const data = this.#data
         this.#czxid = await this.#create(session, data)
-        // `update` was called while the create was on its way. There was no znode then to which it could write.
+        // If `update` was called while the create was in flight, it had no znode to write to. Write its data now.
         if (this.#data !== data) await this.#write(session)
         this.#notify(this.#czxid, session)
         const place = { session, path: this.path }
         const isGone = (): true | undefined => {
-          // The session's lease may have lapsed before and be confirmed again now.
+          // Calls of `ready` wait while the session's lease has lapsed. Resolve them if the lease is valid again.
           this.#answer()
           return !this.#isThere(session) || undefined
         }
@@ -214,8 +214,8 @@ export class PersistentEphemeral {
       }
     } catch (error) {
       this.#czxid = undefined
-      // Only after an expiry there is a next session. If the session was closed or its replica has stopped, there is
-      // none.
+      // Return normally only after an expiry, so that `#run` continues in the next session. There is no next session if
+      // this session was closed or its replica has stopped.
       const end = endOf(session)
       if (codeOf(end) !== 'SESSION_EXPIRED' || signal.aborted) throw end ?? error
     }

@@ -20,7 +20,7 @@ export interface OwnZnode {
 
 export interface PersistentMembershipOptions {
   readonly place: Place
-  /** Creates the member's znode again. First waits until the znode `before` is gone. */
+  /** Creates the member's znode again. `before` is the znode of the lost membership. */
   readonly create: (
     session: Session,
     data: string,
@@ -57,13 +57,16 @@ export class PersistentMembership {
     return membership
   }
 
-  /** The program knows of the loss or will be told. So if it joins again, that membership replaces this one. */
+  /**
+   * Records that the application has seen `held` turn false or has accessed the signal `lost`. If the application then
+   * calls `join` after a loss, the new membership replaces this one.
+   */
   markLossKnown(): void {
     this.#isLossKnown = true
     this.#object?.markLossKnown()
   }
 
-  /** Ends the renewal. A membership that was never lost stays until its session ends. One that was renewed ends now. */
+  /** Stops the automatic rejoining. Also leaves the group if the membership has ever been lost. */
   close(): void {
     if (this.#object === undefined) this.#endRenewal()
     else this.end().catch(() => undefined)
@@ -100,7 +103,7 @@ export class PersistentMembership {
         session = await reliable(session)
         const membership = await this.#renewIn(session, before)
         if (membership === undefined) continue
-        // If the lease has lapsed again meanwhile, another call of `#renew` is running.
+        // If the new membership is lost already, `#onLost` has handled that loss, so this call has nothing to do.
         if (this.#ownership?.held !== true) return
         this.#object?.markResumed()
         this.#options.onRenewal(membership, session)
@@ -129,7 +132,7 @@ export class PersistentMembership {
 }
 
 /**
- * Resolves with the same session when its lease is confirmed again. If it has expired, resolves with the next one.
+ * Resolves with the session `lost` when its lease is confirmed again, or with the next session if `lost` expires.
  *
  * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED`: there is no next session.
  */

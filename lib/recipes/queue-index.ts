@@ -32,7 +32,7 @@ export class QueueIndex {
   /** The items that exist, by name. */
   readonly #there = new Map<string, Item>()
   readonly #locked = new Set<string>()
-  /** The items that a claim in this process has got and not given back yet. */
+  /** The names of the items that `claim` has returned and `giveBack` has not released yet. */
   readonly #given = new Set<string>()
   /** The free items in their order. Some may have been deleted or taken since; `#serve` skips those. */
   readonly #heap = new Heap<Item>(compare)

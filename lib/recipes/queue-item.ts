@@ -13,7 +13,7 @@ export interface LockedPlace {
   readonly lock: string
   /** The czxid of the lock. */
   readonly token: number
-  /** The path of the item without its sequence number, to create it again at the end of the queue. */
+  /** The item's path without its sequence number. `requeue` uses it to create the item at the end of the queue. */
   readonly stem: string
   /** The path that the item gets as a dead letter. */
   readonly deadLetter: string
@@ -61,9 +61,7 @@ export class QueueItem {
     return this.place.failures + 1
   }
 
-  /**
-   * True while no other process can have the item. Once false, it stays false, also if the session continues to live.
-   */
+  /** True while no other process can have the item. Once false, it stays false, even if the session survives. */
   get held(): boolean {
     return this.#ownership.held
   }
@@ -76,7 +74,7 @@ export class QueueItem {
   /**
    * Deletes the item and its lock in one transaction.
    *
-   * @throws The reason why the item is not held any more. Another process then has it or will get it.
+   * @throws The reason why the item is not held any more. Another process then has the item or will get it.
    */
   async done(): Promise<void> {
     const { item, lock } = this.place

@@ -189,8 +189,8 @@ export class Queue {
   }
 
   /**
-   * Returns the items that have failed too often or were buried, the oldest first. The list includes everything that
-   * was committed before the call. No item is locked.
+   * Returns the items that have failed too often or were given up with `QueueItem.bury`, the oldest first. The list
+   * includes everything that was committed before the call. The call locks no item.
    */
   deadLetters(options?: RequestOptions): Promise<DeadLetter[]> {
     return quietAtEnd(this.#session, this.#deadLetters(options))
@@ -206,7 +206,7 @@ export class Queue {
     )
   }
 
-  /** Iterates over the results of `take`, without an end. */
+  /** Calls `take` in an endless loop and yields each item. */
   async *items(options?: RequestOptions): AsyncGenerator<Buffer, never, undefined> {
     for (;;) yield await this.take(options)
   }

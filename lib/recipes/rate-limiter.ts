@@ -24,7 +24,7 @@ import { sleep } from './time.js'
 const INTERVAL_MS_MAX = 86_400_000
 /** One write takes at most a tenth of the limit, so that other processes get permits too. */
 const BATCHES = 10
-/** Pause after each batch of permits. It is usually longer than another process needs for a write. */
+/** A process pauses this long after taking a batch of permits. That usually lets another process finish a write. */
 const PAUSE_MS = 20
 /** Pause before the next read while the local state is being repaired. */
 const REPAIR_MS = 100
@@ -53,8 +53,8 @@ interface Interval {
  * the first permit is taken after the end of the previous one.
  *
  * Not guaranteed: that all permits are used. If a process dies or makes no more calls, the permits that it has taken
- * and not used are lost. These are at most as many as it has used in this interval, and at most a tenth of the limit
- * (or one).
+ * and not used are lost. The process loses at most as many permits as it has used in this interval, and at most a tenth
+ * of the limit (or one).
  */
 export class RateLimiter {
   readonly path: string
@@ -63,7 +63,7 @@ export class RateLimiter {
   #session: Session
   readonly #waiters: Waiter[] = []
   #isServing = false
-  /** True if this process has read the interval since a call began to wait. */
+  /** True if the running `#serve` loop has read the znode. The loop then sees each new interval when it begins. */
   #isFollowing = false
   #taking: Promise<number> | undefined
   /** The permits that this process has taken and not used yet. They end with the interval. */
@@ -137,7 +137,7 @@ export class RateLimiter {
     const signal = signalOf(options)
     if (this.#waiters.length > 0) return false
     if (this.#useOne()) return true
-    // If the call is aborted, the next call gets the permits.
+    // An abort needs no undo: the permits that `#take` gets remain available to later calls.
     const taken = await abortable(this.#take(), signal, () => undefined)
     return taken > 0 && this.#waiters.length === 0 && this.#useOne(true)
   }
@@ -168,9 +168,9 @@ export class RateLimiter {
   /**
    * Uses one of the permits that this process has taken. They end with their interval.
    *
-   * @param isNew True if the permits were taken just now. One may then be used also if the interval has ended during
+   * @param isNew True if the permits were taken just now. They may then be used even if the interval has ended during
    *   the write.
-   * @returns false if there is none.
+   * @returns false if no permit is left.
    */
   #useOne(isNew = false): boolean {
     if (!isNew && this.#session.clock.mono() >= this.#endMono) this.#permits = 0
@@ -222,8 +222,8 @@ export class RateLimiter {
   }
 
   /**
-   * Waits a moment after the latest batch. Otherwise the process with the shortest way to the leader would get most of
-   * the permits.
+   * Waits a moment after the latest batch. Otherwise the process with the lowest latency to the leader would get most
+   * of the permits.
    */
   async #letOthers(session: Session): Promise<void> {
     const restMs = this.#tookAt + PAUSE_MS - session.clock.mono()
@@ -252,9 +252,9 @@ export class RateLimiter {
       if (codeOf(error) === 'BAD_VERSION') return undefined
       throw error
     }
-    // The interval counts from the answer to this write. Other processes may have seen the write earlier.
+    // If this write began a new interval, time it from now. Other processes may have seen the write earlier.
     if (isOver) this.#follow(next.end, clock.mono() + this.#intervalMs)
-    // The interval has ended before the answer came, and other processes may have begun the next one.
+    // Discard the permits if their interval ended during the write: other processes may have begun the next interval.
     else if (clock.mono() >= this.#endMono) return undefined
     this.#permits = count
     this.#tookAt = clock.mono()
@@ -263,16 +263,17 @@ export class RateLimiter {
   }
 
   /**
-   * True if the interval has ended, by the monotonic clock. The interval counts from the moment when this process first
-   * read it.
+   * True if the interval has ended, by the monotonic clock. This process estimates the end when it first reads the
+   * interval.
    */
   #isOver({ end }: Interval): boolean {
     const { clock } = this.#session
     const now = clock.mono()
     if (end !== this.#end) {
       const latest = now + this.#intervalMs
-      // This process has not seen the interval before. The interval began after the end of the previous one. If this
-      // process was not reading then, the wall clocks show when.
+      // The interval is new to this process. If the process was watching (`#isFollowing`), the interval has just begun.
+      // If not, its end is estimated from the wall clock: at least one interval after the last known end, but no later
+      // than `latest`.
       const endMono = Math.max(now + end - clock.wall(), this.#endMono + this.#intervalMs)
       this.#follow(end, this.#isFollowing ? latest : Math.min(endMono, latest))
     }

@@ -18,8 +18,8 @@ export interface WriteHandle extends LockHandle {
    * Turns this writer into a reader in one step. No other writer gets the lock in between, and waiting readers proceed.
    * `held` of this handle is false from the call on.
    *
-   * The reader has the writer's token, which is smaller than that of every waiting writer. It is released when `write`
-   * is disposed of.
+   * The reader has the writer's token, which is smaller than that of every waiting writer. The read lock is released
+   * when `ReadWriteLock.write` is disposed of.
    *
    * @throws ZooKeeperError if the lock is not held any more or the session has ended. The lock is then released.
    */
@@ -29,8 +29,8 @@ export interface WriteHandle extends LockHandle {
 /**
  * `read` is held by any number of readers at a time, or `write` by one writer.
  *
- * The order is that of the calls: a reader waits for the writers before it, and a writer for all before it. So both get
- * their turn. A reader watches the nearest writer before it. A writer watches the contender right before it. When a
+ * The order is that of the calls: a reader waits for the writers before it, and a writer for all before it. So neither
+ * kind starves. A reader watches the nearest writer before it. A writer watches the contender right before it. When a
  * writer releases the lock, the readers right behind it wake and all proceed. Any other release wakes one contender.
  *
  * The lock is not re-entrant. A holder of `write` that acquires `read` waits for itself: use `downgrade()`. A reader
@@ -102,7 +102,7 @@ async function downgrade(
     const create = op.create(reader, undefined, { ephemeral: true })
     const results = await session.multi([op.delete(writer.path), create])
     const [, created] = results
-    if (created?.kind !== 'create') throw new Error('a multi answers each operation')
+    if (created?.kind !== 'create') throw new Error('the multi has no result for its create')
     return adopt({ path: reader, czxid: created.stat.czxid }, writer.token)
   } catch (error) {
     leave(session, writer.path).catch(() => undefined)

@@ -26,19 +26,19 @@ export interface Offer extends Meeting {
 
 export interface OfferOptions extends RequestOptions {
   /**
-   * End the rendezvous with this session, so that another one can begin. Has no effect if the znode existed before and
-   * was empty.
+   * Delete the znode when this session ends, so that a new rendezvous can begin. Has no effect if the znode existed
+   * before and was empty.
    */
   readonly ephemeral?: boolean | undefined
 }
 
 /**
  * Guarantees: exactly one offer is accepted, and every `offer` and `wait` resolves with it, as long as only this recipe
- * writes to the znode. A write has one known outcome. So a process knows whether its offer was the first, also after a
- * lost connection.
+ * writes to the znode. A live session always learns whether its write took effect. So a process knows whether its offer
+ * was the first, also after a lost connection.
  *
- * As in the paper, the process that tells the others the path may create the znode without data. The first offer is
- * then written to it. For this reason an offer cannot be empty.
+ * As in the ZooKeeper paper, a process may create the znode without data and pass its path to other processes. Empty
+ * data means that there is no offer yet. For this reason an offer cannot be empty.
  */
 export class Rendezvous {
   readonly path: string

@@ -7,7 +7,8 @@ import type { Session } from '../session/session.js'
 
 /**
  * Makes a promise abortable. On an abort, the result rejects at once. If the request succeeds later, `undo` is called
- * with its result. Use this for requests that must not get the signal, because only their answer tells what to undo.
+ * with its result. Use this instead of passing the signal to a request if the cleanup after an abort needs the
+ * request's result.
  *
  * @param undo Must not throw.
  */
@@ -61,8 +62,8 @@ export async function retryWhileOverloaded<T>(
 /** Resolves when one of the unsettled requests has settled. */
 async function roomForRequest(session: Session): Promise<void> {
   try {
-    // A sync has no data, so only the number of requests can be a reason to refuse it. In that case there are requests
-    // to wait for, and a read waits for the newest of them.
+    // A sync settles after the earlier requests. It carries no data, so it gets OVERLOADED only if the number of
+    // pending requests is at its limit. The `catch` then uses a read, which waits for the newest pending request.
     await session.sync()
   } catch {
     await session.exists('/').catch(() => nextState(session))

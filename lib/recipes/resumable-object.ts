@@ -1,5 +1,5 @@
 /**
- * Objects that continue in the next session when their own has expired, and new objects that replace them.
+ * Tracks recipe objects (such as a `Cache`) that continue in the next session after their session has expired.
  *
  * Some programs open the next session themselves when one has expired, and create the same objects with it. The old
  * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
@@ -9,13 +9,13 @@ import type { Session } from '../session/session.js'
 import { retryWhileOverloaded } from './requests.js'
 import { endOf } from './life.js'
 
-/** Identifies an object. A new object replaces only one of the same kind at the same path. */
+/** Identifies a recipe object. A new object replaces only one of the same kind at the same path. */
 export interface Place {
   readonly kind: string
   readonly path: string
   /** The czxid of the session's root znode. It distinguishes namespaces. */
   readonly root: number | undefined
-  /** If two objects have the same text, the new one replaces the old one at any time. */
+  /** A group member's name or metadata. A new object with equal text replaces the old one even after it has resumed. */
   readonly text?: string
 }
 
@@ -31,14 +31,14 @@ export class ResumableObject {
   #after: number
   #before = Infinity
   /**
-   * True if a listener of the program knows that the session has ended. The program may then create a new object at any
-   * time.
+   * True if an `end` listener of the application was told that the session has ended. The application may react by
+   * creating a replacement for this object, even after this object has resumed.
    */
   isEndReported = false
   /** Called when a new object replaces this one. */
   readonly end: () => void | Promise<void>
 
-  /** Call it right after the session has ended or its lease has lapsed. */
+  /** Create the object right after the session has ended or its lease has lapsed. */
   constructor({ replica }: Session, place: Place, end: () => void | Promise<void>) {
     this.#replica = replica
     this.#place = place
@@ -49,9 +49,9 @@ export class ResumableObject {
   }
 
   /**
-   * Returns the objects that must end if the program creates a new one with this session.
+   * Returns the old recipe objects that a new object replaces if it is created at `wanted` with the given session.
    *
-   * @param hasEndListener True if the program listens to the end of the new object, too.
+   * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
   static replacedBy(
     wanted: Place,
@@ -78,7 +78,7 @@ export class ResumableObject {
 
   /**
    * Call it when the application learns that the session has ended or its lease has lapsed. A new object then replaces
-   * this one, even if the new object's session was opened before that.
+   * this one, even if the new object's session was opened before the loss.
    */
   markLossKnown(): void {
     this.#after = 0
@@ -98,8 +98,8 @@ export function placeOf(session: Session, kind: string, path: string): Place {
 }
 
 /**
- * Resolves with the next session after a sync on it. This gives a program that opens its own next session the time to
- * create its objects again.
+ * Resolves with the next session after a sync on it. The sync adds a delay, in which an application that handles the
+ * expiry itself can open a session and create its recipe objects again.
  *
  * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED`: there is no next session.
  */

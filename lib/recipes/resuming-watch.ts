@@ -13,12 +13,12 @@ export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
   /**
    * The session has ended. After an expiry, `onResume` follows. If there is no next session, `onEnd` is called again.
    *
-   * @returns true if the program listens to the end.
+   * @returns true if the application has an `end` listener on the recipe object.
    */
   readonly onEnd: (error: Error) => boolean
   /** The watch continues in this session. Use this session for reads from now on. */
   readonly onResume: (session: Session) => void
-  /** Called when a new object of the program replaces this one. */
+  /** Closes the recipe object that owns this watch. Called when the application has created a replacement. */
   readonly close: () => void
 }
 
@@ -42,7 +42,7 @@ export class ResumingWatch {
     this.#watch(session)
   }
 
-  /** Call it when the program adds a listener for the end of the object. */
+  /** Call this when the application adds an `end` listener to the recipe object that owns this watch. */
   onEndListener(): void {
     this.#replace(true)
   }

@@ -6,7 +6,7 @@
  * failures, and its mtime is the time of the latest one.
  *
  * During the delay the process keeps the lock of the item. If the process dies, the next one that locks the item waits
- * for the rest of the delay. For members of an earlier release, the item is just locked.
+ * for the rest of the delay. A process that runs an earlier release of Vivarium sees an ordinary locked item.
  */
 import { codeOf } from '../base/kind.js'
 import type { Stat } from '../protocol/stat.js'
@@ -99,8 +99,8 @@ export class Retries {
 }
 
 /**
- * Returns the number of earlier failures of an item, and the time since the latest one. It comes from the stats of the
- * item and of its new lock. Both times are from the leader's clock.
+ * Returns the number of earlier failures of an item, and the time since the latest one. That time is the ctime of the
+ * item's new lock minus the item's mtime. Both timestamps are from the leader's clock.
  */
 export function historyOf(
   session: Session,

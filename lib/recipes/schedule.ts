@@ -1,9 +1,10 @@
 /**
  * A job that runs at the times of a cron expression, each time in only one of the processes.
  *
- * The znode `/schedules/<name>` has the expression and the settled times: those that have had their run, or get none.
- * One process at a time has the turn. It adds a time to that list before it starts the job. The write succeeds only if
- * the znode still has the version that was read, so no time is settled twice.
+ * The znode `/schedules/<name>` stores the expression and the "settled" times: the scheduled times whose run has been
+ * started or skipped. One process is elected to run the job; it "has the turn". That process records a time as settled
+ * before it starts the job. The write succeeds only if the znode still has the version that was read, so no time is
+ * settled twice.
  */
 import { codeOf, reasonOf } from '../base/kind.js'
 import { badArguments, checkOptions, checkSignal, describe } from '../session/arguments.js'
@@ -18,8 +19,8 @@ import { SettledTimes } from './settled-times.js'
 import { dateOf, sleep } from './time.js'
 
 /**
- * With the option `missed: 'skip'`, a run may begin this much after its time. Another process may need that long to
- * take over after a death.
+ * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the process that runs the
+ * schedule dies, another process may need that long to take over.
  */
 const LATE_MS_MAX = 60_000
 /** The greatest difference between the wall clocks of two processes that is tolerated. */
@@ -48,12 +49,12 @@ export interface ScheduleOptions {
    * - `skip`: they get no run. A run begins at most a minute late, for example after the death of a process.
    */
   readonly missed?: MissedRuns | undefined
-  /** Called with the error if a run throws. The schedule continues. Default: a warning of the process. */
+  /** Called with the error if a run throws. The schedule continues. Default: `process.emitWarning`. */
   readonly onError?: ((error: unknown, run: ScheduledRun) => void) | undefined
 }
 
 export interface ScheduledRun extends SingletonRun {
-  /** The time of the schedule to which this run belongs. No other run has the same. */
+  /** The time for which this run was scheduled. No two runs have the same `time`. */
   readonly time: Date
 }
 
@@ -68,7 +69,7 @@ export type ScheduledJob = (signal: AbortSignal, run: ScheduledRun) => unknown
  * a job ignores its signal.
  *
  * @param name One component of a path: the state is in `/schedules/<name>`.
- * @param expression Five fields; six with seconds before them.
+ * @param expression A cron expression with five fields, or with six if the first gives the seconds.
  * @throws `signal.reason`; `SESSION_CLOSED`, `REPLICA_FAILED`.
  */
 export function schedule(
@@ -136,10 +137,11 @@ async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Prom
     const current = settled.at(now)
     const until = current?.[1] ?? now
     const due = cron.until(now)
-    // A later time is settled already, and it is near. So another process whose clock is a little ahead has already
-    // made the run for the missed times.
+    // True if a time less than `SKEW_MS` in the future is already recorded as run. Then a process whose clock is
+    // slightly ahead has run the job, and that run covers the missed times.
     const isMadeUp = settled.next(now) - now < SKEW_MS
-    // The schedule or its expression is new, or the clock was set back. In these cases no time is missed.
+    // True if there is no missed run to catch up on: the schedule or its expression is new, the clock was set back, or
+    // another process has caught up already.
     const isNew = !isSame || current === undefined || (due > until && isMadeUp)
     const time = isNew ? Math.max(now, until) : due
     if (!isNew && time <= until) {
@@ -149,8 +151,8 @@ async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Prom
     const next = settled.with(time, (ms) => cron.after(ms))
     const token = await settle(session, path, stateOf(cron, next), version)
     if (token === undefined || isNew) continue
-    // True if the latest run had not ended at that time. `busyUntil` is later than `now` only if the clock was set
-    // back; then it does not count.
+    // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
+    // means that the clock was set back.
     const wasBusy = time <= busyUntil && busyUntil <= now
     if (missed === 'skip' && (wasBusy || now - time > LATE_MS_MAX)) continue
     await run(plan, signal, turn, { time, token })
@@ -199,8 +201,8 @@ function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string 
 }
 
 /**
- * Reads the state from this process's copy of the tree. If the copy is old, the next write is refused. After that
- * refusal the copy is new enough.
+ * Reads the state from this process's copy of the tree. If the copy is stale, the next write fails with `BAD_VERSION`.
+ * By then the copy has caught up, and the caller reads again.
  *
  * @returns `undefined` while the local state is being repaired.
  */

@@ -8,15 +8,14 @@ import { LABEL } from './znode-names.js'
 /**
  * A lock with up to `permits` holders at a time, in the order of the calls.
  *
- * Each `acquire` creates an ephemeral sequential znode below `path`. It gets a permit when fewer than `permits` znodes
- * are before its own. Until then it watches the nearest `permits` znodes before it. While all of them exist, it cannot
- * get a permit. When one of them is deleted, it checks again. A single watch is not enough, because any holder may be
- * the next to release. So a release wakes at most `permits` contenders, however many wait, and only one if the oldest
- * holder releases.
+ * Each `acquire` creates an ephemeral sequential znode below `path`. The call gets a permit when fewer than `permits`
+ * znodes precede its own. Until then it watches the `permits` nearest predecessors, and checks again when one of them
+ * is deleted. A single watch is not enough, because any holder may be the next to release. So a release wakes at most
+ * `permits` contenders, however many wait, and only one if the oldest holder releases.
  *
- * All processes must use the same number of permits. The data of `path` contains it, and a process with another number
- * gets a `TypeError` (`BAD_ARGUMENTS`). When nobody uses the semaphore any more, the ensemble deletes `path`. Then a
- * new number can be chosen.
+ * All processes must use the same number of permits. The data of `path` stores that number, and a process with another
+ * number gets a `TypeError` (`BAD_ARGUMENTS`). When nobody uses the semaphore any more, the ensemble deletes `path`.
+ * Then a new number can be chosen.
  *
  * The guarantees are those of `Lock`, for `permits` holders: at no instant are more than `permits` handles `held`.
  *
@@ -40,7 +39,7 @@ export class Semaphore extends LockBase {
   }
 }
 
-/** Returns the nearest `permits` contenders before this one, or an empty list if there are fewer. */
+/** Makes a `blockers` function: it returns the `permits` contenders before `index`, or none if there are fewer. */
 function nearest(permits: number) {
   return (contenders: readonly Contender[], index: number): readonly Contender[] =>
     index < permits ? [] : contenders.slice(index - permits, index)

@@ -1,7 +1,7 @@
 /**
- * The settled times of a schedule: those that have had their run, or get none.
+ * A scheduled time is "settled" if its run has been started or skipped. This file stores the settled times.
  *
- * They are stored as ranges and not as one latest time, because a wall clock may have been ahead for a while. Some
+ * The times are stored as ranges and not as one latest time, because a wall clock may have been ahead for a while. Some
  * times then had their run early and are settled, while times before them are not.
  */
 import { dateOf } from './time.js'
@@ -10,8 +10,8 @@ import { dateOf } from './time.js'
 export type Range = readonly [from: number, to: number]
 
 /**
- * The number of ranges that are kept before and after the newly settled time. Several are needed because wall clocks
- * differ.
+ * `with` keeps at most this many ranges on each side of the time that it adds. Several are needed because the wall
+ * clocks of the processes differ.
  */
 const RANGES_MAX = 8
 
@@ -34,7 +34,7 @@ export class SettledTimes {
   }
 
   /**
-   * Returns the settled times with one more. Ranges without a time of the schedule between them are merged.
+   * Returns a copy that includes `time`. Merges it with earlier ranges if no scheduled time lies in between.
    *
    * @param after Returns the next time of the schedule.
    */

@@ -2,8 +2,9 @@
  * Spreads shards evenly over processes. Each shard is owned by one of them.
  *
  * `/shards/<name>/members` is the group of the processes. `/shards/<name>/owners/<shard>` is the ephemeral znode of a
- * shard's owner. No process assigns shards to others. The order of the members tells each how many shards it should
- * own. A member with more gives some up, and one with fewer takes free ones. So only as many shards move as necessary.
+ * shard's owner. No process assigns shards to others. Each member computes its quota of shards from its position in the
+ * group. It releases shards above the quota, and takes free shards while below it. So only as many shards move as
+ * necessary.
  */
 import { codeOf } from '../base/kind.js'
 import { onAbort } from '../session/abort.js'
@@ -32,7 +33,7 @@ export interface ShardRun extends SingletonRun {
 
 /**
  * @param signal Aborted when the shard must go to another process, or is lost. In the first case the other process gets
- *   it when the job has ended.
+ *   the shard when the job has ended.
  */
 export type ShardJob = (signal: AbortSignal, run: ShardRun) => unknown
 
@@ -171,7 +172,7 @@ class Share {
       job.abort(new DOMException('the shard goes to another process', 'AbortError'))
     }
     let missing = quota - staying.length
-    // Each member begins its search at another shard, so that two seldom try to take the same one.
+    // Each member begins its search at a different shard, so that two members seldom try to take the same one.
     const begin = Math.floor((rank * count) / members.length)
     for (let index = 0; index < count && missing > 0; index += 1) {
       const shard = (begin + index) % count

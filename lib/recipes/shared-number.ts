@@ -1,9 +1,9 @@
 /**
  * Lets several processes add to one number at the same time.
  *
- * With a compare-and-set alone, the process with the shortest way to the leader would always succeed, and the others
- * never. So each process writes its addition into a queue. The first process in the queue adds all of them: one
- * transaction sets the number and writes each sum into the queue.
+ * With a compare-and-set alone, the process with the lowest latency to the leader would always succeed, and the others
+ * never. So each process writes its addition into a queue. The first process in the queue applies all queued additions:
+ * one transaction sets the number and writes each sum into the queue.
  */
 import { codeOf } from '../base/kind.js'
 import { onAbort } from '../session/abort.js'
@@ -18,13 +18,13 @@ import { endOf } from './life.js'
 import type { Stat } from './observe.js'
 import { LABEL } from './znode-names.js'
 
-/** The number of round trips that a process waits for each addition before its own. */
+/** A process waits this many round trips per addition queued ahead of its own, then applies the queue itself. */
 const PATIENCE_ROUNDS = 3
 /** The greatest number of additions in one transaction. */
 const ADDITIONS_MAX = 500
 /**
- * Each queued addition is a znode that holds the amount. The process that applies it overwrites that with `=` and the
- * sum, or with `!` and the present value if it refuses the addition.
+ * Each queued addition is a znode that holds the amount. The process that applies the addition overwrites the amount
+ * with `=` and the sum. If the sum is not a safe integer, it writes `!` and the current value instead.
  */
 const SUM = '='
 const REFUSED = '!'
@@ -55,8 +55,8 @@ export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czx
 /**
  * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or the session may not write
  *   to the queue.
- * @throws TypeError (`BAD_ARGUMENTS`) if the sum is no safe integer. ZooKeeperError `OUTCOME_UNKNOWN` if the call is
- *   aborted or the session ends, because another process may have added the number.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the sum is not a safe integer. ZooKeeperError `OUTCOME_UNKNOWN` if the call is
+ *   aborted or the session ends, because another process may have applied the addition.
  */
 export async function addThroughQueue(
   tally: SharedNumber,
@@ -66,7 +66,7 @@ export async function addThroughQueue(
   if (signal === undefined) return add(tally, n)
   const abort = new AbortController()
   const stop = onAbort(signal, () => {
-    abort.abort(outcomeUnknown('aborted while another process could add it', signal.reason))
+    abort.abort(outcomeUnknown('aborted, but the queued addition may be applied', signal.reason))
   })
   try {
     return await abortable(add(tally, n), abort.signal, () => undefined)
@@ -92,15 +92,15 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
       const { value, stat } = read()
       if (stat === null) return undefined
       const before = additionsIn(session, queue).findIndex(({ path }) => path === own)
-      // Normally the first process in the queue adds this number too. If that process is blocked, this one does it
-      // after a while.
+      // Normally the first process in the queue applies all additions. That process may be blocked, so this process
+      // applies them itself after `PATIENCE_ROUNDS` round trips per addition ahead of its own.
       if (before * PATIENCE_ROUNDS <= round) await addAll(tally, value, stat.version)
       else await session.sync()
     }
   } catch (error) {
     const end = endOf(session)
     if (end === undefined || codeOf(error) === 'BAD_ARGUMENTS') throw error
-    throw outcomeUnknown('the session ended while another process could add it', end)
+    throw outcomeUnknown('the session ended, but the queued addition may have been applied', end)
   } finally {
     leave(session, own).catch(() => undefined)
   }
@@ -131,7 +131,7 @@ function answerTo(session: Session, own: string): string {
   return session.getDataSync(own, { encoding: 'utf8' }).data
 }
 
-/** Returns the additions that have no answer yet. */
+/** Returns the additions that no process has applied or refused yet. */
 function additionsIn(session: Session, queue: string): { path: string; n: number }[] {
   return contendersOf(session, queue, [LABEL.addition]).flatMap(({ path }) => {
     const n = Number(session.getDataSync(path, { encoding: 'utf8' }).data)
@@ -140,8 +140,8 @@ function additionsIn(session: Session, queue: string): { path: string; n: number
 }
 
 /**
- * Adds all waiting numbers in one transaction. It changes nothing if the number or the queue has changed meanwhile.
- * Then the first process in the queue tries again.
+ * Applies the queued additions in one transaction, which fails if the number or an addition has changed meanwhile. Then
+ * the first process in the queue tries again.
  */
 async function addAll(
   { session, path, czxid }: SharedNumber,

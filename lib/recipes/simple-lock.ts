@@ -20,8 +20,9 @@ interface Made {
  * This lock is for learning, and shows the herd effect: with n waiting processes, each release costs n creates, and
  * chance decides who is next. `Lock` is better except for one point: here `tryAcquire` is a single write.
  *
- * The guarantees are those of `Lock`, except for the order and one more case. The znode always has the same name. So if
- * another client deletes it while its holder is releasing the lock, that release can delete the next holder's znode.
+ * The guarantees are those of `Lock`, with two exceptions. First, waiters are not served in order. Second, the znode
+ * always has the same name. So if another client deletes it while its holder is releasing the lock, that release can
+ * delete the next holder's znode.
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks"
  */
@@ -43,7 +44,7 @@ function contest(session: Session, path: string): Contest {
       signal.throwIfAborted()
       const made = await tryCreate(session, path, signal)
       if (made !== undefined) {
-        // If the znode was deleted by now, the lock was never held. Another holder's znode may have the same name.
+        // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
         if (!isThere(session, made)) continue
         if (session.alive) return take(made)
         await abortable(leave(session, path), signal, () => undefined)
@@ -103,7 +104,7 @@ async function createOwn(session: Session, path: string): Promise<Made | undefin
   }
 }
 
-/** True if the znode still exists. While the local state is being repaired it is true, and only the lease counts. */
+/** True if the znode still exists. Also true if the read fails, as during a repair of the local state. */
 function isThere(session: Session, { path, czxid }: Made): boolean {
   try {
     return session.existsSync(path)?.czxid === czxid

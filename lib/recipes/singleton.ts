@@ -19,8 +19,8 @@ export interface SingletonOptions {
    */
   readonly signal?: AbortSignal | undefined
   /**
-   * When the session expires, wait for the turn again in the next one. Default: false; then the singleton rejects with
-   * `SESSION_EXPIRED`. The job must use `run.session`, because an expired session refuses every call.
+   * When the session expires, compete for the job again in the next session. Default: false; then the singleton rejects
+   * with `SESSION_EXPIRED`. The job must use `run.session`, because an expired session refuses every call.
    */
   readonly resume?: boolean | undefined
 }
@@ -81,7 +81,7 @@ async function start<T>(
   return runInTurn(session, `/singletons/${name}`, job, options)
 }
 
-/** @param what The beginning of the error message, which says what `name` names. */
+/** @param what The subject of the error message for an invalid `name`, such as "a schedule's name". */
 export function checkJob(what: string, name: unknown, job: unknown): void {
   if (typeof name !== 'string' || name === '' || name.includes('/')) {
     throw badArguments(`${what} must be one component of a path, not ${describe(name)}`)
@@ -102,8 +102,8 @@ export async function runInTurn<T>(
   for (;;) {
     const leadership = await election.campaign({ signal, resume })
     const outcome = await run(leadership, job, signal)
-    // The promise is not awaited, because without a quorum it stays open. The request is still sent before all later
-    // ones.
+    // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent before all later
+    // requests of the session.
     leadership.resign().catch(() => undefined)
     signal?.throwIfAborted()
     if (outcome.wasLeader) return outcome.result()

@@ -1,7 +1,8 @@
 /**
- * Waits for one's turn in a queue. A contender reads the local state, which contains every contender before it. It sets
- * a one-shot watch only on those that block it. A watch fires before any read can see the change. So a contender wakes
- * only if its situation may have changed, and waiting sends no requests to the ensemble.
+ * Makes a contender (for a lock, a permit or leadership) wait for its turn. The contender reads the local state, which
+ * contains all earlier contenders. It sets one-shot watches only on the contenders that block it. A watch fires before
+ * any read can see the change. So a contender wakes only if its situation may have changed, and waiting sends no
+ * requests to the ensemble.
  */
 import { codeOf } from '../base/kind.js'
 import { onAbort } from '../session/abort.js'
@@ -14,11 +15,11 @@ import { endOf, onAliveChange } from './life.js'
 
 /** The rules of a queue. */
 export interface Queue extends EntryOptions {
-  /** The labels of all contenders that count. Default: only the contender's own label. */
+  /** The labels (name parts such as `lock-`) of the znodes in this queue. Default: only `label`. */
   readonly labels?: readonly string[]
   /**
-   * Returns the contenders that block the one at `index`; an empty list when it is its turn. While all of them exist,
-   * it must not become its turn, because it reads the state again only when one of them is deleted.
+   * Returns the contenders that block `contenders[index]`; an empty list if that contender may proceed. The contender
+   * checks again only when a returned blocker is deleted, so its turn must not come while all of them exist.
    */
   blockers(contenders: readonly Contender[], index: number): readonly Contender[]
   /** Throws if this contender must not enter the queue. */
@@ -34,12 +35,12 @@ type TurnState =
 type Outcome<T> = { readonly kind: 'taken'; readonly value: T } | { readonly kind: 'gone' }
 
 /**
- * Enters the queue and waits for its turn, without limit. If its znode is deleted while it waits, it enters again at
- * the end.
+ * Adds a contender to the queue and waits for its turn, without a time limit. If the contender's znode is deleted
+ * meanwhile, a new znode is created at the end of the queue.
  *
- * @param take Called at the moment when it is certainly its turn. Must not throw.
- * @throws `signal.reason`; the error that ended the session; errors of `check`. Its watches and its znode are removed
- *   then.
+ * @param take Called at the moment when the contender has its turn and the session's lease is valid. Must not throw.
+ * @throws `signal.reason`; the error that ended the session; errors of `check`. The contender's watches and znode are
+ *   removed then.
  */
 export async function contend<T>(
   queue: Queue,
@@ -65,7 +66,7 @@ export async function contendNow<T>(
   take: (entry: Entry) => T,
 ): Promise<T | undefined> {
   if (isTaken(queue)) {
-    // The local state may be old. A sync updates it before a znode in the queue could block other contenders.
+    // The local state may be stale. Check with a sync, not by entering the queue: a new znode could block others.
     await queue.session.sync('/', { signal })
     if (isTaken(queue)) return undefined
   }
@@ -113,8 +114,8 @@ class Waiting<T> {
   }
 
   /**
-   * Reads the situation again. This function is also the listener of the watches. One function counts as one watcher,
-   * so each path has one watch.
+   * Checks whether the contender's turn has come. This function is also the listener of the watches. Registering the
+   * same function again on a path adds no second watch.
    */
   readonly #check = (): void => {
     if (this.#isOver) return
@@ -152,7 +153,7 @@ class Waiting<T> {
   }
 }
 
-/** Returns the situation of one contender. */
+/** Tells whether the contender has its turn, must wait, or has lost its znode. */
 function turnOf(queue: Queue, { path, name, czxid }: Entry): TurnState {
   if (queue.session.existsSync(path)?.czxid !== czxid) return { kind: 'gone' }
   queue.check?.()
@@ -175,7 +176,7 @@ function isTaken(queue: Queue): boolean {
     const newcomer = { path: '', name: '', label: queue.label, sequence }
     return queue.blockers([...contenders, newcomer], contenders.length).length > 0
   } catch {
-    // The queue does not exist, or `check` refuses it. The local state may be old, so the attempt to enter decides.
+    // The queue does not exist, or `check` threw. The local state may be stale, so let the caller try to enter.
     return false
   }
 }

@@ -3,7 +3,7 @@
  * (lib/admin/recipe-znodes.ts).
  */
 
-/** For each recipe, the end of its contenders' labels. A label is the part of a name before the sequence number. */
+/** For each recipe, the text that comes right before the sequence number in the names of its znodes. */
 export const LABEL = {
   lock: 'lock-',
   reader: '__READ__',
@@ -14,7 +14,7 @@ export const LABEL = {
   addition: 'add-',
 } as const
 
-/** The znodes of a queue: its items, an ephemeral of the same name for each item in use, and its dead letters. */
+/** The children of a queue's znode. They hold the items, one ephemeral lock per item in use, and the dead letters. */
 export const ITEMS = 'items'
 export const LOCKS = 'locks'
 export const DEAD_LETTERS = 'dead'
