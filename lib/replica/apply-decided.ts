@@ -1,6 +1,6 @@
 /**
- * Applies decided txns. If one does not fit, the state or the log of this replica differs from the leader's (promise
- * P9).
+ * Applies decided txns. If a txn cannot be applied or gives a wrong digest, the state or the log of this replica
+ * differs from the leader's (P9 in docs/promises.md).
  */
 import { InvariantError } from '../base/assert.js'
 import { DivergenceError } from '../tree/divergence-error.js'
@@ -28,8 +28,8 @@ export function tryOut(tree: Tree, history: History<Txn>): void {
 }
 
 /**
- * Checks the digest of a replica that is about to lead. The digests of its proposals follow from its own, so a wrong
- * one would enter the logs of all members.
+ * Checks the digest of a replica that is about to lead. The digests of its proposals are computed from its tree's
+ * digest, so a wrong digest would enter the logs of all members.
  *
  * @throws DivergenceError if the tree has changed since it applied the newest entry.
  */

@@ -1,5 +1,5 @@
 /**
- * Tells the leader when a process dies that owns sessions and has no link to the leader. A closed link does not prove a
+ * Watches for the death of processes that own sessions but have no link to the leader. A closed link does not prove a
  * death, because the network may be broken. Only the shell (see effect.ts) can see whether a process has ended, and
  * only on its own machine. In other cases the sessions end by their timeout.
  */
@@ -28,7 +28,7 @@ export class DeathWatch {
       const { replica, incarnationKey } = owner
       if (replica === this.#self || this.#watched.get(replica) === incarnationKey) continue
       // A replica with a link has been started again or never died. If it was started again, its registration ends the
-      // sessions of the process before it.
+      // sessions of its previous process.
       if (links.of(replica) !== undefined) continue
       this.#watched.set(replica, incarnationKey)
       effects.push({ kind: 'watchProcess', ...owner })

@@ -61,8 +61,8 @@ export class Forwards {
 }
 
 /**
- * Replaces a change of the voters by a request that a leader of an earlier release can decode. Otherwise the later
- * requests of the session would wait for it. The leader always refuses the replacement, with the code that stands for
+ * Replaces a `reconfigure`, which a leader of an earlier release cannot decode, by a `create` of the root. Dropping the
+ * request would block the session's later requests. The `create` always fails, with the code that stands for
  * RECONFIG_DISABLED in the log (protocol/change-refusal.ts).
  */
 function understood(request: Request): Request {
@@ -71,7 +71,7 @@ function understood(request: Request): Request {
   return { ...request, body: { kind: 'create', ...root } }
 }
 
-/** Also true if its session has ended or belongs to another View, because every leader then ignores the request. */
+/** True if the request was applied, or if leaders ignore it because its session has ended or moved to another View. */
 function isSettled({ session, attached = session, cxid }: SessionRequest, tree: Tree): boolean {
   const known = tree.sessions.get(session)
   return known === undefined || known.attached !== attached || known.lastCxid >= cxid

@@ -30,7 +30,7 @@ export type Input =
    * follows.
    */
   | { readonly kind: 'diskFailed'; readonly reason: string }
-  /** `creditBytes` is set for a View that must get smaller steps than others. */
+  /** `creditBytes` overrides `viewCreditBytes`, the limit of unconfirmed bytes that are sent to this View. */
   | {
       readonly kind: 'viewAttached'
       readonly view: number

@@ -11,10 +11,10 @@
  * ORDERED messages may overtake requests:
  * - An ack does not refer to requests.
  * - A learner may leave its leader and follow it again while its old requests are still on the link. The leader ignores
- *   those that arrive in between, and accepts those that arrive later. So it accepts a request only if it has accepted
- *   the one before it in that session (`isDuplicate`). The learner sends all unsettled requests again. A request to
- *   open a session has none before it. If an old copy of it arrives after its session has ended, the leader opens a
- *   session that nobody uses, and that expires.
+ *   those that arrive in between, and accepts those that arrive later. To prevent a gap, the leader accepts a request
+ *   only after its predecessor in the session (`isDuplicate`). The learner sends all unsettled requests again. A
+ *   createSession has no predecessor. If a duplicate createSession arrives after its session has ended, the leader
+ *   opens an unused session, which expires.
  *
  * REQUESTS may overtake LARGE ones. Only requests of the same session are ordered. A request that overtook an earlier
  * one of its session would be ignored forever. So after a large request, the session's later requests use the LARGE

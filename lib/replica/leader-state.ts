@@ -47,8 +47,8 @@ export class LeaderState {
   }
 
   /**
-   * The proposer, if the link belongs to one of this leader's learners. Otherwise the sender has not followed this
-   * leader yet or any more, and its message must be ignored.
+   * The proposer, if the link belongs to one of this leader's learners. Otherwise the sender does not currently follow
+   * this leader, and its message must be ignored.
    */
   over(link: LinkNumber): Proposer | undefined {
     return this.#proposer?.leads(link) === true ? this.#proposer : undefined
@@ -75,8 +75,8 @@ export class LeaderState {
   }
 
   /**
-   * Starts to watch the owners of sessions that have no link. Must be called when a link has ended, and when this
-   * replica begins to lead.
+   * Starts to watch the processes that own sessions but have no link to this leader. Must be called when a link has
+   * ended, and when this replica begins to lead.
    */
   watchDeaths(): void {
     if (this.#proposer === undefined) return
@@ -90,8 +90,8 @@ export class LeaderState {
     const { role } = this.#zab
     if (state === undefined || this.#proposer === undefined || !(role instanceof Leading)) return
     const newest = this.#zab.history.registry.newerThan(state.member.replicaId, state.member)
-    // The log contains a newer incarnation of this database, so the learner has an old copy. The handshake did not find
-    // that, because this replica may have got that part of the log only since.
+    // The log contains a newer incarnation of this database, so the learner has an old copy. The handshake can miss
+    // this case, because this replica may have received that part of the log after the handshake.
     if (newest !== undefined)
       return this.#emit({ kind: 'send', link, message: { kind: 'oldCopy', newest } })
     const learner = role.learners.find((each) => each.link.link === link)
@@ -103,7 +103,7 @@ export class LeaderState {
     this.#proposer?.applied(now.mono, entry)
   }
 
-  /** Returns false if the epoch has no counters left. Then a new epoch must begin. */
+  /** Returns false if the epoch has run out of zxids. Then a new epoch must begin. */
   propose(now: Instant): boolean {
     return this.#proposer?.propose(now) ?? true
   }
@@ -145,8 +145,8 @@ export class LeaderState {
   }
 
   /**
-   * Records that a learner's state differs from this leader's at that zxid. Returns true if a majority has reported
-   * that, which means that this leader is wrong.
+   * Records that a learner's state differs from this leader's at that zxid. Returns true if a majority has reported the
+   * same zxid, which suggests that the leader's state is the wrong one.
    */
   isOutvoted(replica: number, zxid: Zxid): boolean {
     const { voterIds } = this.#zab

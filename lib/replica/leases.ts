@@ -37,14 +37,14 @@ export interface Confirmation {
   readonly sessions: readonly (readonly [SessionId, number])[]
 }
 
-/** The longest time between two pings with which a session with this timeout keeps its lease. */
+/** The longest ping interval that still renews the lease of a session with this timeout in time. */
 export function pingPauseMs(timeoutMs: number): number {
   return timeoutMs / 10
 }
 
 export class Leases {
   readonly #leases = new Map<SessionId, Lease>()
-  /** In the order of arrival, so pings ascend. */
+  /** Unconfirmed heartbeats in the order of arrival, and so ascending by `ping`. */
   #reports: Report[] = []
 
   open(now: number, session: SessionId, timeoutMs: number): void {
@@ -77,7 +77,7 @@ export class Leases {
     this.#reports.push({ session, heartbeat, source, ping: pings + 1 })
   }
 
-  /** The longest time between two pings with which every session keeps its lease. */
+  /** The longest ping interval that still renews the lease of every session in time. */
   get pingPauseMs(): number {
     let shortest = Infinity
     for (const { timeoutMs } of this.#leases.values()) shortest = Math.min(shortest, timeoutMs)
@@ -136,7 +136,7 @@ export class Leases {
     return sessions
   }
 
-  /** Called when the session is not closed after all. Its timeout starts again. */
+  /** Cancels the planned closing of a session, and restarts its timeout. */
   reopen(now: number, session: SessionId): void {
     const lease = this.#leases.get(session)
     if (lease === undefined) return

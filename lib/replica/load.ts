@@ -9,12 +9,12 @@ import type { Zxid } from '../protocol/zxid.js'
 import { applyDecided } from './apply-decided.js'
 import type { ViewInput } from './view-message.js'
 
-/** Gives Views a part of the state before it is loaded here. So they load it at the same time, in their own threads. */
+/** Passes a part of the state to Views before the replica loads that part, so that their threads work in parallel. */
 export type Preload = (input: ViewInput) => void
 
-/** Txns that are given to Views at once. */
+/** The maximum number of txns in one `Preload` message. */
 const PRELOADED_TXNS = 2000
-/** Small znodes in a batch of a snapshot, about. */
+/** The approximate number of znodes in one batch of a snapshot, if the znodes are small. */
 const BATCH_ZNODES = 1000
 
 /** The result of opening the database. */
@@ -29,8 +29,8 @@ export interface Recovered extends RecoveredLog<Txn> {
 }
 
 /**
- * The incarnation that follows an earlier one. After a damaged database was replaced by a new one, the count begins
- * again.
+ * Keeps the incarnation from `before` when a running replica reloads its disk, so that peers see no restart. If a new
+ * database has replaced a damaged one, the new database's lower incarnation number is used.
  */
 export function continued(
   recovered: Recovered,
@@ -41,15 +41,16 @@ export function continued(
 }
 
 /**
- * Later entries of the log are not applied: only a leader can tell which of them are decided. If the replica needs a
- * leader's snapshot, nothing is loaded.
+ * Builds the tree from the snapshot and the log up to `recovered.decided`. Later entries are not applied: only a leader
+ * can tell which of them are decided. If the replica needs a leader's snapshot, nothing is loaded.
  *
  * @throws DivergenceError if snapshot and log are inconsistent, or do not give the digest that was stored with them.
  */
 export function loadTree(recovered: Recovered, preload?: Preload): Tree {
   const { snapshot, entries, decided = 0 } = recovered
   const txns = between(entries, snapshot?.tail.start ?? 0, decided).length
-  // A View applies a txn in the time in which it loads a znode. After many txns it is quicker to give it the result.
+  // Applying a txn costs a View about as much as loading a znode. So with more txns than znodes, Views are not
+  // preloaded, and get a snapshot of the finished tree instead.
   const isQuicker = txns <= (snapshot?.batches ?? 0) * BATCH_ZNODES
   return treeOf(recovered, isQuicker ? preload : undefined)
 }

@@ -141,7 +141,7 @@ export class LoadedReplica {
 
   onTimeout(now: Instant): void {
     const lateMs = now.mono - this.deadline
-    // While this replica was not running it could not hear its sessions, so their timeouts are extended.
+    // A late timer means that this replica was paused and could receive no heartbeats, so the leases are extended.
     if (lateMs > this.#options.timing.tickMs) this.#leader.extend(lateMs)
     this.#zab.onTimeout(now.mono)
     this.count('expiries', this.#leader.expire(now))
@@ -225,8 +225,8 @@ export class LoadedReplica {
   }
 
   /**
-   * Called when a learner reports a different state. Returns true if a quorum has reported that, which means that this
-   * replica's state is wrong.
+   * Called when a learner reports a different state. Returns true if a quorum has reported the same zxid, which
+   * suggests that this replica's state is the wrong one.
    */
   onDivergence(now: Instant, link: LinkNumber, zxid: Zxid): boolean {
     this.#zab.onHeard(now.mono, link)
@@ -249,7 +249,7 @@ export class LoadedReplica {
     this.count('oldCopies', 1)
   }
 
-  /** True if this replica was removed from the voters, and its disk says so. It must stop. */
+  /** True if this replica was removed from the voters, and has stored the loss of its vote on disk. */
   get isRemoved(): boolean {
     return this.#removal !== undefined && this.#journal.isDurable(this.#removal)
   }
@@ -280,7 +280,7 @@ export class LoadedReplica {
     }
   }
 
-  /** The messages to Views in a turn that an error has ended. The Views' feeds already count them as sent. */
+  /** Messages to Views that an exception has left unsent. They must be sent, because `ViewFeed` counts them as sent. */
   get unsentToViews(): Effect[] {
     return this.#effects.filter(({ kind }) => kind === 'view')
   }
@@ -356,8 +356,8 @@ export class LoadedReplica {
     for (const view of this.#views.ids)
       this.#effects.push({ kind: 'view', view, input: { kind: 'served' } })
     this.#views.served(this.#tree, this.history)
-    // Everything decided is applied now. So a request without an outcome in the session table has not taken effect
-    // (P3), and is sent again.
+    // Everything decided is applied now. So a request without an outcome in the session table has not taken effect yet,
+    // and is sent again (exactly once: P3 in docs/promises.md).
     this.#pendingRequests.reconcile(this.#tree)
     const pending = this.#pendingRequests.takeAll()
     this.count('resubmissions', pending.length)
@@ -444,8 +444,8 @@ export class LoadedReplica {
 }
 
 /**
- * True if the tree shows that the session has ended or belongs to another View. After a load from the disk, the tree
- * may be older than the session. Then this is false.
+ * True if the tree shows that the session has ended or belongs to another View. False if the tree is too old to know
+ * the session, as can happen after a reload from disk.
  */
 function hasEnded(tree: Tree, request: Request): boolean {
   if (request.kind === 'createSession') {
@@ -461,8 +461,8 @@ function isOver({ sessions, lastZxid }: Tree, session: number, attached: number)
 }
 
 /**
- * A database restored from an old copy has forgotten its promises (the amnesia rule). It takes a new id, and waits
- * until a leader gives that id its vote.
+ * A database restored from an old copy has forgotten its promises, so it must give up its vote. It takes a new database
+ * id, and waits until a leader grants the vote to the new id.
  *
  * @param newest  The newest incarnation of this database that another member knows.
  * @param seed  Makes the new id unique.

@@ -10,14 +10,14 @@ import type { ZabMessage } from '../zab/message.js'
 export interface ForwardMessage {
   readonly kind: 'forward'
   readonly requests: readonly Request[]
-  /** Set if the requests use the lane of large messages (lane.ts). It is not transmitted. */
+  /** Set if the requests use the lane of large messages (lane.ts). The flag itself is not transmitted. */
   readonly isLarge?: boolean
 }
 
 /** Pairs of a session and its latest heartbeat, for sessions with a new heartbeat. */
 export type SessionReport = readonly (readonly [SessionId, number])[]
 
-/** Learner → leader, on each ping: the sessions whose View has sent a heartbeat since the last report. */
+/** Learner → leader, at most once a tick: the sessions whose View has sent a heartbeat since the last report. */
 export interface ReportMessage {
   readonly kind: 'report'
   readonly sessions: SessionReport
@@ -30,8 +30,8 @@ export interface LeaseMessage {
 }
 
 /**
- * Leader → learner: a slice of a snapshot. Znodes come in the order of their creation, then the sessions as of its end.
- * A session with many outcomes comes as several consecutive records, each with some of them.
+ * Leader → learner: a slice of a snapshot. Znodes come in the order of their creation, then the sessions as of the
+ * snapshot's end. A session with many stored request outcomes is split into several consecutive records.
  */
 export interface SnapNodesMessage {
   readonly kind: 'snapNodes'

@@ -23,7 +23,10 @@ export interface ReplicaOptions {
   readonly voterIds: readonly number[]
   /** Addresses of these voters, as far as they are known. */
   readonly addresses?: ReadonlyMap<number, string> | undefined
-  /** True if the voters are the first slots of a shared directory. They have no addresses, and a removed one observes. */
+  /**
+   * True if the members share a directory, and its lowest-numbered slots are the voters. Such voters have no addresses,
+   * and a removed voter continues as an observer.
+   */
   readonly areVotersSlots?: boolean | undefined
   /** `undefined` if the platform cannot identify processes. Then their deaths are noticed by timeouts only. */
   readonly process: ProcessIdentity | undefined

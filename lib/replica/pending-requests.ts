@@ -3,11 +3,11 @@
  * answers it is applied here.
  *
  * The replica, never the View, sends a request again to each newly established leader. The replicated session table
- * makes each request take effect exactly once (P3): a leader ignores requests that it has seen, and requests that the
- * table answers are not sent again.
+ * makes each request take effect exactly once (P3 in docs/promises.md): a leader ignores requests that it has seen, and
+ * requests that the table answers are not sent again.
  *
- * A session is an orphan if its View has ended (with a worker thread) while its replica lives on. Only this replica can
- * end such a session. So it adds a closeSession after all other requests of the session.
+ * A session is an orphan if its View has ended (for example, when its worker thread exits) while its replica lives on.
+ * Only this replica can end such a session. So it adds a closeSession after all other requests of the session.
  */
 import { assert } from '../base/assert.js'
 import type {
@@ -56,7 +56,7 @@ export class PendingRequests {
     this.#fresh.push(request)
   }
 
-  /** False if the session has been attached since, which makes the request obsolete. */
+  /** Returns false, and drops the request, if the session has been attached again since the request was made. */
   #addRequest(request: SessionRequest): boolean {
     const requests = this.#requests.get(request.session)
     const newest = requests?.at(-1)
@@ -104,7 +104,8 @@ export class PendingRequests {
 
   /**
    * Called when that View gets a snapshot of `tree`. If a session was created and has ended since the View's last txn,
-   * the snapshot does not contain it, and the caller that opened it would wait forever. So it is requested again.
+   * the snapshot does not contain it, and the caller that opened it would wait forever. So the createSession request is
+   * sent again.
    */
   reopen(view: number, tree: Tree): void {
     for (const { zxid, request } of this.#created.get(view) ?? []) {
@@ -125,7 +126,7 @@ export class PendingRequests {
 
   /**
    * Settles the requests that the session table answers. Call it when a leader is established and everything decided
-   * before is applied. Earlier the state may be older than sessions of this replica, if it was loaded from the disk.
+   * before is applied. Until then, a tree that was reloaded from disk may lack sessions that are alive.
    */
   reconcile(tree: Tree): void {
     for (const [session, [oldest]] of this.#requests) {
@@ -142,8 +143,8 @@ export class PendingRequests {
       else if (attach !== undefined && tree.sessions.get(attach.session)?.attached !== attach.from)
         this.#creations.delete(key)
     }
-    // An earlier request to end an orphan may have been dropped above, because the loaded state was older than its
-    // session.
+    // Closes the sessions whose View has ended. An earlier attempt may have been lost, if the tree that was reloaded
+    // from disk did not contain the session yet.
     for (const session of tree.sessions.values()) this.#endOrphan(session)
   }
 
@@ -160,8 +161,8 @@ export class PendingRequests {
   }
 
   /**
-   * Drops the session's requests that were made before its attachment at `attached`: those of former Views, and those
-   * to attach it.
+   * Drops the session's requests that predate the zxid `attached`: requests of its former Views, and requests to attach
+   * the session. `Infinity` drops all of them.
    */
   #ended(session: SessionId, attached: Zxid): void {
     const oldest = this.#requests.get(session)?.[0]

@@ -114,20 +114,21 @@ export class Proposer {
   receive(now: number, requests: readonly Request[]): void {
     for (const request of requests) {
       this.#intake.push({ kind: 'request', request })
-      // The request proves that the client is alive. Its lease is extended now, because the request may have to wait
-      // here.
+      // A request to attach a session proves that the client is alive. The lease is extended now, because the request
+      // may have to wait in `#intake`.
       if (request.kind !== 'createSession' || request.attach === undefined) continue
       this.#leases.touch(now, request.attach.session)
     }
   }
 
   /**
-   * Proposes the waiting tasks in order, until too many proposals are undecided. False if the epoch has no counters
-   * left.
+   * Proposes the waiting tasks in order, until too many proposals are undecided. False if the epoch has run out of
+   * zxids.
    */
   propose(now: Instant): boolean {
     let taken = 0
-    // While a running snapshot prevents trimming, the log must not outgrow the queue of a link.
+    // Proposals pause while the log is too large, as when a running snapshot prevents trimming. The log must fit into
+    // the send queue of a link, because a learner may be sent all of it at once.
     const isFull = this.#history.logBytes > LOG_BYTES_MAX
     let room = isFull ? 0 : this.#outstandingMax - this.#outstanding()
     while (taken < this.#intake.length && room > 0) {
@@ -153,7 +154,7 @@ export class Proposer {
   applied(now: number, { zxid, txn: { body } }: Entry<Txn>): void {
     this.#overlay.prune(zxid)
     if (body.kind === 'createSession') this.#opened(now, zxid, body)
-    // The session had no View that could report heartbeats while the attach waited for its turn and for a quorum.
+    // An attach extends the lease: no View could report heartbeats for the session until the attach was committed.
     if (body.kind === 'attachSession') this.#leases.touch(now, body.session)
     if (body.kind === 'closeSession') this.#leases.close(body.session)
     if (body.kind === 'register') for (const { session } of body.closed) this.#leases.close(session)
@@ -191,7 +192,7 @@ export class Proposer {
   clean(now: Instant): void {
     if (now.mono < this.#cleanAt) return
     this.#cleanAt = now.mono + CLEANER_INTERVAL_MS
-    // Some tasks of the last interval still wait.
+    // Adds no deletions while some from an earlier interval are still queued.
     if (this.#cleaning > 0) return
     for (const path of this.#expired.next(now, CLEANER_LOOKS_MAX, CLEANED_MAX)) {
       this.#intake.push({ kind: 'clean', path })
@@ -226,14 +227,15 @@ export class Proposer {
       known.incarnation.databaseId === member.databaseId &&
       known.incarnation.incarnationKey === member.incarnationKey
     if (isKnown && !vote) return
-    // Each session of the earlier incarnation ends in a txn of its own. All their paths in one txn could exceed a frame.
+    // Each session of the earlier incarnation ends in a txn of its own. A single txn with the ephemeral paths of all
+    // these sessions could exceed the maximum frame size.
     if (!isKnown && known?.incarnation.databaseId === member.databaseId) {
       this.#closeAllOf(member.replicaId, known.incarnation.incarnationKey)
     }
     this.#intake.push({ kind: 'register', member, vote })
   }
 
-  /** Registered incarnations that own sessions. If one has no link, its process may be watched. */
+  /** The registered replica processes that own sessions. `DeathWatch` watches those that have no link. */
   owners(): {
     readonly replica: number
     readonly incarnationKey: number
@@ -276,7 +278,7 @@ export class Proposer {
     this.#end(session)
   }
 
-  /** Followers of the first release report heartbeats only when they are pinged, so the next ping must come in time. */
+  /** Opens a lease and schedules a ping, because followers on the first release report heartbeats only when pinged. */
   #open(now: number, session: SessionId, timeoutMs: number): void {
     this.#leases.open(now, session, timeoutMs)
     this.#leading.pingAt(now + pingPauseMs(timeoutMs))
@@ -308,7 +310,7 @@ export class Proposer {
       const isRemoved = this.#history.registry.voterIds?.includes(member.replicaId) === false
       return this.#prepareRegister(member, vote && !isRemoved, zxid, wall)
     }
-    // The request was prepared before, in this epoch or an earlier one. Its txn or the session table settles it (P3).
+    // A duplicate gets no second txn. Its first txn or the session table answers it (P3 in docs/promises.md).
     if (isDuplicate(this.#overlay, work.request)) return undefined
     if (work.request.kind === 'createSession') {
       return prepareCreateSession(this.#overlay, work.request, zxid, wall)

@@ -43,18 +43,18 @@ export class Replica {
   readonly #views: Views
   readonly #pendingRequests = new PendingRequests((session) => this.#isOrphan(session))
   #incarnationKey = 0
-  /** Ids of all voters, by the newest list on the disk when it was loaded last. */
+  /** Ids of all voters, according to the disk at the time of the last load. */
   #voterIds: readonly number[]
   #loaded: LoadedReplica | undefined
   /** The last status of the former `LoadedReplica`, used while none is loaded. */
   #lastStatus: ReplicaStatus | undefined
   #loads = 0
   #refills = 0
-  /** The last zxid at which the state differed, and the remedy that was tried. */
+  /** The last zxid at which this replica's state diverged, and the remedy that was tried. */
   #divergence: { readonly zxid: Zxid; readonly remedy: Remedy } | undefined
   #isOver = false
 
-  /** @param giveNow  Absent: Views get nothing before the state is loaded. */
+  /** @param giveNow  Passes the state to Views while it is being loaded. If absent, Views wait for the load. */
   constructor(options: ReplicaOptions, random: Random, giveNow?: GiveNow) {
     assert(
       options.voterIds.every((id, index, ids) => index === 0 || (ids[index - 1] ?? 0) < id),
@@ -75,7 +75,7 @@ export class Replica {
     return this.#loaded?.status()
   }
 
-  /** The state in memory; `undefined` while the disk is loaded. The shell and tests may read it, but not change it. */
+  /** The state in memory; `undefined` while it is being loaded. The shell and tests may only read it. */
   get loaded(): LoadedReplica | undefined {
     return this.#loaded
   }
@@ -92,7 +92,7 @@ export class Replica {
       if (input.kind === 'close') return this.#close()
       if (input.kind === 'diskFailed') return this.#diskFailed(input.reason)
       const loaded = this.#loaded
-      // While the disk is loaded, all links are closed and Views wait.
+      // While the state is being loaded from disk, all links are closed and Views wait.
       if (loaded === undefined) return this.#whileReloading(input)
       this.#route(loaded, now, input)
       loaded.carryOut(now)
@@ -100,7 +100,7 @@ export class Replica {
     })
   }
 
-  /** Ends a turn: all proposals, messages and writes that its inputs have caused leave together. */
+  /** Ends a turn (a batch of `accept` calls). Returns all messages and writes that its inputs have caused. */
   finish(now: Instant): readonly Effect[] {
     if (this.#isOver) return NO_EFFECTS
     return this.#guard(() => {
@@ -214,7 +214,7 @@ export class Replica {
       case 'requests':
         loaded.count('requests', output.requests.length)
         for (const request of output.requests) {
-          // Requests of a session that has ended get no answer. The View learns the end from the state.
+          // Requests of a session that has ended get no answer. The View sees in its own tree that the session is gone.
           if (!loaded.hasEnded(request)) this.#pendingRequests.add(request)
         }
         return
@@ -234,8 +234,8 @@ export class Replica {
   }
 
   /**
-   * Handles an input while the disk is loaded. Requests and other messages of Views are kept. All other inputs were for
-   * the former `LoadedReplica`, and are dropped.
+   * Handles an input while the state is being loaded from disk. Requests and other messages of Views are kept. All
+   * other inputs were for the former `LoadedReplica`, and are dropped.
    */
   #whileReloading(input: Input): Effect[] {
     if (input.kind === 'viewAttached') this.#views.attach(input.view, input.creditBytes)
@@ -258,9 +258,9 @@ export class Replica {
   }
 
   /**
-   * Called when a learner reports another state. If a quorum does, this replica's state may be wrong, so it reads its
-   * disk again. If a quorum reports the same zxid again after that, this replica is right, because its disk gives the
-   * digests of the log.
+   * Called when a learner reports that its state has diverged. If a quorum reports the same zxid, this leader's state
+   * may be the wrong one, so the leader reloads its disk. After that it ignores reports for this zxid, because the
+   * reloaded state has matched the digests in the log.
    */
   #onDivergence(loaded: LoadedReplica, now: Instant, link: LinkNumber, zxid: Zxid): void {
     if (!loaded.onDivergence(now, link, zxid) || this.#divergence?.zxid === zxid) return
@@ -268,9 +268,9 @@ export class Replica {
   }
 
   /**
-   * Called when the state does not match the txns (P9). The first time at a zxid perhaps only the memory is wrong, so
-   * the disk is read again. If the state is still wrong, the replica waits for a leader's snapshot. If even that does
-   * not help, the replica fails.
+   * Called when the state does not match the txns (P9 in docs/promises.md). At the first mismatch at a zxid, only the
+   * memory may be wrong, so the disk is read again. If the state is still wrong, the replica waits for a leader's
+   * snapshot. If even that does not help, the replica fails.
    */
   #diverged({ zxid, message }: DivergenceError): Effect[] {
     const tried = this.#divergence?.zxid === zxid ? this.#divergence.remedy : undefined
@@ -311,10 +311,10 @@ export class Replica {
   }
 
   /**
-   * Drops the loaded replica until the disk is loaded. Meanwhile the replica has no leader and does not serve its Views.
+   * Drops the state in memory. Until the next `start`, the replica has no leader and does not serve its Views.
    *
    * @param farewell The reason given to the peers.
-   * @param reason Why it waits for its disk.
+   * @param reason Why the replica waits for its disk.
    */
   #unload(farewell: string, reason: string): Effect[] {
     const closing: Effect[] = (this.#loaded?.linkNumbers() ?? []).map((link) => {
@@ -328,7 +328,8 @@ export class Replica {
   }
 
   /**
-   * True if the session belongs to a View of this incarnation that has ended. Remote sessions do not end with their View.
+   * True if the session's View belonged to this incarnation of the replica and has detached. Sessions of gateway
+   * clients (`isRemote`) are never orphans, because they outlive their View.
    */
   #isOrphan({ origin, isRemote }: SessionState): boolean {
     const { replica, incarnationKey, view } = origin

@@ -15,7 +15,7 @@ import type { Positioned } from '../tree/tree.js'
 
 /**
  * A new ensemble begins this many epochs after the backup. So its zxids, which clients may use as fencing tokens, are
- * greater than those of the old ensemble, unless that had more elections than this after the backup.
+ * greater than those of the old ensemble, unless the old ensemble used even more epochs after the backup.
  */
 const EPOCHS_SKIPPED = 1000
 /**
@@ -75,7 +75,7 @@ export class Restoration {
     return epoch
   }
 
-  /** Empties the list of voters, because it is that of the old ensemble. */
+  /** Empties the list of voters, because the list describes the old ensemble. */
   #forgetVoters(overlay: Overlay, zxid: Zxid, wall: number): void {
     const config = overlay.get(CONFIG_PATH)
     if (config === undefined || (config.data?.length ?? 0) === 0) return

@@ -85,7 +85,7 @@ export class SnapshotReceiver {
 
 /**
  * Runs `load`, and returns false if the rows are invalid or give a wrong digest. Then the sender is wrong. This
- * replica's own state is not affected, so the error must not go further.
+ * replica's own state is not affected, so the error is not rethrown.
  */
 function isSound(load: () => void): boolean {
   try {

@@ -15,7 +15,7 @@ export class SnapshotSender {
   readonly #tree: Tree
   readonly #walk: Walk
   readonly #sliceBytes: number
-  /** Set once the walk is done: the tail, and the sessions that are still to be sent. */
+  /** The state other than znodes. It is set, together with `#sessions`, once all znodes are sent. */
   #tail: SnapshotTail | undefined
   #sessions: SessionRecord[][] = []
   #sent = 0
@@ -36,7 +36,7 @@ export class SnapshotSender {
   }
 
   ack(slice: number): void {
-    assert(slice < this.#sent, 'only what was sent is acknowledged')
+    assert(slice < this.#sent, 'a learner acknowledges only slices that were sent')
     this.#acked = Math.max(this.#acked, slice + 1)
   }
 

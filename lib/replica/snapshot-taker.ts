@@ -27,7 +27,7 @@ interface Running {
   readonly tree: Tree
   readonly walk: Walk
   readonly start: Zxid
-  /** Ticket of the last slice. The next slice is walked when it is on disk. */
+  /** Ticket of the last slice. The next slice is read from the tree once this ticket is durable. */
   ticket: Ticket
 }
 
@@ -127,7 +127,7 @@ export class SnapshotTaker {
     this.#trim(history, Math.min(start, pinned))
   }
 
-  /** Trims the log up to some entries before `newest`, if that drops enough to be worth a write. */
+  /** Trims the log, but keeps `logBytesRetained` before `newest`. Skips a trim that is too small to be worth a write. */
   #trim(history: History<Txn>, newest: Zxid): void {
     const retained = this.#bounds.logBytesRetained
     if (newest <= history.base || history.bytesBetween(history.base, newest) <= 2 * retained) return
@@ -137,7 +137,7 @@ export class SnapshotTaker {
     this.#journal.write({ kind: 'trim', upTo })
   }
 
-  /** The newest zxid up to which the log can be trimmed so that enough of it remains before `newest`. */
+  /** The newest zxid up to which the log can be trimmed so that `logBytesRetained` bytes remain before `newest`. */
   #trimPoint(history: History<Txn>, newest: Zxid): Zxid {
     const retained = this.#bounds.logBytesRetained
     let low = history.indexAfter(history.base)

@@ -59,7 +59,7 @@ export class Snapshots {
     this.#send = send
   }
 
-  /** The number of completed snapshots of its own state. */
+  /** The number of completed snapshots of this replica's own state. */
   get taken(): number {
     return this.#taker.taken
   }
@@ -150,8 +150,8 @@ export class Snapshots {
   }
 
   /**
-   * The log after this zxid must be kept for learners that are being sent a snapshot. A learner so slow that the log
-   * would exceed its limit does not count. It must begin again, so that it does not delay the others.
+   * The log after this zxid must be kept for learners that are being sent a snapshot. A learner that would pin more
+   * than `LOG_BYTES_PINNED_MAX` is ignored, so that it cannot block trimming. It may have to start again.
    */
   #pinnedBySenders(): Zxid {
     const { history } = this.#zab

@@ -123,8 +123,8 @@ class StatusReporter {
   #reported: readonly unknown[] = []
   #reportedAt = -Infinity
   /**
-   * True if the last report came after a change or a txn. It does not contain the acks that follow, so the next report
-   * comes soon.
+   * True if a change or a txn preceded the last report. That report lacks the acks that arrive afterwards, so the next
+   * report is due after `BUSY_TICKS`.
    */
   #isBusy = false
   #isStale = false
@@ -255,7 +255,7 @@ function progressOf(zab: ZabMember<Txn>, id: number): Progress {
 }
 
 function learnerProgress(history: History<Txn>, { phase, isForwarded, acked }: Learner): Progress {
-  // Before this member has received the leader's history, the logs may differ, so its lag is unknown.
+  // Until the learner has been sent the leader's history, the two logs may differ, so the lag is unknown.
   if (!isForwarded) return { ...UNKNOWN, state: 'synchronizing' }
   const state = phase === 'serving' ? 'upToDate' : 'synchronizing'
   return { state, acked, ...lagOf(history, acked) }

@@ -1,7 +1,7 @@
 /**
- * Durations of elections and snapshots, kept until the end of the step for the Views that asked for them. They are the
- * differences between the times of the steps, because the pure half has no clock. The shell measures writes to the
- * disk.
+ * Durations of elections and snapshots, kept until the end of the step for the Views that asked for them. The replica
+ * reads no clock, so durations are computed from the times that come with its inputs. Disk writes are timed by the
+ * shell (see effect.ts).
  */
 import type { Effect } from './effect.js'
 import type { Instant } from './input.js'
@@ -21,7 +21,7 @@ export class Traces {
     this.#leaderlessSince = now
   }
 
-  /** @param begun When it began. It ends now. */
+  /** Records an election or snapshot that lasted from `begun` until `now`. */
   ended(begun: Instant, now: Instant, facts: Facts): void {
     if (this.#views.listening(facts.kind).length === 0) return
     this.#pending.push({ ...facts, start: begun.wall, durationMs: now.mono - begun.mono })

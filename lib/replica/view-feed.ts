@@ -1,5 +1,6 @@
 /**
- * Sends one View the committed txns in zxid order, from the log in memory, as far as its credit allows.
+ * Sends one View the committed txns in zxid order, from the log in memory, as far as its credit allows. Credit is the
+ * number of bytes that may be sent before the View confirms them.
  *
  * A View that lags (because its thread is blocked) continues at its position when it gives credit back. If the log no
  * longer reaches back to that position, the View gets a snapshot, and its watches fire for the difference. A new View
@@ -41,12 +42,12 @@ export class ViewFeed {
     return this.#walk?.start ?? Infinity
   }
 
-  /** It never got a state. */
+  /** True if no snapshot has been started for this View yet. */
   get isNew(): boolean {
     return this.snapshots === 0
   }
 
-  /** The View was given this part of its first state while the replica loads it too (load.ts). */
+  /** Records a message that the View was sent while the replica was still loading its disk (`Preload` in load.ts). */
   preloaded(input: ViewInput): void {
     if (input.kind === 'snapshotBegin') this.snapshots += 1
     if (input.kind === 'snapshotEnd') {
@@ -93,8 +94,8 @@ export class ViewFeed {
     )
       this.restart()
     if (this.#walk === undefined && this.#sent < history.base) this.#needsSnapshot = true
-    // After a load from the disk, this replica may have less than it has already sent. A View never goes back, so it
-    // must wait.
+    // After a reload from disk, the tree may be older than the txns already sent. A View never goes back to an older
+    // state, so nothing is sent until the tree has caught up.
     if (tree.lastZxid < this.#sent) return
     while (this.#hasCredit()) {
       const input = this.#needsSnapshot ? this.#nextSlice(tree, history) : this.#nextTxns(history)

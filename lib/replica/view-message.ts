@@ -12,27 +12,27 @@ import type { SessionReport } from './message.js'
 export type ReplicaRole = 'looking' | 'following' | 'leading' | 'observing'
 
 /**
- * What a replica knows of one member, or of itself. Only a leader knows the progress of others. A follower knows its
- * own, and that its leader is up to date. `undefined` means unknown.
+ * The status of one member, as this replica sees it. Only a leader knows the progress of other members. A follower
+ * knows its own progress, and that its leader is up to date. `undefined` means unknown.
  */
 export interface PeerStatus {
   readonly id: number
   /** True for a configured voter. Other members only observe. */
   readonly voter: boolean
-  /** True if the link to it is up. Always true for the replica itself. */
+  /** True if the link to the member is up. Always true for the replica itself. */
   readonly connected: boolean
-  /** Set if its own process has ended and the process of this replica runs it (adoption). */
+  /** Id of the replica whose process runs this member, if the member's own process has ended (adoption). */
   readonly adopter: number | undefined
-  /** `upToDate`: it has everything decided and follows or leads. `synchronizing`: it is catching up. */
+  /** `upToDate`: the member has everything decided and follows or leads. `synchronizing`: it is catching up. */
   readonly state: 'synchronizing' | 'upToDate' | undefined
-  /** The newest zxid that it has acknowledged to this leader, so that is on its disk. */
+  /** The newest zxid that is known to be on the member's disk. */
   readonly acked: Zxid | undefined
   /**
-   * Txns of the leader's log that it has not acknowledged, decided or not. If the log no longer has all of them, there
-   * may be more.
+   * The number of txns in the leader's log that the member has not acknowledged, decided or not. Txns that were trimmed
+   * from the log are not counted.
    */
   readonly lagTxns: number | undefined
-  /** Approximate bytes of those txns. */
+  /** Approximate bytes of the txns that `lagTxns` counts. */
   readonly lagBytes: number | undefined
 }
 
@@ -58,7 +58,7 @@ export interface ReplicaStatus {
   /** Ids of all voters, ascending. */
   readonly voters: readonly number[]
   readonly clusterId: string
-  /** A text for users: the members or events for which it waits while it has no leader. */
+  /** A text for users: the members or events for which the replica waits while it has no leader. */
   readonly waitingFor: string | undefined
   /** Counters for metrics and tests, by name. docs/metrics.md describes them. */
   readonly counters: Readonly<Record<string, number>>
@@ -70,7 +70,7 @@ export interface Timed {
   readonly durationMs: number
 }
 
-/** From the loss of the leader (or the start) until a leader served this replica, in any number of rounds. */
+/** An election with all its rounds: from startup or the loss of the leader until a leader serves this replica. */
 export interface ElectionTrace extends Timed {
   readonly kind: 'election'
   readonly epoch: Epoch
@@ -89,19 +89,19 @@ export interface SnapshotTrace extends Timed {
   readonly action: 'taken' | 'sent' | 'received'
   /** The other member; `undefined` for `taken`. */
   readonly peer: number | undefined
-  /** Approximate memory of the state at its end. */
+  /** Approximate size of the state in memory when the snapshot ended. */
   readonly bytes: number
   readonly znodes: number
-  /** The newest txn in it. */
+  /** The newest txn in the snapshot. */
   readonly zxid: Zxid
 }
 
 /** One transaction on the replica's disk, from its begin until it is durable. */
 export interface FsyncTrace extends Timed {
   readonly kind: 'fsync'
-  /** The number of writes in it: appends, epochs, slices of snapshots … */
+  /** The number of writes in the transaction: appends, epochs, slices of snapshots … */
   readonly writes: number
-  /** Approximate bytes of its log entries and snapshot slices. */
+  /** Approximate bytes of the transaction's log entries and snapshot slices. */
   readonly bytes: number
 }
 
@@ -129,7 +129,10 @@ export type ViewInput =
     }
   /** Committed txns in zxid order. They follow directly after those sent before. */
   | { readonly kind: 'txns'; readonly entries: readonly Entry<Txn>[] }
-  /** A leader serves the replica. Sent before the txns that the View lacks, so that it requests its sessions first. */
+  /**
+   * The replica now has an established leader. This message precedes the txns that the View lacks, so that the View can
+   * request its sessions before it applies those txns.
+   */
   | { readonly kind: 'served' }
   /** Half of the credit is used. The View must give it back now, not only with its next output. */
   | { readonly kind: 'creditWanted' }
@@ -142,7 +145,7 @@ export type ViewInput =
    */
   | { readonly kind: 'divergence'; readonly zxid: Zxid }
   /**
-   * The disk has failed. `reason` says why. After the delay the replica loads it again. `attempt` counts the failures
+   * The disk has failed. `reason` says why. After the delay the replica reloads the disk. `attempt` counts the failures
    * in a row, from 1.
    */
   | {
@@ -175,7 +178,7 @@ export type ViewOutput =
       readonly lastZxid: Zxid
       readonly digest: Digest
     }
-  /** The View's state does not give the digest of a txn. It needs a snapshot. */
+  /** The View's state does not match the digest in a txn. The View needs a snapshot. */
   | { readonly kind: 'diverged'; readonly zxid: Zxid }
   /** From now on the View wants only these kinds of traces. */
   | { readonly kind: 'trace'; readonly on: readonly TraceKind[] }

@@ -20,7 +20,7 @@ export class Views {
   readonly #bounds: ReplicaBounds
   readonly #giveNow: GiveNow | undefined
   readonly #feeds = new Map<number, ViewFeed>()
-  /** Views that must be fed in smaller steps than others. */
+  /** Views with less credit than the default (`viewCreditBytes`). `preload` skips them. */
   readonly #slow = new Set<number>()
   /** The Views that want each kind of trace. */
   readonly #listening = new Map<TraceKind, readonly number[]>()
@@ -43,8 +43,8 @@ export class Views {
   }
 
   /**
-   * For a replica that loads its state: gives it to those Views that have none and take it as fast as it comes. `undefined` if there
-   * are none.
+   * A function that passes the state to Views while the replica loads it from disk. It serves only Views that have no
+   * state yet and no reduced credit. `undefined` if there is no such View.
    */
   get preload(): Preload | undefined {
     const giveNow = this.#giveNow

@@ -2,8 +2,8 @@
  * Decides whether the voters may change now. docs/architecture.md has the rules and their reasons ("Changes of
  * members").
  *
- * The checks have ZooKeeper's order. A new voter gets its vote first, and the request is refused. When it is repeated
- * after that vote is on the new voter's disk, it succeeds.
+ * The checks run in the same order as in ZooKeeper. The first request to add a voter is refused, but grants the new
+ * voter's database the right to vote. A repeated request can succeed once that grant is on the new voter's disk.
  */
 import { PERMS } from '../protocol/acl.js'
 import type { ChangeRefusal } from '../protocol/change-refusal.js'
@@ -86,8 +86,8 @@ export class VoterChanges {
   }
 
   /**
-   * False if the change does not fit the ensemble. Slots of a shared directory have no addresses, and are added and
-   * removed only at the end. Other voters have addresses.
+   * False if the change does not fit the kind of ensemble. In a shared directory, voters are numbered slots without
+   * addresses, and only the highest slot can be added or removed. In other ensembles a new voter needs an address.
    */
   #isPossible({ add, remove }: ReconfigureOperation): boolean {
     const { areVotersSlots = false } = this.#options
@@ -97,8 +97,8 @@ export class VoterChanges {
   }
 
   /**
-   * The new voter, if it is in sync. Another member may have connected with its id from another address. That one must
-   * not get the vote.
+   * The learner that is to become a voter, if it is in sync. The address is compared too, because a member that uses
+   * the same id from another address must not get the vote.
    */
   #inSync({ id, address }: ListedVoter): Learner | undefined {
     return this.#leading.learners.find((each) => {
@@ -108,8 +108,8 @@ export class VoterChanges {
   }
 
   /**
-   * True if the learner lacks less than a window of txns. One that lacks more may need seconds to get them, and every
-   * write would have to wait for it.
+   * True if the learner lags by at most one send window (`windowBytes`). A voter that lags more may need seconds to
+   * catch up, and every write could have to wait for it.
    */
   #isNear({ acked, phase }: Learner): boolean {
     const { history, options } = this.#zab
@@ -118,8 +118,8 @@ export class VoterChanges {
   }
 
   /**
-   * Refuses the request, and gives the new voter its vote if necessary. That txn may already be on its way. But if the
-   * new voter has got a snapshot instead of it, it needs another one.
+   * Refuses the request, and asks for a txn that grants the new voter its vote, unless such a txn is already on its
+   * way. A learner that skipped the granting txn by loading a snapshot needs a new grant.
    */
   #grant({ id, acked, link: { member } }: Learner): ChangeDecision {
     const { registry } = this.#zab.history
@@ -129,8 +129,9 @@ export class VoterChanges {
   }
 
   /**
-   * A leader hands over only after its epoch has decided a txn. The refusal is such a txn, and the request is repeated.
-   * Otherwise two voters that each ask for their own removal would hand over to each other forever.
+   * Decides a request to remove this leader. The leader hands over only after its epoch has decided a txn, or two
+   * voters that each ask for their own removal would hand over to each other forever. Until then it refuses. The
+   * refusal is itself a txn, so a repeated request passes this check.
    */
   #ownRemoval(ids: readonly number[]): ChangeDecision {
     const isNewEpoch = epochOf(this.#zab.history.committed) < this.#leading.epoch
@@ -138,7 +139,7 @@ export class VoterChanges {
     return { kind: this.#hasSuccessor(ids) ? 'handOver' : 'wait' }
   }
 
-  /** True if everything is decided, and another voter of that list has all of it, so that it can lead. */
+  /** True if the whole log is decided, and another voter in `ids` has the whole log and so can lead. */
   #hasSuccessor(ids: readonly number[]): boolean {
     const { history } = this.#zab
     if (history.committed < history.lastZxid) return false
@@ -158,7 +159,7 @@ export class VoterChanges {
       if (id === add?.id) return add
       if (areVotersSlots === true) return { id, address: '' }
       const listed = known.find((each) => each.id === id)
-      // An ensemble that was in a shared directory has lists without addresses.
+      // The stored list has no addresses if the ensemble used to run in a shared directory. The options supply them.
       return { ...listed, id, address: listed?.address || (addresses?.get(id) ?? '') }
     })
   }
@@ -168,7 +169,7 @@ function refusal(code: ChangeRefusal): ChangeDecision {
   return { kind: 'refuse', code }
 }
 
-/** The ids after the change; `undefined` if it is not exactly one possible change. */
+/** The voter ids after the change; `undefined` unless the request is exactly one valid addition or removal. */
 function changed(
   voterIds: readonly number[],
   add: number | undefined,

@@ -11,11 +11,13 @@ export type ZabEffect<T> =
   /** These entries are decided. They follow directly after those delivered before. */
   | { readonly kind: 'deliver'; readonly entries: readonly Entry<T>[] }
   /**
-   * Leader: undecided entries of its log are about to be sent. The replica applies them on trial first. If the log is
-   * wrong, it throws, so that nothing is sent.
+   * Leader: undecided log entries are about to be sent. The replica first applies them to an overlay (`tryOut`). If the
+   * log is wrong, that check throws, and nothing is sent.
    */
   | { readonly kind: 'logOffered' }
-  /** Leader: this learner needs a snapshot. The replica calls `snapshotSent` after it has put all of it on the link. */
+  /**
+   * Leader: this learner needs a snapshot. The replica calls `snapshotSent` after it has put the last part on the link.
+   */
   | { readonly kind: 'snapshotWanted'; readonly link: LinkNumber; readonly start: Zxid }
   /** Leader: this learner's synchronization is over, successful or not. */
   | { readonly kind: 'learnerGone'; readonly link: LinkNumber }
@@ -27,7 +29,7 @@ export type ZabEffect<T> =
   | { readonly kind: 'snapshotVoid' }
   /** Everything decided is delivered, and this member leads or is up to date with its leader. */
   | { readonly kind: 'serving'; readonly leader: number }
-  /** This member was removed from the voters. Once this ticket is durable, it still knows that after a restart. */
+  /** This member was removed from the voters. `ticket` is the write that records the loss of its vote. */
   | { readonly kind: 'removed'; readonly ticket: Ticket }
   /** There is no serving leader any more. */
   | { readonly kind: 'suspended' }

@@ -1,6 +1,6 @@
 /**
  * Pure functions of fast leader election: the order of votes, and when the votes elect a leader. Safety does not depend
- * on them: a leader that lacks decided txns finds that out in discovery, and resigns.
+ * on the election: a leader that lacks decided txns finds that out in discovery, and resigns.
  */
 import type { MemberState, Vote } from './message.js'
 
@@ -39,15 +39,16 @@ export function reachedByQuorum(values: readonly number[], quorum: number): numb
 export interface Ballot {
   readonly vote: Vote
   readonly state: MemberState
-  /** True if its database has a vote, as far as this member knows. */
+  /** True if the database that cast the ballot has the right to vote, as far as this member knows. */
   readonly voter: boolean
-  /** True if its database is empty. While the cluster is formed, such databases may vote. */
+  /** True if the database that cast the ballot is empty. Empty databases may vote to form a new cluster. */
   readonly empty: boolean
 }
 
 /**
- * True if these ballots elect the candidate of `vote`: a majority of the databases that have a vote or, while the
- * cluster is formed, every voter, with all databases empty. The candidate's own ballot must be among them.
+ * True if these ballots elect the candidate of `vote`. It needs a majority of the voters, counting only databases with
+ * the right to vote. To form a new cluster it needs all voters, with empty databases. In both cases the candidate must
+ * vote for itself.
  */
 export function elects(
   vote: Vote,

@@ -1,6 +1,6 @@
 /**
- * What the consensus core knows of a txn: its zxid, and whether it registers a voter's database or changes the voters.
- * The core looks at nothing else inside a txn.
+ * The consensus core knows two things about a txn: its zxid, and whether it registers a voter's database or changes the
+ * voters. The core looks at nothing else inside a txn.
  *
  * Each member derives from its own log, committed or not, which databases may vote. So a stale leader cannot count a
  * database that the log has replaced (the amnesia rule in docs/architecture.md).
@@ -8,8 +8,8 @@
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 
 /**
- * One incarnation of a replica's database. With `vote`, only this database votes for that id from now on. Without it, the
- * txn reports a new incarnation of the database that already votes.
+ * Registers an incarnation (one opening) of a replica's database. If `vote` is true, only this database votes for the
+ * replica's id from now on. If false, the txn can only update the incarnation of the database that already votes.
  */
 export interface Registration {
   readonly replica: number
@@ -51,7 +51,7 @@ export interface Registry {
   readonly asOf: Zxid
   /** Ascending by id. Empty until the cluster is formed. An observer that is about to become a voter has a row too. */
   readonly voters: readonly RegistryRow[]
-  /** Ids of all voters, ascending. Absent until the first change: then the options have the list. */
+  /** Ids of all voters, ascending. Absent as long as `ZabOptions.voterIds` applies. */
   readonly voterIds?: readonly number[] | undefined
 }
 
@@ -76,13 +76,13 @@ export interface RecoveredLog<T> {
   readonly base: Zxid
   readonly entries: readonly Entry<T>[]
   /**
-   * Set if this database cannot be trusted (a row with a wrong checksum, a gap in the log, a damaged WAL); says why.
-   * Then it has no vote, a new database id in `meta`, and no entries. It gets its data from a leader.
+   * Why this database cannot be trusted (a row with a wrong checksum, a gap in the log, a damaged WAL), if it is
+   * damaged. A damaged database has no vote, a new id in `meta`, and no entries. It gets its data from a leader.
    */
   readonly damage: string | undefined
   /**
-   * True if log and snapshot do not give the decided state. The member keeps its vote, its promises and its last zxid,
-   * which are certainly right. It uses nothing else from its disk, and waits for a leader's snapshot.
+   * True if replaying snapshot and log produces a wrong state. The member keeps its vote, its promises and its last
+   * zxid, which are certainly right. It uses nothing else from its disk, and waits for a leader's snapshot.
    */
   readonly needsSnapshot?: boolean
 }

@@ -142,7 +142,7 @@ export class Following<T> implements Role<T> {
     if (phase.kind === 'acked' || phase.kind === 'broadcast') this.#ack()
   }
 
-  /** The replica has received the whole snapshot, which is exact from `end` on. */
+  /** The replica has received the whole fuzzy snapshot. Replaying the log up to `end` makes it consistent. */
   snapshotReceived(end: Zxid): void {
     assert(this.#phase.kind === 'snap', 'a snapshot ends after it began')
     assert(end >= this.#phase.start, 'a snapshot ends after it began')
@@ -166,11 +166,11 @@ export class Following<T> implements Role<T> {
   waitingFor(): string | undefined {
     return this.isServing
       ? undefined
-      : `replica ${this.leader}, the elected leader, to synchronize this one (${this.#phase.kind})`
+      : `replica ${this.leader}, the elected leader, to synchronize this replica (${this.#phase.kind})`
   }
 
   #abandon(reason: string): void {
-    // Without this, messages that the leader has already sent would reach this member's next role.
+    // The link is closed so that messages which the leader has already sent do not reach this member's next role.
     this.#zab.closeLink(this.#leader, reason)
     this.#zab.look()
   }
@@ -186,8 +186,8 @@ export class Following<T> implements Role<T> {
     // The elected member is still looking, but in the same round or an older one. It may find out soon that it won.
     if (message.round <= this.#zab.round) return
     // The elected member has begun another round and forgotten this member's request. So this member repeats the
-    // request. If it began another round itself, while its first request is just making the other one the leader, both
-    // could go on like that forever, each one message behind the other.
+    // request. Starting a new round instead could livelock: the first request may be making the elected member the
+    // leader right now, and each side would keep reacting to the other's outdated message.
     this.#zab.round = message.round
     this.#askToBeLed()
   }
@@ -207,7 +207,7 @@ export class Following<T> implements Role<T> {
     if (this.#phase.kind !== 'info') return this.#abandon('a second epoch on one link')
     const { history } = this.#zab
     const { acceptedEpoch: accepted, currentEpoch } = history.meta
-    // Another leader has replaced this one. Whether a promise of a newer epoch binds this member is known at NEWLEADER.
+    // A leader with an epoch below `currentEpoch` is stale. `acceptedEpoch` is enforced at NEWLEADER (`#isPromised`).
     if (epoch < currentEpoch)
       return this.#abandon(
         `the leader has epoch ${epoch}, which is older than epoch ${currentEpoch}`,
@@ -297,7 +297,7 @@ export class Following<T> implements Role<T> {
     const { isEmpty, meta } = this.#zab.history
     // A leader of another cluster may use the same zxids for other txns. The handshake of the link does not exclude
     // that, because this member may have been empty then and have formed a cluster since. A member that lost its
-    // cluster id with a damaged file accepts any.
+    // cluster id with a damaged file accepts any cluster id.
     const isMember = !isEmpty && meta.clusterId !== ''
     if (isMember && message.clusterId !== meta.clusterId)
       return this.#abandon('NEWLEADER of another cluster')
@@ -333,8 +333,8 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * Stores the new epoch, in the same transaction as the history before it. While the cluster is formed, this also
-   * stores the vote.
+   * Stores the new epoch, in the same transaction as the history before it. When a new cluster is formed, this also
+   * stores the database's right to vote.
    */
   #adoptEpoch(message: NewLeaderMessage): Ticket {
     const { history } = this.#zab
@@ -351,9 +351,9 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * Before the first change a registry has no list, and each member counts by that of its options. A new database may
-   * have been started with another list than the ensemble. It stores the leader's before it can get a vote. Otherwise it
-   * could later lead with a minority.
+   * Adds the leader's list of voters to a registry that has none, if this member is configured with a different list.
+   * Until the voters first change, each member computes quorums from its configured list. So a new member with a wrong
+   * list must store the leader's list before it gets a vote, or it could later lead with a minority.
    */
   #withFirstVoters(registry: Registry): Registry {
     const { voterIds } = this.#leader.member
@@ -362,9 +362,9 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * True if this member has promised a newer epoch to another leader, and the promise binds it. The leader learns of
-   * promises in FOLLOWERINFO and chooses a greater epoch, unless its decided log has removed this member. Then no leader
-   * can count the promise any more.
+   * True if this member must refuse NEWLEADER because it has promised a newer epoch to another leader. Normally the
+   * leader learns of the promise from FOLLOWERINFO and chooses a greater epoch. If the leader's decided log has removed
+   * this member, the promise is void, because no leader can count it any more.
    */
   #isPromised({ epoch, registry }: NewLeaderMessage): boolean {
     if (epoch >= this.#zab.history.meta.acceptedEpoch || !this.#zab.isBound) return false
@@ -419,7 +419,7 @@ export class Following<T> implements Role<T> {
   #onCommit(zxid: Zxid): void {
     if (this.#phase.kind !== 'broadcast') return this.#abandon('COMMIT out of turn')
     if (zxid > this.#zab.history.lastZxid)
-      return this.#abandon('a commit of what was never proposed')
+      return this.#abandon('a COMMIT of a txn that was never proposed')
     this.#zab.deliver(zxid)
   }
 

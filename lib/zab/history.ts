@@ -19,7 +19,7 @@ export class History<T> {
   #voterTicket: Ticket = 0
   #base: Zxid
   #entries: Entry<T>[]
-  /** The sum of the bytes of all entries up to each one. Only differences between two of them are used. */
+  /** Running total of the entries' bytes, one value per entry. Only differences between two totals are used. */
   #bytes: number[] = []
   #committed: Zxid
   #durable: Zxid
@@ -91,7 +91,7 @@ export class History<T> {
     return this.bytesBetween(this.#base, this.lastZxid)
   }
 
-  /** True if the database may vote and the disk says so. */
+  /** True if the database has the right to vote, and the write that recorded this right is durable. */
   get isVoter(): boolean {
     return this.#meta.voter && this.#journal.isDurable(this.#voterTicket)
   }
@@ -106,8 +106,8 @@ export class History<T> {
   }
 
   /**
-   * True if the content of the log is wrong, although its last zxid is right. Until a leader's snapshot replaces it,
-   * none of it is delivered, trimmed or sent.
+   * True if the content of the log is wrong, although its last zxid is right. Until a leader's snapshot replaces the
+   * log, no entry is delivered, trimmed or sent.
    */
   get needsSnapshot(): boolean {
     return this.#needsSnapshot
@@ -119,7 +119,7 @@ export class History<T> {
     return ticket
   }
 
-  /** Stores the decided voters outside of the log too. A member with a damaged log must know whether it votes alone. */
+  /** Copies the decided voters into `meta`. Even with a damaged log, a member must know if it is the only voter. */
   keepVoters(): void {
     this.#storeMeta({ registry: this.registry.snapshot(this.#committed) })
   }
@@ -172,15 +172,15 @@ export class History<T> {
     const ticket = this.#journal.write({ kind: 'resetLog', base })
     this.#durable = Math.min(this.#durable, base)
     for (const pending of this.#pending) pending.last = Math.min(pending.last, base)
-    // The log counts as durable up to `base`, even if no entry follows. Otherwise this member would never acknowledge
-    // anything.
+    // Once the reset is on disk, `durableZxid` must reach `base`. Without this line, a snapshot that no entry follows
+    // would never be acknowledged.
     this.#pending.push({ ticket, last: base })
     if (entries.length > 0) this.append(entries)
     assert(committed <= this.lastZxid, 'the log reaches the end of the snapshot')
     this.#committed = committed
   }
 
-  /** Drops entries up to `upTo`, which a durable snapshot covers. The caller requests the same for the disk. */
+  /** Drops entries up to `upTo`, which a durable snapshot covers. The caller trims the log on disk. */
   trim(upTo: Zxid): void {
     assert(!this.#needsSnapshot, 'a wrong log is not trimmed')
     assert(upTo <= this.#committed, 'only decided entries are trimmed')

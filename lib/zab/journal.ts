@@ -11,14 +11,14 @@ import type { Entry, Meta } from './entry.js'
 
 /**
  * Writes that the consensus core requests from the disk. The writes of one batch are one atomic transaction, executed
- * in order. It may also contain the snapshot writes of tree/record.ts.
+ * in order. A batch may also contain the snapshot writes of tree/record.ts.
  */
 export type ZabWrite<T> =
   /** Replaces the row with the durable variables. */
   | { readonly kind: 'meta'; readonly meta: Meta }
   /**
-   * Appends entries to the log, in the order of their zxids. Everything up to `decided` is known to be decided. The disk
-   * keeps that for the next start.
+   * Appends entries to the log, in the order of their zxids. Everything up to `decided` is known to be decided. The
+   * disk stores `decided` for the next start.
    */
   | { readonly kind: 'append'; readonly entries: readonly Entry<T>[]; readonly decided?: Zxid }
   /** Deletes every entry above `after`. */

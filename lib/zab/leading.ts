@@ -36,7 +36,7 @@ type Phase =
   | { readonly kind: 'gathering' }
   /** Stores the epoch on its own disk, sends it to the learners, and waits until a quorum has promised it. */
   | { readonly kind: 'discovery'; readonly ticket: Ticket }
-  /** The leader's history is now that of the epoch. Waits until a quorum has it on disk. */
+  /** The leader's log is now the initial history of the epoch. Waits until a quorum has that history on disk. */
   | { readonly kind: 'synchronization'; readonly ticket: Ticket; readonly history: Zxid }
   | { readonly kind: 'broadcast' }
 
@@ -118,8 +118,7 @@ export class Leading<T> implements Role<T> {
   }
 
   onLinkUp(link: LinkState): void {
-    // A new link from a member means that its old one is dead. So its old learner is dropped before the new one is
-    // served.
+    // A new link from a member means that its old one is dead. So the learner on the old link is dropped first.
     for (const learner of this.#learners.all()) {
       if (learner.id === link.member.replicaId) this.#drop(learner.link.link)
       if (this.#zab.role !== this) return
@@ -183,7 +182,7 @@ export class Leading<T> implements Role<T> {
     return epochOf(next) === this.#epoch && counterOf(next) <= this.#zab.options.counterMax
   }
 
-  /** Requests a ping at that time, because sessions need it. Two pings are at least one tick apart. */
+  /** Schedules the next ping by `time`, to confirm session leases. Pings stay at least one tick apart. */
   pingAt(time: number): void {
     const earliest = this.#pingedAt + this.#zab.options.timing.tickMs
     this.#pingAt = Math.min(this.#pingAt, Math.max(time, earliest))
@@ -248,7 +247,7 @@ export class Leading<T> implements Role<T> {
     const { options, voterIds } = this.#zab
     const here = new Set([options.id, ...this.learners.map((learner) => learner.id)])
     const missing = voterIds.filter((voter) => !here.has(voter))
-    return `a quorum to follow it (${this.#phase.kind}; replicas ${missing.join(', ')} do not yet)`
+    return `a quorum to follow it (${this.#phase.kind}; replicas ${missing.join(', ')} do not follow yet)`
   }
 
   #patienceMs(): number {
@@ -259,7 +258,7 @@ export class Leading<T> implements Role<T> {
   }
 
   /**
-   * True if the members of that list that are in sync and have a vote make a majority of it.
+   * True if a majority of `voterIds` is in sync with this leader and has the right to vote.
    *
    * @param isNear Only learners for which this returns true count.
    */
@@ -273,15 +272,15 @@ export class Leading<T> implements Role<T> {
   }
 
   /**
-   * True if the learner's database has a vote. It may have one before it is in the list of voters. A member that was
-   * removed and is to be added again may still report its former vote, so the log decides.
+   * True if the learner's database has the right to vote. A new voter gets this right before it joins the list of
+   * voters. A removed member may still report its former right, so the report is checked against the leader's log.
    */
   hasVote({ id, voter, acked, link }: Learner): boolean {
     const { registry } = this.#zab.history
     return voter && registry.matches(id, link.member) && acked >= registry.grantedAt(id)
   }
 
-  /** Resigns so that another voter can lead. One of them must have the whole log. */
+  /** Resigns so that another voter can lead. At least one other voter must have the whole log. */
   handOver(reason: string): void {
     this.#zab.abstain()
     this.resign(reason)
@@ -308,7 +307,7 @@ export class Leading<T> implements Role<T> {
   }
 
   #onNotification(link: LinkState, message: NotificationMessage): void {
-    // If another leader is established, a quorum follows it.
+    // An established leader already has a quorum, so a leader that is not established yields to it.
     const isOther = message.state === 'leading' && message.established
     if (isOther && !this.isEstablished) return this.resign('another leader is established')
     if (message.state !== 'looking') return
@@ -320,8 +319,8 @@ export class Leading<T> implements Role<T> {
     // Each member counts once: over its newest link.
     if (!this.#zab.links.isNewest(link)) return
     const phase = this.#learners.get(link.link)?.phase
-    // The learner repeated its request before it knew that this member leads. It has not looked for another leader
-    // since its first request, because it would have sent a notification then.
+    // Ignores a duplicate FOLLOWERINFO, which the learner sent before it knew that this member leads. The first one is
+    // still valid: a learner that starts looking again sends a notification, and is dropped then.
     if (phase === 'info' || phase === 'epochSent') return
     this.#drop(link.link)
     if (this.#zab.role !== this) return
@@ -379,7 +378,7 @@ export class Leading<T> implements Role<T> {
     this.#drop(learner.link.link)
   }
 
-  /** Does everything that the newest messages and writes have made possible. */
+  /** Advances the phase, commits txns and synchronizes learners, as far as the acks and durable writes allow. */
   #advance(): void {
     if (this.#phase.kind === 'gathering') this.#proposeEpoch()
     if (this.#phase.kind === 'discovery') this.#finishDiscovery(this.#phase.ticket)
@@ -435,7 +434,7 @@ export class Leading<T> implements Role<T> {
 
   #serve(learner: Learner): void {
     learner.phase = 'serving'
-    // A learner whose window is full has not been sent everything that is decided.
+    // A learner whose send window is full has not been sent everything that is decided.
     learner.commitSent = Math.min(this.#zab.history.committed, learner.sent)
     const { link } = learner.link
     this.#zab.send(link, { kind: 'upToDate', epoch: this.#epoch, committed: learner.commitSent })

@@ -29,16 +29,16 @@ export class Learner {
   readonly link: LinkState
   readonly info: FollowerInfoMessage
   phase: LearnerPhase = 'info'
-  /** True if it has reported that its database may vote, and that its disk says so. */
+  /** True if the learner has reported that its database has the right to vote, and has stored this right. */
   voter: boolean
   history: AckEpochMessage | undefined
-  /** Newest zxid that was sent to it. */
+  /** Newest zxid that was sent to the learner. */
   sent: Zxid = 0
-  /** Newest decided zxid that was sent to it. */
+  /** Newest decided zxid that was sent to the learner. */
   commitSent: Zxid = 0
-  /** Newest zxid on its disk. */
+  /** Newest zxid on the learner's disk. */
   acked: Zxid = 0
-  /** The latest ping that it has answered. */
+  /** Number of the latest ping that the learner has answered. */
   ponged = 0
 
   constructor(link: LinkState, info: FollowerInfoMessage) {
@@ -51,12 +51,12 @@ export class Learner {
     return this.link.member.replicaId
   }
 
-  /** True if it gets new proposals. */
+  /** True if the leader sends new proposals to this learner. */
   get isForwarded(): boolean {
     return this.phase === 'newLeaderSent' || this.isSynchronized
   }
 
-  /** True if it has acknowledged NEWLEADER, so that its acks and its link count. */
+  /** True if the learner has acknowledged NEWLEADER. Only then can it count towards the broadcast quorum. */
   get isSynchronized(): boolean {
     return this.phase === 'synchronized' || this.phase === 'serving'
   }
@@ -74,7 +74,7 @@ export class Learners<T> {
     return this.#byLink.get(link)
   }
 
-  /** In the order of their requests to follow. */
+  /** All learners, in the order in which they asked to follow. */
   all(): Learner[] {
     return [...this.#byLink.values()]
   }
@@ -100,7 +100,7 @@ export class Learners<T> {
     return learner
   }
 
-  /** True if it is a configured voter; others only observe. */
+  /** True if the learner is in the list of voters. All other learners are observers. */
   isConfigured({ id }: Learner): boolean {
     return this.#zab.voterIds.includes(id)
   }
@@ -115,7 +115,7 @@ export class Learners<T> {
     })
   }
 
-  /** True if its promises bind it: it is a configured voter, or has its vote and is about to become one. */
+  /** True if the learner must honor its promised epochs: it is a voter, or has been granted a vote to become one. */
   isBound(learner: Learner): boolean {
     const { member } = learner.link
     const hasVote = learner.info.voter && this.#zab.history.registry.matches(learner.id, member)
@@ -123,8 +123,8 @@ export class Learners<T> {
   }
 
   /**
-   * The newest epoch that a bound learner has promised. Observers do not count. Otherwise one observer with a very high
-   * epoch could use up all epochs.
+   * The newest epoch that a voter or future voter (`isBound`) has promised. Observers are left out, because one
+   * observer with a very high epoch could use up all epoch numbers.
    */
   get acceptedEpoch(): Epoch {
     const bound = this.all().filter((learner) => this.isBound(learner))
@@ -135,7 +135,7 @@ export class Learners<T> {
     this.#byLink.clear()
   }
 
-  /** True if its acks and votes count towards a quorum. */
+  /** True if the learner's acks and votes count towards a quorum. */
   counts(learner: Learner): boolean {
     return this.#zab.counts(learner.link.member, learner.voter)
   }
@@ -166,7 +166,7 @@ export class Learners<T> {
   /**
    * True if every voter is linked and empty. Only then may a new cluster be formed.
    *
-   * @param condition Must also hold for each of them.
+   * @param condition Must also hold for each voter other than the leader.
    */
   isFormation(condition: (learner: Learner) => boolean = () => true): boolean {
     const { history, options, voterIds, isConfiguredVoter } = this.#zab

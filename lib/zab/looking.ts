@@ -2,13 +2,14 @@
  * Role: looking for a leader (fast leader election).
  *
  * A member votes for the best candidate to which it has a link, and tells all others. Only a member with links to a
- * majority is a candidate, and a candidate votes for itself. Other members vote only for candidates that do so. Votes
- * of third members for a candidate prove nothing, because the candidate may have died or lost its data since.
+ * majority is a candidate, and a candidate votes for itself. Other members vote only for candidates that vote for
+ * themselves. A second-hand vote for a candidate proves nothing, because the candidate may have died or lost its data
+ * since.
  *
  * The round ends when a quorum agrees: at once if every reachable voter agrees, else after a short wait for a better
- * vote. A member that finds an established leader follows it in any round. It must hear of it from that leader itself,
- * because the votes of other members may be old (ZOOKEEPER-1514 and similar issues). Discovery, not election, keeps
- * this safe.
+ * vote. A member that finds an established leader follows it in any round. The notification must come from that leader
+ * itself, because the votes of other members may be old (ZOOKEEPER-1514 and similar issues). Discovery, not election,
+ * keeps this safe.
  */
 import { compareVotes, elects, majorityOf } from './election.js'
 import type { Ballot } from './election.js'
@@ -17,7 +18,7 @@ import type { FollowerInfoMessage, NotificationMessage, Vote, ZabMessage } from 
 import type { ZabMember } from './member.js'
 import type { Role } from './role.js'
 
-/** Stands for the candidate in the vote of a member that votes for none. No member has this id. */
+/** The value of `Vote.leader` when a member votes for no candidate. No member has this id. */
 const NOBODY = 0
 
 export class Looking<T> implements Role<T> {
@@ -90,7 +91,7 @@ export class Looking<T> implements Role<T> {
   }
 
   onPersisted(): void {
-    // Now the disk may say that this database has a vote, or contain the last append.
+    // The finished write may have made this database's right to vote durable, so its own ballot is cast again.
     this.#castOwn()
     this.#tally()
   }
@@ -119,7 +120,7 @@ export class Looking<T> implements Role<T> {
       ),
     ]
     if (history.needsSnapshot) words.push('a leader to refill it (its disk holds a wrong state)')
-    // Said explicitly, because a user who starts one or two processes of three may expect that a majority is enough.
+    // The text states this rule, because a user who starts two of three processes may expect that a majority is enough.
     const rule = `; a new ensemble begins when all ${voterIds.length} are there`
     if (words.length > 0) return words.join(', ') + (this.#isFirstStart() ? rule : '')
     if (!history.isVoter && !history.isEmpty) return 'an established leader'
@@ -151,7 +152,7 @@ export class Looking<T> implements Role<T> {
     return { ...this.#ownVote(), leader: NOBODY }
   }
 
-  /** True if this database has a vote, or if no database has one yet. */
+  /** True if this member is a voter whose database has the right to vote, or is empty and may form a new cluster. */
   #hasBallot(): boolean {
     const { history, isConfiguredVoter } = this.#zab
     return isConfiguredVoter && (history.isVoter || history.isEmpty)
@@ -159,9 +160,9 @@ export class Looking<T> implements Role<T> {
 
   /**
    * True if this member may be elected and could lead. A member with a wrong log must not lead, because the log would
-   * spread to others. Neither must a member that reaches less than a majority. For example, if it reached only one of
-   * four voters, it would again and again take that one's vote from the leader of the other three, and no member would
-   * ever lead.
+   * spread to others. A member without links to a majority is no candidate either. For example, with four voters, a
+   * candidate with only one link could keep winning that peer's vote. The other three voters would then never reach a
+   * quorum.
    */
   #isCandidate(): boolean {
     const { voterIds, isAbstaining } = this.#zab
@@ -197,13 +198,13 @@ export class Looking<T> implements Role<T> {
     if (message.state === 'leading' && message.established && message.vote.leader === sender) {
       return this.#zab.follow(link)
     }
-    // The member for which this one votes says that it has won, maybe in another round. Discovery checks that.
+    // This member's candidate says that it has won, maybe in another round. Discovery verifies the claim.
     const isMine = message.vote.leader === sender && this.#vote.leader === sender
     if (message.state === 'leading' && isMine) return this.#zab.follow(link)
     if (!message.empty) this.#hasHeardOfData = true
     const ballot = this.#ballotOf(link, message)
     if (!ballot.voter && !(ballot.empty && this.#zab.history.isEmpty)) {
-      // Its vote does not count. The ballot is kept only for the status text: it names the members that are missing.
+      // The sender's vote does not count. Its ballot is kept so that `waitingFor` can name the members without a vote.
       this.#ballots.set(sender, ballot)
       return
     }
@@ -222,7 +223,7 @@ export class Looking<T> implements Role<T> {
     this.#tally()
   }
 
-  /** The sender wants to follow this member. That replaces its last known vote. */
+  /** The sender wants to follow this member. This request replaces the sender's last known vote. */
   #onFollowerInfo(link: LinkState, message: FollowerInfoMessage): void {
     this.#early.set(link.link, message)
     this.#countEarly()
@@ -244,7 +245,7 @@ export class Looking<T> implements Role<T> {
     }
   }
 
-  /** True if the sender may take part in the election. If its log is more recent, that log may have made it a voter. */
+  /** True if the sender is a known voter, or claims a vote and has a newer log, which may have made it a voter. */
   #isElector(sender: number, message: NotificationMessage): boolean {
     return this.#zab.voterIds.includes(sender) || (message.voter && this.#isAhead(message))
   }
@@ -254,9 +255,9 @@ export class Looking<T> implements Role<T> {
   }
 
   #ballotOf(link: LinkState, message: NotificationMessage): Ballot {
-    // If the sender's log is more recent, it may contain votes that this log does not have yet. Without those votes
-    // this member could never follow. Counting them is safe: following needs no quorum, and a leader counts votes by
-    // its own log.
+    // A sender with a newer log may have got its right to vote from a txn that this member lacks. So its claim is
+    // trusted, or this member might never find a leader. That is safe: following needs no quorum, and a leader checks
+    // the right to vote against its own log.
     const voter = this.#isAhead(message)
       ? message.voter
       : this.#zab.counts(link.member, message.voter)
@@ -300,7 +301,7 @@ export class Looking<T> implements Role<T> {
   #agrees(id: number): boolean {
     const ballot = this.#ballots.get(id)
     if (ballot === undefined) return false
-    // Its vote does not count, so there is no need to wait for it.
+    // This ballot does not count, so the round need not wait for its sender to agree.
     if (!ballot.voter && !(ballot.empty && this.#zab.history.isEmpty)) return true
     return ballot.vote.leader === this.#vote.leader
   }

@@ -70,7 +70,7 @@ export class ZabMember<T> {
   }
 
   get role(): AnyRole<T> {
-    assert(this.#role !== undefined, 'a member starts first')
+    assert(this.#role !== undefined, 'a member is started before its role is read')
     return this.#role
   }
 
@@ -91,12 +91,12 @@ export class ZabMember<T> {
     return this.voterIds.includes(this.options.id)
   }
 
-  /** True if this member must keep its promises of epochs, because a leader may count them. */
+  /** True if this member must honor the epochs that it has promised, because a leader may count those promises. */
   get isBound(): boolean {
     return this.history.meta.voter || this.isConfiguredVoter
   }
 
-  /** True if this member has handed over to others, and is no candidate for now. */
+  /** True if this member has just handed over the leadership, and so is no candidate for a while. */
   get isAbstaining(): boolean {
     return this.now < this.#abstainsUntil
   }
@@ -191,8 +191,8 @@ export class ZabMember<T> {
   }
 
   /**
-   * Reports that undecided entries of this log are about to be sent. Once an epoch is enough: all later entries were
-   * made by this leader itself.
+   * Reports that undecided entries of this log are about to be sent. One report per epoch is enough, because this
+   * leader creates all later entries itself.
    */
   offerLog(epoch: Epoch): void {
     if (this.#offeredIn === epoch) return
@@ -249,7 +249,7 @@ export class ZabMember<T> {
     this.#effects.push({ kind: 'removed', ticket: this.history.setMeta({ voter: false }) })
   }
 
-  /** Makes this member no candidate, for the time that an election may take. */
+  /** Keeps this member from being a candidate for `silenceMs`, so that another voter can be elected. */
   abstain(): void {
     this.#abstainsUntil = this.now + this.options.timing.silenceMs
   }
@@ -262,7 +262,7 @@ export class ZabMember<T> {
     return this.history.meta.voter && !this.history.registry.has(this.options.id)
   }
 
-  /** This database gets its vote back: a quorum without it has decided that (the amnesia rule). */
+  /** Restores this database's right to vote, after a quorum of other databases has committed the txn that grants it. */
   #regainVote(): void {
     if (this.history.meta.voter) return
     // A later txn has already given the vote to another database.
@@ -283,7 +283,7 @@ export class ZabMember<T> {
     const databaseId = [0, 0, 0, 0]
       .map(() => random.uint32().toString(16).padStart(8, '0'))
       .join('')
-    // Without a txn it is like a new database, which may help to form a cluster.
+    // A database without txns also drops its cluster id. It then counts as new, and may help to form a cluster.
     const clusterId = this.history.lastZxid === 0 ? '' : this.history.meta.clusterId
     this.history.setMeta({ databaseId, clusterId, voter: false })
     for (const link of this.links.all()) this.closeLink(link, reason)

@@ -19,8 +19,8 @@ export interface Vote {
 export type MemberState = 'looking' | 'following' | 'leading' | 'observing'
 
 /**
- * Fast leader election: the sender's state and vote. It is sent when they change, when a link comes up while looking,
- * and as an answer to a looking member.
+ * Fast leader election: the sender's state and vote. It is sent when either changes, when a link comes up while
+ * looking, and as an answer to a looking member.
  */
 export interface NotificationMessage {
   readonly kind: 'notification'
@@ -51,7 +51,7 @@ export interface LeaderInfoMessage {
   readonly epoch: Epoch
 }
 
-/** Discovery: the epoch is durable at the learner, which sends its history (ACKEPOCH). */
+/** Discovery: the epoch is durable at the learner, which reports how far its log reaches (ACKEPOCH). */
 export interface AckEpochMessage {
   readonly kind: 'ackEpoch'
   readonly epoch: Epoch
@@ -123,8 +123,8 @@ export interface AckMessage {
   readonly kind: 'ack'
   readonly zxid: Zxid
   /**
-   * True if the sender's database may vote. That can change while it follows: the txn that gives it the vote must be
-   * committed and on its disk.
+   * True if the sender's database may vote. A follower gains this right once the txn that grants it is committed and on
+   * the follower's disk.
    */
   readonly voter: boolean
 }

@@ -8,14 +8,14 @@ export interface ZabOptions<T> {
   /** Approximate bytes of a txn, for the send windows and the size of the log. */
   readonly sizeOf: (txn: T) => number
   readonly timing: ZabTiming
-  /** Last counter of an epoch. COUNTER_MAX except in tests. */
+  /** The highest zxid counter within an epoch. COUNTER_MAX except in tests. */
   readonly counterMax: number
-  /** Unacknowledged bytes of proposals to one learner. Further proposals wait in the log. */
+  /** The send window: the limit of unacknowledged proposal bytes per learner. Further proposals wait in the log. */
   readonly windowBytes: number
 }
 
 export interface ZabTiming {
-  /** The ping interval of a leader while sessions wait for a confirmation. Otherwise it is `quietTickMs`. */
+  /** A leader's shortest ping interval, used while sessions wait for a lease. An idle leader uses `quietTickMs`. */
   readonly tickMs: number
   /** A peer that was silent for this time counts as gone. */
   readonly silenceMs: number

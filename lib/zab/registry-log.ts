@@ -1,9 +1,9 @@
 /**
- * The voters, and the database that votes for each, by the whole log, committed or not.
+ * The voters, and the database that votes for each, according to the whole log, committed or not.
  *
  * A txn that gives a database its vote counts as soon as it is in this member's log. Otherwise a stale leader that
- * believes it is established could make a majority with a database that has been replaced. The same holds for a change
- * of the voters. If the log is truncated, both are taken back.
+ * believes it is established could make a majority with a database that has been replaced. A change of the voters also
+ * counts as soon as it is logged. Truncating either kind of txn from the log undoes its effect.
  */
 import { assert } from '../base/assert.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -28,7 +28,7 @@ export class RegistryLog {
     this.#state = stateOf(base)
   }
 
-  /** Ids of all voters, ascending; `undefined` if those of the options apply. */
+  /** Ids of all voters, ascending; `undefined` if `ZabOptions.voterIds` applies. */
   get voterIds(): readonly number[] | undefined {
     return this.#state.voterIds
   }
@@ -38,7 +38,7 @@ export class RegistryLog {
     return this.#state.rows.has(replica)
   }
 
-  /** True if this incarnation of this database is the one that votes for its id, or a newer one. */
+  /** True if this database holds the vote of `replica`, and `incarnation` is the registered one or newer. */
   matches(replica: number, incarnation: Incarnation): boolean {
     const row = this.#state.rows.get(replica)
     if (row === undefined || row.databaseId !== incarnation.databaseId) return false
@@ -46,8 +46,8 @@ export class RegistryLog {
   }
 
   /**
-   * Returns the newest known incarnation of the voting database if `incarnation` is an older one, so belongs to an old
-   * copy; otherwise `undefined`.
+   * If `incarnation` belongs to an old copy of the database that votes for `replica`, returns the newest known
+   * incarnation of that database. Otherwise returns `undefined`.
    */
   newerThan(replica: number, incarnation: Incarnation): Incarnation | undefined {
     const row = this.#state.rows.get(replica)
@@ -76,7 +76,7 @@ export class RegistryLog {
     return this.#tail.some((each) => each.zxid > zxid && isVoterChange(each.change))
   }
 
-  /** The registry as of that position, or of the base if that is newer. */
+  /** The registry as of the zxid `asOf`. If `#base` is newer than `asOf`, the result equals `#base`. */
   snapshot(asOf: Zxid): Registry {
     return registryOf(Math.max(asOf, this.#base.asOf), this.#at(asOf))
   }
@@ -119,7 +119,7 @@ export class RegistryLog {
   }
 }
 
-/** Ids of all voters by a log from the disk, ascending; `undefined` if those of the options apply. */
+/** Ids of all voters according to a recovered log, ascending; `undefined` if `ZabOptions.voterIds` applies. */
 export function voterIdsOf({
   meta,
   entries,

@@ -24,12 +24,12 @@ export interface NewEpoch {
 
 /**
  * Starts the synchronization of a learner. The history of the epoch must be certain by now: a quorum has promised the
- * epoch, and no member of it has a more recent history than the leader.
+ * epoch, and no member of that quorum has a more recent history than the leader.
  */
 export function startSync<T>(zab: ZabMember<T>, learner: Learner, epoch: NewEpoch): void {
   const { history } = zab
   const asked = learner.history
-  assert(asked !== undefined, 'a learner tells its history first')
+  assert(asked !== undefined, 'a learner sends ACKEPOCH before it is synchronized')
   assert(learner.phase === 'epochAcked', 'a learner is synchronized once')
   const plan = planSync(history.epochEnds(), history.base, asked.epochEnds)
   const { link } = learner.link
@@ -82,7 +82,10 @@ export function sendHistory<T>(
   learner.phase = 'newLeaderSent'
 }
 
-/** Earlier releases cannot decode a list of voters. They need none if it is that of their options. */
+/**
+ * Omits `voterIds` for a member of an earlier release, which cannot decode that field, provided that the member is
+ * configured with the same list.
+ */
 function readableBy({ protocol, voterIds }: Member, registry: Registry): Registry {
   const isKnown =
     protocol < MEMBER_CHANGES_PROTOCOL && registry.voterIds?.join() === voterIds.join()
@@ -110,10 +113,10 @@ function planSync(
   const learnerBase = learnerEnds[0]
   assert(
     learnerLast !== undefined && learnerBase !== undefined,
-    'a learner names at least its base',
+    'a learner reports at least the base zxid of its log',
   )
   const from = sharedPoint(leaderEnds, learnerEnds)
-  // A learner cannot truncate its log below the base. What is below is in its snapshot, and so decided.
+  // A learner cannot truncate its log below the base. Older txns are decided, and exist only in its snapshot.
   if (from === undefined || from < leaderBase || from < learnerBase) return { kind: 'snap' }
   return { kind: 'diff', from, truncates: from < learnerLast }
 }
