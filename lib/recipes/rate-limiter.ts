@@ -62,6 +62,8 @@ export class RateLimiter {
   readonly #intervalMs: number
   #session: Session
   readonly #waiters: Waiter[] = []
+  /** The number of `tryAcquire` calls that wait for a batch. */
+  #trying = 0
   #isServing = false
   /** True if the running `#serve` loop has read the znode. The loop then sees each new interval when it begins. */
   #isFollowing = false
@@ -137,9 +139,18 @@ export class RateLimiter {
     const signal = signalOf(options)
     if (this.#waiters.length > 0) return false
     if (this.#useOne()) return true
-    // An abort needs no undo: the permits that `#take` gets remain available to later calls.
-    const taken = await abortable(this.#take(), signal, () => undefined)
-    return taken > 0 && this.#waiters.length === 0 && this.#useOne(true)
+    this.#trying += 1
+    try {
+      // Concurrent calls share a batch. Those for which it is too small take the next one.
+      for (;;) {
+        // An abort needs no undo: the permits that `#take` gets remain available to later calls.
+        const taken = await abortable(this.#take(), signal, () => undefined)
+        if (taken === 0 || this.#waiters.length > 0) return false
+        if (this.#useOne(true)) return true
+      }
+    } finally {
+      this.#trying -= 1
+    }
   }
 
   #abort(waiter: Waiter, reason: unknown): void {
@@ -238,7 +249,7 @@ export class RateLimiter {
     const isOver = this.#isOver(interval)
     const free = this.#limit - (isOver ? 0 : interval.taken)
     if (free <= 0) return 0
-    const wanted = Math.max(this.#waiters.length, isOver ? 0 : this.#taken, 1)
+    const wanted = Math.max(this.#waiters.length || this.#trying, isOver ? 0 : this.#taken, 1)
     const count = Math.min(free, wanted, Math.ceil(this.#limit / BATCHES))
     const { clock } = session
     const next = isOver

@@ -238,7 +238,12 @@ class Share {
         if (codeOf(error) === 'NODE_EXISTS' || endOf(session) !== undefined) return undefined
         if (codeOf(error) !== 'NO_NODE') throw error
       }
-      await createParents(session, path, undefined)
+      try {
+        await createParents(session, path, undefined)
+      } catch (error) {
+        if (endOf(session) !== undefined) return undefined
+        throw error
+      }
     }
   }
 }

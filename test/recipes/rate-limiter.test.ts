@@ -120,3 +120,11 @@ test('wrong arguments are refused with their names, and so is a znode with other
   t.like(error, { code: 'BAD_DATA' })
   t.regex(String(error), /\/other/)
 })
+
+test('concurrent calls of tryAcquire get permits as long as some are left', async (t) => {
+  const { sessions } = await scene(t)
+  const limiter = new RateLimiter(sessions[0], '/rate', OPTIONS)
+  const results = await Promise.all(Array.from({ length: LIMIT + 5 }, () => limiter.tryAcquire()))
+  t.is(results.filter(Boolean).length, LIMIT)
+  t.is(sessions[0].existsSync('/rate')?.version, 10, 'the calls share their writes')
+})

@@ -101,3 +101,17 @@ test('wrong arguments are refused, and so is another number of shards than in th
   t.like(other, { code: 'BAD_ARGUMENTS' })
   t.regex(String(other), /must be 10, as in the other processes, not 12/)
 })
+
+test('a process takes part again if its session expires while it creates the parent of the owners', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [session] = sessions
+  const createPath = session.createPath.bind(session)
+  let expiry: Promise<void> | undefined
+  session.createPath = async (path, ...rest) => {
+    if (path.endsWith('/owners')) await (expiry ??= world.expire(session))
+    return createPath(path, ...rest)
+  }
+  const part = takePart(session)
+  await world.until(() => sizes([part]) === '10', { timeout: 60_000 })
+  t.not(expiry, undefined)
+})
