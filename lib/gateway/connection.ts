@@ -85,7 +85,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.#progressAt = this.#since
     this.remoteAddress = plainAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
-    this.#cutter = new FrameCutter(host.report.options.frameBytesMax)
+    this.#cutter = new FrameCutter(Math.min(CONNECT_BYTES_MAX, host.report.options.frameBytesMax))
     this.#processor = new RequestProcessor(this)
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
@@ -322,10 +322,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   #greet(frame: Uint8Array): void {
-    if (frame.length > CONNECT_BYTES_MAX) {
-      this.refuse('FRAME_TOO_LARGE', `a connect request of ${frame.length} bytes`)
-      return
-    }
+    this.#cutter.frameBytesMax = this.gateway.options.frameBytesMax
     const asked = decodeConnectRequest(frame)
     this.#phase = 'opening'
     admit(asked, this.gateway, this).then(

@@ -24,7 +24,7 @@ export interface ConnectingClient extends RemoteClient {
 
 /** Thrown if the connection must be closed without an answer. The client then tries another server. */
 export class ConnectRefused extends Error {
-  override readonly name = 'SentAway'
+  override readonly name = 'ConnectRefused'
   readonly reason: CloseReason
 
   constructor(reason: CloseReason, message: string) {

@@ -55,8 +55,17 @@ function change(
   changing.session.request(next, (outcome) => {
     const code = outcome.kind === 'error' ? refusalOf(outcome.code) : undefined
     const isPassing = code === 'NEW_CONFIG_NO_QUORUM'
+    const highest = Math.max(...rest.map(({ remove }) => remove ?? 0))
     if (isPassing && next.add !== undefined && attempt < ATTEMPTS_MAX) {
       setTimeout(() => change([next, ...rest], changing, attempt + 1), PAUSE_MS).unref()
+    } else if (code === 'RECONFIG_DISABLED' && next.remove !== undefined && next.remove < highest) {
+      // A shared directory can remove only its highest voter. Other ensembles keep the client's order, because a dead
+      // voter may have to leave first.
+      const later = [
+        { ...NOTHING, remove: next.remove },
+        ...rest.filter(({ remove }) => remove !== highest),
+      ]
+      setImmediate(() => change([{ ...next, remove: highest }, ...later], changing, 1))
     } else if (outcome.kind === 'ok' && rest.length > 0) {
       setImmediate(() => change(rest, changing, 1))
     } else changing.answer(outcome, answerOf(changing.session, outcome))

@@ -171,3 +171,18 @@ test('a new session is closed if its client disconnected before the session was 
   )
   t.is(await raw.frame(), undefined)
 })
+
+test('a too long connect request is refused as soon as its length has arrived', async (t) => {
+  const gateway = await gatewayOver(t, new FakeSessions())
+  const raw = await stranger(t, gateway.port)
+  raw.write(Buffer.from([0, 0, 4, 1]))
+  t.is(await raw.frame(), undefined)
+  t.is(gateway.refusals()['FRAME_TOO_LARGE'], 1)
+})
+
+test('the report of a connection does not share its counters with the connection', async (t) => {
+  const gateway = await gatewayOver(t, new FakeSessions())
+  await client(t, gateway.port)
+  gateway.connections()[0]?.counters.reset()
+  t.is(gateway.connections()[0]?.counters.received, 1)
+})

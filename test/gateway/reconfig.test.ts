@@ -8,6 +8,7 @@ import { serve } from '../../lib/gateway/index.js'
 import { join } from '../../lib/session/join.js'
 import type { Session } from '../../lib/session/session.js'
 import { digestIdentity } from '../../lib/session/auth.js'
+import { temporaryDirectory } from '../system/support.js'
 import type { RawClient } from './raw-client.js'
 import { client, served } from './support.js'
 
@@ -110,4 +111,17 @@ test('a member with an address cannot be added to a shared directory', async (t)
   const raw = await client(t, port)
   await login(raw)
   t.is((await reconfig(raw, { joining: 'server.2=host:1:1:participant;1' })).err, -123)
+})
+
+test('the last voters of a shared directory can be named in any order to remove them', async (t) => {
+  const zk = await join({ dir: temporaryDirectory(t) })
+  t.teardown(() => zk.close())
+  await zk.replica.reconfigure({ size: 3 })
+  const superDigest = digestIdentity('super', 'admin').id
+  const gateway = await serve(zk.replica, { port: 0, superDigest })
+  t.teardown(() => gateway.close())
+  const raw = await client(t, gateway.port)
+  await login(raw)
+  t.is((await reconfig(raw, { leaving: '2,3' })).err, 0)
+  t.deepEqual(zk.replica.status().voters, [1])
 })
