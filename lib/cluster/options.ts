@@ -100,9 +100,10 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
 
 /** Removes flags such as `-e`, which contain a program themselves. So `node -e` can start workers that run a file. */
 function ownFlags(execArgv: readonly string[]): string[] {
-  const at = execArgv.findIndex((flag) => /^(-e|-p|-pe|--eval|--print)$/.test(flag))
-  const flags = at < 0 ? execArgv : execArgv.toSpliced(at, 2)
-  return flags.filter((flag) => !flag.startsWith('--input-type'))
+  return execArgv.filter((word, at) => {
+    const flag = word.startsWith('-') ? word.replace(/=.*/s, '') : execArgv[at - 1]
+    return !/^(-e|-p|-pe|--eval|--print|--input-type)$/.test(flag ?? '')
+  })
 }
 
 function checkExec(exec: unknown): string {
