@@ -17,9 +17,10 @@ export async function recoverMember(
   output: Output,
 ): Promise<ExitCode> {
   const dir = textOf(given, 'dir')
-  const [id] = idsOf('--id', textOf(given, 'id'))
-  if (dir === undefined || id === undefined) throw usageFailure('recover needs --dir and --id')
-  const lost = idsOf('--lost', textOf(given, 'lost'))
+  if (dir === undefined) throw usageFailure('recover needs --dir and --id')
+  const id = idOf(textOf(given, 'id') ?? '', '--id with one id, as in --id 1')
+  const words = (textOf(given, 'lost') ?? '').split(',')
+  const lost = words.map((word) => idOf(word, '--lost with ids, as in --lost 2,3'))
   const recovery = await recover(dir, id, lost)
   output.result(recovery, () => {
     const { clusterId, zxid, znodes, former } = recovery
@@ -35,9 +36,7 @@ export async function recoverMember(
   return EXIT.ok
 }
 
-function idsOf(option: string, text: string | undefined): number[] {
-  return (text ?? '').split(',').map((word) => {
-    if (/^\d{1,5}$/.test(word.trim())) return Number(word)
-    throw usageFailure(`recover needs ${option} with ids, as in ${option} 2,3`)
-  })
+function idOf(word: string, needed: string): number {
+  if (/^\d{1,5}$/.test(word.trim())) return Number(word)
+  throw usageFailure(`recover needs ${needed}`)
 }

@@ -1,4 +1,5 @@
 /** `vivarium top`: shows the members and the writes per second, again and again. */
+import { setTimeout as sleep } from 'node:timers/promises'
 import { epochOf } from '../protocol/zxid.js'
 import { isSet, textOf } from './command.js'
 import type { Given } from './command.js'
@@ -32,7 +33,7 @@ export async function top(given: Given, output: Output): Promise<ExitCode> {
     const isOnce = output.isJson || isSet(given, 'once') || !process.stdout.isTTY
     let before = await sampleOf(source)
     while (!interruption.signal.aborted) {
-      await pause(intervalMs, interruption.signal)
+      await sleep(intervalMs, undefined, { signal: interruption.signal }).catch(() => undefined)
       const now = await sampleOf(source)
       const writesPerSecond = rateOf(before, now)
       const { members } = now
@@ -85,11 +86,4 @@ function rateOf(before: Sample, now: Sample): number | null {
   if (from === undefined || to === undefined) return null
   if (epochOf(from) !== epochOf(to)) return null
   return Math.round(((to - from) * 1000) / (now.at - before.at))
-}
-
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(resolve, ms)
-    signal.addEventListener('abort', () => (clearTimeout(timer), resolve()), { once: true })
-  })
 }

@@ -82,9 +82,9 @@ const KNOWN: ReadonlySet<string> = new Set([
 /** Explanations for some of the keys that are ignored. */
 const EXPLAINED: Readonly<Record<string, string>> = {
   dataLogDir: 'the log is part of the database in dataDir',
-  'admin.enableServer': 'there is no HTTP server',
+  'admin.enableServer': 'the HTTP server is started by --admin-port',
   'audit.enable': 'there is no audit log',
-  peerType: 'every member votes',
+  peerType: 'a member observes if its server line has :observer',
   reconfigEnabled: 'the superuser may always change the members',
   skipACL: 'access control lists always hold',
   superUser: 'the superuser is set by DigestAuthenticationProvider.superDigest',

@@ -146,3 +146,16 @@ test('the number of voters of a shared directory changes over the directory and 
     t.is((await vivarium(['member', ...words, '--dir', dir])).code, 2)
   t.regex((await vivarium(['member', 'remove', '1', '--dir', dir])).stderr, /needs --connect/)
 })
+
+test('recover refuses more than one survivor', async (t) => {
+  const { stderr } = await vivarium([
+    'recover',
+    '--dir',
+    temporaryDirectory(t),
+    '--id',
+    '1,2',
+    '--lost',
+    '3',
+  ])
+  t.regex(stderr, /--id with one id/)
+})
