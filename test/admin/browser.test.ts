@@ -29,6 +29,12 @@ inChromium('in Chromium users’ text stays text, and the page writes what is ty
   t.is(await page.until('document.title'), `/${name} – Vivarium`)
   t.true(await page.until('document.querySelectorAll("main img, main script").length === 0'))
 
+  // The skip link moves the focus and keeps the view.
+  await page.until(
+    '(document.querySelector(".skip").click(), document.activeElement.id === "main")',
+  )
+  t.regex(String(await page.until('location.hash')), /^#znodes/)
+
   const press = (text: string): string =>
     `[...document.querySelectorAll('button')].some((one) => one.textContent === '${text}' && (one.click(), true))`
   await page.until(press('Change data'))

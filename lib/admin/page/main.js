@@ -192,6 +192,12 @@ document.addEventListener('visibilitychange', () => {
   if (!document.hidden) void refresh()
 })
 
+// The hash selects the view, so the skip link must not change it.
+document.querySelector('.skip').addEventListener('click', (event) => {
+  event.preventDefault()
+  main.focus()
+})
+
 addEventListener('hashchange', () => {
   open()
   scrollTo(0, 0)
