@@ -51,6 +51,8 @@ export class BackupWriter {
   readonly #path: string
   readonly #temporary: string
   readonly #file: number
+  /** The descriptor is closed only once, because another file may get its number afterwards. */
+  #isOpen = true
   #size = 0
   /** Received bytes of a frame that is not complete yet. */
   #rest: Uint8Array[] = []
@@ -101,6 +103,7 @@ export class BackupWriter {
     }
     try {
       await syncAsync(this.#file)
+      this.#isOpen = false
       await closeAsync(this.#file)
       renameSync(this.#temporary, this.#path)
       syncDirectory(this.#path)
@@ -113,10 +116,11 @@ export class BackupWriter {
   /** Deletes the unfinished file. */
   discard(): void {
     try {
-      closeSync(this.#file)
+      if (this.#isOpen) closeSync(this.#file)
     } catch {
-      // The file is closed already.
+      // The content of the file is not needed.
     }
+    this.#isOpen = false
     rmSync(this.#temporary, { force: true })
   }
 
@@ -154,7 +158,11 @@ export class BackupWriter {
   async #begin(): Promise<void> {
     this.#place = 0
     this.#size = 0
-    await truncateAsync(this.#file, 0)
+    try {
+      await truncateAsync(this.#file, 0)
+    } catch (error) {
+      throw storageErrorOf(this.#path, error)
+    }
     await this.#write(MAGIC)
   }
 
