@@ -74,9 +74,12 @@ export class Acceptor {
   accept(socket: Socket): void {
     const { pendingMax, timeoutMs } = this.#options
     const key = keyOf(socket)
-    const [oldest] = this.#pending.values()
+    const [oldest] = this.#pending
     if (oldest !== undefined && this.#pending.size >= pendingMax) {
-      this.#fail(oldest.socket, `more than ${pendingMax} TLS handshakes are unfinished`)
+      const [oldestKey, { socket: evicted }] = oldest
+      // The entry is removed now, because more connections may arrive before the socket emits 'close'.
+      this.#finish(oldestKey)
+      this.#fail(evicted, `more than ${pendingMax} TLS handshakes are unfinished`)
     }
     const timer = setTimeout(() => {
       this.#fail(socket, 'the TLS handshake took too long')
