@@ -44,7 +44,8 @@ const TEMPORARY: ReadonlySet<string> = new Set([
 /** The target sizes of the `resize` calls in progress, per replica thread. `thread.grow` gets the largest size. */
 const wantedSizes = new WeakMap<object, number[]>()
 
-type Change = (body: ReconfigureOperation) => Promise<readonly Voter[]>
+/** Without a body, it only reads the present list of voters. */
+type Change = (body?: ReconfigureOperation) => Promise<readonly Voter[]>
 
 /**
  * @throws TypeError (`BAD_ARGUMENTS`) for wrong options; ZooKeeperError if a change is still refused after the timeout.
@@ -91,12 +92,14 @@ async function resize(
       "reconfigure: 'size' is for a shared directory: add and remove members by their ids"
     throw new ZooKeeperError('RECONFIG_DISABLED', message)
   }
-  let voters: readonly Voter[] = replica.status().voters.map((id) => ({ id, address: '' }))
   const wanted = wantedSizes.get(thread) ?? []
   wantedSizes.set(thread, wanted)
   wanted.push(size)
   thread.grow(Math.max(...wanted))
   try {
+    let voters = await change()
+    // The list is empty until the voters first change. Until then the status cannot be outdated.
+    if (voters.length === 0) voters = replica.status().voters.map((id) => ({ id, address: '' }))
     while (voters.length !== size) {
       const last = voters.length
       const isGrowing = last < size
@@ -161,10 +164,10 @@ function voterOf(id: number, given: unknown): ListedVoter {
   return { id, address, client }
 }
 
-/** Requests one change. Resolves with the voters after it. */
+/** Requests one change, if it is given. Resolves with the voters after it. */
 function ask(
   replica: ReplicaHandle,
-  change: ReconfigureOperation,
+  change: ReconfigureOperation | undefined,
   signal: AbortSignal | undefined,
 ): Promise<readonly Voter[]> {
   const answer = new Deferred<readonly Voter[]>(signal, (reason) => answer.reject(reason))
@@ -175,6 +178,11 @@ function ask(
   const request = (session: RemoteSession): void => {
     const close = (): void => session.request({ kind: 'closeSession' }, () => undefined)
     if (!answer.isOpen) return close()
+    if (change === undefined) {
+      // Opening the session was a txn, so all earlier changes are applied here.
+      answer.resolve(decodeVoterList(session.data(CONFIG_PATH).data))
+      return close()
+    }
     session.request(change, (outcome) => {
       if (outcome.kind === 'error') answer.reject(requestError(change, outcome, (path) => path))
       // This code runs while the txn of the change is applied, so it reads the list that this txn has written.

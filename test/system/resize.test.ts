@@ -1,8 +1,10 @@
 /** The `size` of a shared directory changes while its processes go on. */
+import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { backup, restore } from '../../lib/admin/index.js'
 import { join } from '../../lib/index.js'
+import { COMMAND } from '../cli/support.js'
 import { Remote, agreed } from './remote.js'
 import { codeOf, eventually, temporaryDirectory } from './support.js'
 
@@ -114,3 +116,18 @@ test.serial('a restored directory refuses a wrong size, and then opens with its 
   t.teardown(() => restored.close())
   t.truthy(restored.existsSync('/kept'))
 })
+
+test.serial(
+  'the size is changed also if this process has not heard of the latest change yet',
+  async (t) => {
+    const dir = temporaryDirectory(t)
+    const zk = await join({ dir })
+    t.teardown(() => zk.close())
+    await zk.replica.reconfigure({ size: 2 })
+    // This thread is blocked during the command, so its status still has two voters.
+    execFileSync(process.execPath, [COMMAND, 'member', 'size', '1', '--dir', dir])
+    await zk.replica.reconfigure({ size: 2 })
+    await zk.sync()
+    t.deepEqual(zk.replica.status().voters, [1, 2])
+  },
+)
