@@ -82,6 +82,16 @@ export function markComplete(
   syncDirectory(join(dir, FILE))
 }
 
+/** Returns a function that puts the file back as it is now. */
+export function saveEnsembleFile(dir: string): () => void {
+  const found = read(dir)
+  return () => {
+    if (found === undefined) rmSync(join(dir, FILE), { force: true })
+    else write(dir, formatted(found), renameSync)
+    syncDirectory(join(dir, FILE))
+  }
+}
+
 /** Returns the ids of the replicas whose databases may be incomplete. */
 export function incompleteIn(dir: string): readonly number[] {
   try {

@@ -10,14 +10,18 @@ import {
   readdirSync,
   renameSync,
   rmSync,
+  rmdirSync,
   statSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { reasonOf } from '../base/kind.js'
 import type { Backup } from '../host/backup.js'
 import {
+  incompleteIn,
   isInhabited,
   markComplete,
   markIncomplete,
+  saveEnsembleFile,
   sizeOf,
   sizesOf,
 } from '../host/ensemble-file.js'
@@ -48,7 +52,8 @@ const DATABASE = /^\d+\./
  * @param id  Id of the surviving voter.
  * @param lost  Ids of the voters that are lost for good. They must be a majority and cannot contain `id`.
  * @throws ZooKeeperError SLOT_TAKEN if a living process uses the directory; BAD_ARGUMENTS if a majority is left; and
- *   all errors of `backup` and `restore`. After an error the directory is unchanged.
+ *   all errors of `backup` and `restore`. After an error the directory is unchanged, unless the old files cannot be
+ *   moved back. Then no replica starts in it, and the error (STORAGE) names their folder.
  */
 export async function recover(dir: string, id: number, lost: readonly number[]): Promise<Recovery> {
   const found = (await inspect(dir, { id })).find((each) => each.id === id)
@@ -74,15 +79,37 @@ export async function recover(dir: string, id: number, lost: readonly number[]):
 function exchange(dir: string, fresh: string, id: number, voter: number): string {
   for (const name of databaseFilesIn(fresh))
     copyPermissions(join(dir, `${id}.db`), join(fresh, name))
-  const former = mkdtempSync(join(dir, 'before-recovery-'))
   const sizes = sizesOf(dir)
-  // This mark prevents a replica from starting with an empty database if this process is killed now.
-  markIncomplete(dir, [voter])
-  for (const name of databaseFilesIn(dir)) renameSync(join(dir, name), join(former, name))
-  for (const name of databaseFilesIn(fresh)) renameSync(join(fresh, name), join(dir, name))
-  // Processes may still be configured with a `size` from before the recovery. Recording those sizes lets them join.
-  const formerSizes = sizes.filter((size) => size !== 1)
-  markComplete(dir, sizes.length > 0 ? 1 : undefined, formerSizes)
+  const putFileBack = saveEnsembleFile(dir)
+  const former = mkdtempSync(join(dir, 'before-recovery-'))
+  const undos: (() => void)[] = []
+  const move = (from: string, to: string): void => {
+    for (const name of databaseFilesIn(from)) {
+      renameSync(join(from, name), join(to, name))
+      undos.unshift(() => renameSync(join(to, name), join(from, name)))
+    }
+  }
+  try {
+    // This mark prevents a replica from starting with an empty database if this process is killed now.
+    markIncomplete(dir, [voter])
+    move(dir, former)
+    move(fresh, dir)
+    // Processes may still be configured with a `size` from before the recovery. Recording those sizes lets them join.
+    const formerSizes = sizes.filter((size) => size !== 1)
+    markComplete(dir, sizes.length > 0 ? 1 : undefined, formerSizes)
+  } catch (error) {
+    try {
+      // `markComplete` may have failed after it removed the mark.
+      if (undos.length > 0 && incompleteIn(dir).length === 0) markIncomplete(dir, [voter])
+      for (const undo of undos) undo()
+      putFileBack()
+      rmdirSync(former)
+    } catch (cause) {
+      const message = `the recovery failed (${reasonOf(error)}) and cannot be undone: old files that ${dir} lacks are in ${former}`
+      throw new ZooKeeperError('STORAGE', message, { cause })
+    }
+    throw error
+  }
   return former
 }
 

@@ -187,3 +187,26 @@ test('the damaged database of a member that was left alone is refused and not ch
   damage(dir!, 1)
   t.is(await codeOf(join(ground.optionsOf(1, [1]))), 'DAMAGED')
 })
+
+test.serial('a recovery that cannot move a file leaves the directory unchanged', async (t) => {
+  const ground = place(t)
+  const members = await grown(t, ground)
+  await Promise.all(members.map((member) => member.close()))
+  const dir = joinPath(ground.dir, '2')
+  const names = fs.readdirSync(dir)
+  const { renameSync } = fs
+  fs.renameSync = (from, to) => {
+    if (String(from).includes('recovering-') && to === joinPath(dir, '2.db'))
+      throw new Error('no room')
+    renameSync(from, to)
+  }
+  syncBuiltinESMExports()
+  try {
+    await t.throwsAsync(recover(dir, 2, [1, 3]), { message: /no room/ })
+  } finally {
+    fs.renameSync = renameSync
+    syncBuiltinESMExports()
+  }
+  t.deepEqual(fs.readdirSync(dir), names)
+  t.is((await recover(dir, 2, [1, 3])).znodes, 5)
+})
