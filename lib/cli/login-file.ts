@@ -116,7 +116,7 @@ function tokensOf(text: string): Token[] {
   for (let at = text.startsWith('\ufeff') ? 1 : 0; at < text.length; at = TOKEN.lastIndex) {
     TOKEN.lastIndex = at
     const match = TOKEN.exec(text)
-    if (match === null) throw usageFailure(`line ${line}: it cannot be read from here on`)
+    if (match === null) throw usageFailure(`line ${line}: invalid syntax`)
     const quotedText = match[1] ?? match[2]
     const plain = match[3] ?? match[4]
     if (quotedText !== undefined) tokens.push({ text: unescaped(quotedText), isQuoted: true, line })

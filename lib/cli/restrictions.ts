@@ -103,7 +103,8 @@ function objectionTo({ key, value }: Property): string | undefined {
   // which the key has as a Java system property.
   const name = key.replaceAll(/\p{Cf}/gu, '').replace(/^zookeeper\./i, '')
   const honoured = HONOURED.find((each) => each.toLowerCase() === name.toLowerCase())
-  if (honoured !== undefined) return honoured === key ? undefined : `it is written ${honoured}`
+  if (honoured !== undefined)
+    return honoured === key ? undefined : `the correct spelling is ${honoured}`
   const rule = RULES.find(({ keys }) => keys.test(name))
   if (rule === undefined || value === '') return undefined
   return (rule.kept ?? OFF).test(value) ? undefined : rule.why

@@ -104,7 +104,7 @@ function dataIn(place: string, data: unknown, base64: unknown): Uint8Array | und
   if (data !== undefined && base64 !== undefined) throw bad(place, 'both "data" and "base64"')
   const given = base64 ?? data
   if (given === undefined) return undefined
-  if (typeof given !== 'string') throw bad(place, 'data is a text in quotes')
+  if (typeof given !== 'string') throw bad(place, 'the data must be a string')
   const bytes = Buffer.from(given, base64 === undefined ? 'utf8' : 'base64')
   if (base64 !== undefined && bytes.toString('base64') !== given) throw bad(place, 'wrong base64')
   try {

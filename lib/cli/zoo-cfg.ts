@@ -263,7 +263,8 @@ function warningsOf(properties: readonly Property[]): string[] {
   return Array.from(ignored.values(), (property) => {
     const { key, line } = property
     const meant = [...KNOWN].find((known) => known.toLowerCase() === key.toLowerCase())
-    if (meant !== undefined) return `${quoted(property)} is ignored: it is written ${meant}`
+    if (meant !== undefined)
+      return `${quoted(property)} is ignored: the correct spelling is ${meant}`
     const why = EXPLAINED[key]
     return `line ${line}: ${key} is ignored${why === undefined ? '' : `: ${why}`}`
   })

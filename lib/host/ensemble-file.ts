@@ -236,7 +236,7 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
   if (ids[0] !== undefined && !ids.includes('1')) {
     throw new StorageError(
       'FOREIGN_REPLICA',
-      `${dir} belongs to member ${ids[0]} of a list of peers: only that of member 1 can be shared without \`peers\``,
+      `${dir} belongs to member ${ids[0]} of a list of peers: only the directory of member 1 can be shared without \`peers\``,
     )
   }
   try {

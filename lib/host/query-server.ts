@@ -124,7 +124,9 @@ export class QueryServer {
     const tree = this.#host.state
     if (query.ask === 'status') {
       const status = this.#status()
-      return status === undefined ? { error: 'the replica loads its disk' } : { status }
+      return status === undefined
+        ? { error: 'the replica is still loading its database' }
+        : { status }
     }
     if (tree === undefined) return { error: 'the replica has no state yet' }
     if (query.ask === 'backup') return { backup: true }

@@ -143,7 +143,7 @@ export class ConfigSet {
    */
   #warnIfAbandoned(): void {
     if (this.#names().length === 0 || this.#isThere(this.#at(WRITING))) return
-    const message = `the values at ${this.path} are incomplete: waiting for ${this.#at(READY)}, which their writer creates, or replace()`
+    const message = `the values at ${this.path} are incomplete: waiting for ${this.#at(READY)}; if the writing process has died, call replace()`
     process.emitWarning(message, { type: 'VivariumWarning' })
   }
 

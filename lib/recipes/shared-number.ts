@@ -76,7 +76,7 @@ export async function addThroughQueue(
 }
 
 export function unsafe(value: number, n: number): Error {
-  return badArguments(`the sum of ${value} and ${n} is no safe integer`)
+  return badArguments(`the sum of ${value} and ${n} is not a safe integer`)
 }
 
 async function add(tally: SharedNumber, n: number): Promise<number | undefined> {

@@ -282,7 +282,7 @@ export class Ensemble {
   #start(id: number): void {
     const process = this.#world.start(this.#world.machine(id))
     const [viewHost] = process.views
-    if (viewHost === undefined) throw new Error('a process has a View')
+    if (viewHost === undefined) throw new Error('the process has no View')
     const replica = new InMemoryReplica(process, viewHost, {
       wake: () => this.#flow.wake(),
       opening: (timeoutMs) => {

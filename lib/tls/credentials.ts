@@ -188,7 +188,7 @@ function checkCertificate(block: string): void {
   try {
     new X509Certificate(block)
   } catch (error) {
-    const message = `option 'tls.ca' contains something else than certificates: ${reasonOf(error)}`
+    const message = `option 'tls.ca' contains something other than certificates: ${reasonOf(error)}`
     throw new Error(message, { cause: error })
   }
 }

@@ -30,7 +30,7 @@ const WRONG: readonly (readonly [string, RegExp])[] = [
     /^line 2: com\.sun\.\S+Krb5LoginModule: only /,
   ],
   [`Server { ${MODULE} required\n user_a "secret"; };`, /^line 2: expected =$/],
-  [`Server { ${MODULE} required\n user_a="secret };`, /^line 2: it cannot be read/],
+  [`Server { ${MODULE} required\n user_a="secret };`, /^line 2: invalid syntax/],
   [`Server { ${MODULE} required user_a="secret"; }`, /expected ;$/],
   [`Server { ${MODULE} required user_a=\n; };`, /^line 2: user_a has no value$/],
   [`Server { ${MODULE} required\n user_a="\${secret}"; };`, /^line 2: user_a: /],

@@ -26,7 +26,7 @@ const BAD: readonly [string, RegExp][] = [
   ['{"path":"a"}', /^f:2: path "a"/],
   ['{"path":"/first"}', /^f:2: \/first is also in f:1/],
   ['{"path":"/a","date":""}', /^f:2: unknown field "date"/],
-  ['{"path":"/a","data":1}', /^f:2: data is a text/],
+  ['{"path":"/a","data":1}', /^f:2: the data must be a string/],
   ['{"path":"/a","base64":"a"}', /^f:2: wrong base64/],
   ['{"path":"/a","data":"","base64":""}', /^f:2: both/],
   ['{"path":"/a","acl":["world:anyone:x"]}', /^f:2: "acl"/],

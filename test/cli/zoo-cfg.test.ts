@@ -252,8 +252,8 @@ test('there is one warning for each key without an effect', (t) => {
 
 test('a key with wrong upper or lower case is ignored, and the warning names the right one', (t) => {
   t.deepEqual(parse(`${BASE}jute.maxBuffer=4194304\nTickTime=100`).warnings, [
-    'line 3: jute.maxBuffer=4194304 is ignored: it is written jute.maxbuffer',
-    'line 4: TickTime=100 is ignored: it is written tickTime',
+    'line 3: jute.maxBuffer=4194304 is ignored: the correct spelling is jute.maxbuffer',
+    'line 4: TickTime=100 is ignored: the correct spelling is tickTime',
   ])
 })
 

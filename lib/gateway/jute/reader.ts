@@ -106,7 +106,7 @@ export class JuteReader {
   #length(): number | undefined {
     const length = this.int()
     if (length === -1) return undefined
-    if (length < 0) throw new JuteError('BAD_LENGTH', `a length of ${length}`)
+    if (length < 0) throw new JuteError('BAD_LENGTH', `invalid field length ${length}`)
     return length
   }
 
