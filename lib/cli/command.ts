@@ -128,3 +128,7 @@ function optionText(name: string, { short, value }: OptionSpec): string {
 export function indented(text: string): string {
   return text.replaceAll(/^(?=.)/gm, '  ')
 }
+
+export async function standardInput(): Promise<Uint8Array> {
+  return Buffer.concat(await process.stdin.toArray())
+}

@@ -5,8 +5,9 @@ import { CREATE_FLAGS } from '../gateway/jute/opcodes.js'
 import type { WireAcl } from '../gateway/jute/records.js'
 import { digestIdentity } from '../session/auth.js'
 import { aclTexts } from './acl-text.js'
-import { isSet, textOf } from './command.js'
+import { isSet, standardInput, textOf } from './command.js'
 import type { Given } from './command.js'
+import { underChroot } from './connect-string.js'
 import { joinDirectory } from './directory-session.js'
 import { EXIT, Failure, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
@@ -94,7 +95,7 @@ async function stepsFor(
   const steps: Step[] = []
   const known = new Set<string>()
   for (const some of chunksOf(wanted)) {
-    const paths = some.map(({ path }) => below(root, path))
+    const paths = some.map(({ path }) => underChroot(root === '/' ? '' : root, path))
     const found = await Promise.all(paths.map((path) => unlessMissing(reader, path)))
     for (const [index, znode] of some.entries()) {
       const path = paths[index] ?? root
@@ -140,11 +141,6 @@ function changes({ data, acl }: WantedZnode, there: Found, path: string): readon
   return steps
 }
 
-function below(root: string, path: string): string {
-  if (root === '/') return path
-  return path === '/' ? root : root + path
-}
-
 function* chunksOf<T>(items: readonly T[]): Generator<readonly T[]> {
   for (let at = 0; at < items.length; at += REQUESTS_AT_ONCE) {
     yield items.slice(at, at + REQUESTS_AT_ONCE)
@@ -157,12 +153,6 @@ function readInput(file: string): Uint8Array {
   } catch (error) {
     throw new Failure(EXIT.usage, 'BAD_ARGUMENTS', failureOf(error).message, error)
   }
-}
-
-async function standardInput(): Promise<Uint8Array> {
-  const chunks: Buffer[] = []
-  for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk as Uint8Array))
-  return Buffer.concat(chunks)
 }
 
 /** Writes znodes. The calls take effect in their order. */

@@ -7,6 +7,7 @@ import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
 import { integerOf } from './serve-plan.js'
 import { fields, table } from './table.js'
+import { hexText } from './znode-text.js'
 
 export async function inspect(given: Given, output: Output): Promise<ExitCode> {
   const dir = textOf(given, 'dir')
@@ -65,13 +66,13 @@ function generalFields(
     ['damaged file', found.damagedPath],
     ['log', log === undefined ? undefined : logText(log)],
     ['log bytes', log?.bytes],
-    ['log trimmed to', log === undefined || log.base === 0 ? undefined : zxidText(log.base)],
+    ['log trimmed to', log === undefined || log.base === 0 ? undefined : hexText(log.base)],
   ]
 }
 
 function logText({ first, last, count }: NonNullable<DatabaseInspection['log']>): string {
   if (first === undefined || last === undefined) return 'empty'
-  return `${zxidText(first)} … ${zxidText(last)}, ${count} txns`
+  return `${hexText(first)} … ${hexText(last)}, ${count} txns`
 }
 
 function snapshotTable({ snapshots = [] }: DatabaseInspection): string {
@@ -79,19 +80,11 @@ function snapshotTable({ snapshots = [] }: DatabaseInspection): string {
   const rows = snapshots.map(({ number, isComplete, isCurrent, start, end, ...rest }) => [
     number,
     isCurrent ? 'current' : isComplete ? 'old' : 'unfinished',
-    start === undefined ? '-' : zxidText(start),
-    end === undefined ? '-' : zxidText(end),
+    start === undefined ? '-' : hexText(start),
+    end === undefined ? '-' : hexText(end),
     rest.znodes,
     rest.sessions,
     rest.bytes,
   ])
   return table(titles, rows)
-}
-
-/**
- * Formats a zxid in hexadecimal, like ZooKeeper's tools. The upper half of the number is the epoch, the lower half the
- * counter.
- */
-function zxidText(zxid: number): string {
-  return `0x${zxid.toString(16)}`
 }

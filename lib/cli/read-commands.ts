@@ -1,5 +1,6 @@
 /** `vivarium ls`, `get` and `stat`. */
 import type { WireStat } from '../gateway/jute/records.js'
+import { joinPath } from '../protocol/path.js'
 import { isSet, textOf } from './command.js'
 import type { Given } from './command.js'
 import { EXIT, failureOf } from './failure.js'
@@ -67,15 +68,15 @@ function listTable(rows: readonly Listed[]): string {
 
 async function* list(reader: ZnodeReader, path: string, withStat: boolean): AsyncGenerator<Listed> {
   const { children } = await reader.children(path)
-  const sorted = [...children].sort(byCodePoint)
+  const sorted = [...children].sort()
   for (const names of chunks(sorted)) {
     const stats = withStat
-      ? await Promise.all(names.map((name) => unlessGone(reader.stat(below(path, name)))))
+      ? await Promise.all(names.map((name) => unlessGone(reader.stat(joinPath(path, name)))))
       : []
     for (const [index, name] of names.entries()) {
       const stat = stats[index]
       if (withStat && stat === undefined) continue
-      yield { path: below(path, name), shown: name, stat }
+      yield { path: joinPath(path, name), shown: name, stat }
     }
   }
 }
@@ -103,8 +104,8 @@ async function* walkBelow(
   onHidden: ((path: string) => void) | undefined,
 ): AsyncGenerator<Listed> {
   yield { path, shown: path, stat }
-  for (const names of chunks([...children].sort(byCodePoint))) {
-    const paths = names.map((name) => below(path, name))
+  for (const names of chunks([...children].sort())) {
+    const paths = names.map((name) => joinPath(path, name))
     const found = await Promise.all(
       paths.map((each) => unlessGone(reader.children(each), onHidden && (() => onHidden(each)))),
     )
@@ -129,14 +130,6 @@ async function unlessGone<T>(read: Promise<T>, onHidden?: () => void): Promise<T
 
 function* chunks(names: readonly string[]): Generator<readonly string[]> {
   for (let at = 0; at < names.length; at += READS_AT_ONCE) yield names.slice(at, at + READS_AT_ONCE)
-}
-
-function below(path: string, name: string): string {
-  return path === '/' ? `/${name}` : `${path}/${name}`
-}
-
-function byCodePoint(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }
 
 export async function get(

@@ -1,6 +1,6 @@
 /** `vivarium top`: shows the members and the writes per second, again and again. */
-import { setTimeout as sleep } from 'node:timers/promises'
 import { epochOf } from '../protocol/zxid.js'
+import { onAbort } from '../session/abort.js'
 import { isSet, textOf } from './command.js'
 import type { Given } from './command.js'
 import { Interruption } from './interruption.js'
@@ -33,7 +33,7 @@ export async function top(given: Given, output: Output): Promise<ExitCode> {
     const isOnce = output.isJson || isSet(given, 'once') || !process.stdout.isTTY
     let before = await sampleOf(source)
     while (!interruption.signal.aborted) {
-      await sleep(intervalMs, undefined, { signal: interruption.signal }).catch(() => undefined)
+      await pause(intervalMs, interruption.signal)
       const now = await sampleOf(source)
       const writesPerSecond = rateOf(before, now)
       const { members } = now
@@ -86,4 +86,16 @@ function rateOf(before: Sample, now: Sample): number | null {
   if (from === undefined || to === undefined) return null
   if (epochOf(from) !== epochOf(to)) return null
   return Math.round(((to - from) * 1000) / (now.at - before.at))
+}
+
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer)
+      stop()
+      resolve()
+    }
+    const timer = setTimeout(end, ms)
+    const stop = onAbort(signal, end)
+  })
 }

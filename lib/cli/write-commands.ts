@@ -3,7 +3,7 @@ import { CREATE_FLAGS } from '../gateway/jute/opcodes.js'
 import type { WireAcl } from '../gateway/jute/records.js'
 import { OPEN_ACL_TEXT, parseAcl } from './acl-text.js'
 import type { ZooKeeperClient } from './client.js'
-import { isSet, textOf } from './command.js'
+import { isSet, standardInput, textOf } from './command.js'
 import type { Given } from './command.js'
 import { Interruption } from './interruption.js'
 import { EXIT, failureOf, usageFailure } from './failure.js'
@@ -168,8 +168,5 @@ function versionOf(given: Given): number {
 
 /** Returns the data of an argument: its text, or all of standard input for `-`. */
 async function dataOf(text: string): Promise<Uint8Array> {
-  if (text !== '-') return Buffer.from(text)
-  const chunks: Buffer[] = []
-  for await (const chunk of process.stdin) chunks.push(Buffer.from(chunk as Uint8Array))
-  return Buffer.concat(chunks)
+  return text === '-' ? standardInput() : Buffer.from(text)
 }

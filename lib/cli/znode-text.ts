@@ -17,14 +17,12 @@ export function encodingOf(text: string | undefined): DataEncoding {
 }
 
 /**
- * Formats data as text. Use `raw` only for standard output.
+ * Formats data as text.
  *
  * @throws Failure if the encoding is `utf8` and the data is not valid UTF-8.
  */
-export function dataText(data: Uint8Array, encoding: DataEncoding): string {
-  if (encoding !== 'utf8') {
-    return Buffer.from(data).toString(encoding === 'raw' ? 'latin1' : encoding)
-  }
+export function dataText(data: Uint8Array, encoding: Exclude<DataEncoding, 'raw'>): string {
+  if (encoding !== 'utf8') return Buffer.from(data).toString(encoding)
   try {
     return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(data)
   } catch (error) {

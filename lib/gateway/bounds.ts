@@ -8,8 +8,6 @@ import { REQUEST_BYTES_MAX } from '../base/limits.js'
 const KIB = 1024
 const MIB = 1024 * KIB
 
-/** The default limit for one frame in bytes: ZooKeeper's `jute.maxbuffer`. */
-export const FRAME_BYTES_DEFAULT = 0xf_ffff
 /**
  * The greatest limit that can be set for one frame in bytes. A frame contains the data and paths of one request. Nearly
  * all of it may be the data of one znode.

@@ -46,7 +46,7 @@ export class Gateway {
       report: this.#report(),
       now: () => performance.now(),
       refused: (reason) => this.#count(reason),
-      closed: (connection) => this.#forget(connection),
+      closed: (connection) => this.#connections.delete(connection),
     }
     this.#acceptor = this.#createAcceptor()
     this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket))
@@ -161,10 +161,6 @@ export class Gateway {
     const rest = (this.#perAddress.get(address) ?? 1) - 1
     if (rest === 0) this.#perAddress.delete(address)
     else this.#perAddress.set(address, rest)
-  }
-
-  #forget(connection: Connection): void {
-    this.#connections.delete(connection)
   }
 
   #count(reason: CloseReason): void {

@@ -4,7 +4,8 @@ import { reasonOf } from '../base/kind.js'
 import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from '../session/lease.js'
 import { checkTls } from '../tls/credentials.js'
 import type { CheckedTls, TlsOptions } from '../tls/credentials.js'
-import { FRAME_BYTES_DEFAULT, FRAME_BYTES_LIMIT } from './bounds.js'
+import { FRAME_BYTES_LIMIT } from './bounds.js'
+import { FRAME_BYTES_MAX_DEFAULT } from './jute/frames.js'
 import { isKnownWord, isWord, WORDS } from './words.js'
 import type { Word } from './words.js'
 
@@ -103,7 +104,11 @@ export function checkOptions(options: GatewayOptions = {}): CheckedOptions {
   integer('minSessionTimeout', least, 1, Number.MAX_SAFE_INTEGER)
   integer('maxSessionTimeout', most, 1, Number.MAX_SAFE_INTEGER)
   if (least > most) throw bad('minSessionTimeout must not be above maxSessionTimeout')
-  const { maxClientConnections = 60, frameBytesMax = FRAME_BYTES_DEFAULT, superDigest } = options
+  const {
+    maxClientConnections = 60,
+    frameBytesMax = FRAME_BYTES_MAX_DEFAULT,
+    superDigest,
+  } = options
   return {
     port: integer('port', options.port ?? 2181, 0, 65_535),
     host: text('host', options.host ?? '127.0.0.1'),

@@ -5,7 +5,6 @@ import type { WatchEvent, WatchKind } from '../protocol/watch-event.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { RemoteSession } from '../session/remote.js'
 import { catchUp } from './catch-up.js'
-import type { Long } from './jute/long.js'
 import { ADD_WATCH_MODE, WATCHER_TYPE, WIRE_ERROR } from './jute/opcodes.js'
 import type {
   AddWatchRequest,
@@ -80,7 +79,8 @@ function setWatches(
 ): Answer {
   const isNewer = request.kind === 'setWatches2'
   const lists = {
-    relativeZxid: numberOf(request.relativeZxid),
+    // A value above 2^53 loses precision, but stays greater than all zxids of this ensemble.
+    relativeZxid: Number(request.relativeZxid),
     data: request.dataWatches,
     exist: request.existWatches,
     child: request.childWatches,
@@ -94,12 +94,4 @@ function setWatches(
     )
   }
   return DONE
-}
-
-/**
- * Converts a client's 64-bit zxid to a number. A value above 2^53 loses precision. That is harmless: the result is only
- * compared with this ensemble's zxids, which are all smaller.
- */
-function numberOf(value: Long): number {
-  return typeof value === 'number' ? value : Number(value)
 }

@@ -2,7 +2,6 @@
  * Writes the state of a directory's replicas into one file. It reads from a running replica or, if none runs, from the
  * files.
  */
-import { isError } from '../base/kind.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { BackupWriter, writeBackupSync } from '../storage/backup-file.js'
@@ -152,6 +151,6 @@ function withCodes<T>(run: () => T): T {
   try {
     return run()
   } catch (error) {
-    throw isError(error) ? coded(error) : error
+    throw coded(error)
   }
 }

@@ -6,6 +6,7 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import { querySocketNameOf } from './query-message.js'
 import type { Answer, Query } from './query-message.js'
 import { SharedDirectory } from './shared-directory.js'
 
@@ -30,7 +31,7 @@ export class LiveDirectory {
     const clients: QueryClient[] = []
     const ids = readdirSync(dir).map((name) => Number(/^(\d+)\.look$/.exec(name)?.[1]))
     for (const id of ids.filter(Number.isInteger).sort((a, b) => a - b)) {
-      const path = join(directory.shortName, `${id}.look`)
+      const path = join(directory.shortName, querySocketNameOf(id))
       const socket = await opened(path)
       if (socket !== undefined)
         clients.push(new QueryClient(`replica ${id} in ${dir}`, id, path, socket))

@@ -2,10 +2,11 @@
  * Dead letters: queue items whose processing has failed for good. `<queue>/dead/<name>` has the original data of the
  * item. Its child `failure` has the error as JSON.
  */
-import { codeOf, reasonOf } from '../base/kind.js'
+import { reasonOf } from '../base/kind.js'
 import { op } from '../session/op.js'
 import type { Op } from '../session/op.js'
 import type { Session } from '../session/session.js'
+import { childrenOf } from './requests.js'
 import { dateOf } from './time.js'
 import { ITEM_LABEL } from './znode-names.js'
 
@@ -71,15 +72,6 @@ export function deadLettersOf(session: Session, path: string, items: string): De
   const names = childrenOf(session, path)
   const letters = names.map((name) => new DeadLetter(session, `${path}/${name}`, items))
   return letters.toSorted((left, right) => left.time.getTime() - right.time.getTime())
-}
-
-function childrenOf(session: Session, path: string): readonly string[] {
-  try {
-    return session.getChildrenSync(path).children
-  } catch (error) {
-    if (codeOf(error) === 'NO_NODE') return []
-    throw error
-  }
 }
 
 function failureAt(session: Session, path: string): { error: string; attempts: number } {

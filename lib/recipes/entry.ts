@@ -7,9 +7,8 @@
  * needs no such search.
  */
 import { codeOf } from '../base/kind.js'
-import { onAbort } from '../session/abort.js'
 import type { Data, Session } from '../session/session.js'
-import { retryWhileOverloaded } from './requests.js'
+import { abortable, retryWhileOverloaded } from './requests.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { endOf } from './life.js'
@@ -44,25 +43,8 @@ export async function enter(
   signal: AbortSignal | undefined,
 ): Promise<Entry> {
   signal?.throwIfAborted()
-  const entering = create(options, signal)
-  if (signal === undefined) return entering
-  return new Promise((resolve, reject) => {
-    let isOpen = true
-    const stop = onAbort(signal, () => {
-      isOpen = false
-      reject(signal.reason)
-    })
-    const settle = (end: () => void): void => {
-      stop()
-      if (isOpen) end()
-    }
-    entering.then(
-      (entry) => {
-        if (!isOpen) void leave(options.session, entry.path).catch(() => undefined)
-        settle(() => resolve(entry))
-      },
-      (error: unknown) => settle(() => reject(error)),
-    )
+  return abortable(create(options, signal), signal, (entry) => {
+    leave(options.session, entry.path).catch(() => undefined)
   })
 }
 

@@ -8,6 +8,7 @@ import { leave } from './entry.js'
 import type { Entry } from './entry.js'
 import { endOf, onAliveChange } from './life.js'
 import type { LockHandle } from './lock-handle.js'
+import { isThere } from './requests.js'
 
 export class Ownership implements LockHandle {
   readonly #session: Session
@@ -84,11 +85,7 @@ export class Ownership implements LockHandle {
    * then true, so `held` depends on the session's lease alone.
    */
   get #isThere(): boolean {
-    try {
-      return this.#session.existsSync(this.#path)?.czxid === this.#czxid
-    } catch {
-      return true
-    }
+    return isThere(this.#session, this.#path, this.#czxid)
   }
 
   #watch(): void {

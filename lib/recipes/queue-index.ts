@@ -3,7 +3,6 @@
  * order. The list of items may be long, so it is read once. Later the events of one recursive watch keep it up to date.
  */
 import { Heap } from '../base/heap.js'
-import { codeOf } from '../base/kind.js'
 import { joinPath, nameOf, parentOf } from '../protocol/path.js'
 import { onAbort } from '../session/abort.js'
 import type { Session } from '../session/session.js'
@@ -11,6 +10,7 @@ import { parseContender } from './contenders.js'
 import { endOf } from './life.js'
 import { observe } from './observe.js'
 import type { WatchEvent } from './observe.js'
+import { childrenOf } from './requests.js'
 import { ITEMS, LOCKS, priorityOf } from './znode-names.js'
 
 /** An item of the queue. The order is by priority, lower numbers first, then by sequence number. */
@@ -122,8 +122,8 @@ export class QueueIndex {
   /** Reads the whole list, at the start and after the local state may have been repaired. */
   #load(): void {
     try {
-      const items = new Set(this.#childrenOf(this.#items))
-      const locks = new Set(this.#childrenOf(this.#locks))
+      const items = new Set(childrenOf(this.#session, this.#items))
+      const locks = new Set(childrenOf(this.#session, this.#locks))
       for (const name of this.#there.keys()) if (!items.has(name)) this.#there.delete(name)
       for (const name of this.#locked) if (!locks.has(name)) this.#setLocked(name, false)
       for (const name of locks) this.#setLocked(name, true)
@@ -131,15 +131,6 @@ export class QueueIndex {
       this.#serve()
     } catch {
       // The local state is being repaired, or the session is ending.
-    }
-  }
-
-  #childrenOf(path: string): string[] {
-    try {
-      return this.#session.getChildrenSync(path).children
-    } catch (error) {
-      if (codeOf(error) === 'NO_NODE') return []
-      throw error
     }
   }
 

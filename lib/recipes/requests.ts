@@ -95,3 +95,22 @@ export function toJson(value: unknown): string {
   if (typeof json === 'string') return json
   throw badArguments(`expected a value that JSON can express, not ${describe(value)}`)
 }
+
+/** True if the znode still exists. Also true if the read fails, as during a repair of the local state. */
+export function isThere(session: Session, path: string, czxid: number): boolean {
+  try {
+    return session.existsSync(path)?.czxid === czxid
+  } catch {
+    return true
+  }
+}
+
+/** Returns the names of the children; none if the znode does not exist. */
+export function childrenOf(session: Session, path: string): readonly string[] {
+  try {
+    return session.getChildrenSync(path).children
+  } catch (error) {
+    if (codeOf(error) === 'NO_NODE') return []
+    throw error
+  }
+}

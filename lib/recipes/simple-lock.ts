@@ -2,7 +2,7 @@
 import { codeOf } from '../base/kind.js'
 import { onAbort } from '../session/abort.js'
 import type { Session } from '../session/session.js'
-import { abortable } from './requests.js'
+import { abortable, isThere } from './requests.js'
 import { leave } from './entry.js'
 import { endOf, onAliveChange } from './life.js'
 import { plainHandle, checkPlace, LockBase } from './lock-base.js'
@@ -45,7 +45,7 @@ function contest(session: Session, path: string): Contest {
       const made = await tryCreate(session, path, signal)
       if (made !== undefined) {
         // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
-        if (!isThere(session, made)) continue
+        if (!isThere(session, path, made.czxid)) continue
         if (session.alive) return take(made)
         await abortable(leave(session, path), signal, () => undefined)
       } else if (!mayWait) {
@@ -74,20 +74,8 @@ async function tryCreate(
   path: string,
   signal: AbortSignal,
 ): Promise<Made | undefined> {
-  const creating = createOwn(session, path)
-  return new Promise((resolve, reject) => {
-    const stop = onAbort(signal, () => reject(signal.reason))
-    creating.then(
-      (made) => {
-        stop()
-        resolve(made)
-        if (signal.aborted && made !== undefined) leave(session, path).catch(() => undefined)
-      },
-      (error: unknown) => {
-        stop()
-        reject(error)
-      },
-    )
+  return abortable(createOwn(session, path), signal, (made) => {
+    if (made !== undefined) leave(session, path).catch(() => undefined)
   })
 }
 
@@ -101,15 +89,6 @@ async function createOwn(session: Session, path: string): Promise<Made | undefin
       if (codeOf(error) !== 'NO_NODE') throw endOf(session) ?? error
     }
     await session.createPath(path.slice(0, path.lastIndexOf('/')))
-  }
-}
-
-/** True if the znode still exists. Also true if the read fails, as during a repair of the local state. */
-function isThere(session: Session, { path, czxid }: Made): boolean {
-  try {
-    return session.existsSync(path)?.czxid === czxid
-  } catch {
-    return true
   }
 }
 

@@ -5,11 +5,10 @@
 import { inspectDirectory, recoverState } from '../host/inspect.js'
 import type { DatabaseInspection, InspectOptions } from '../host/inspect.js'
 import type { Acl } from '../protocol/acl.js'
-import { validatePath } from '../protocol/path.js'
 import type { Stat } from '../protocol/stat.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
-import { badArguments } from './arguments.js'
+import { checkPath } from './arguments.js'
 
 /**
  * Inspects all databases of a directory. The result is ordered by id.
@@ -59,8 +58,7 @@ export interface StoredState {
 export async function readState(dir: string, id?: number): Promise<StoredState> {
   const { id: found, path, tree, decided } = await recoverState(dir, id)
   const get = (of: string): NonNullable<ReturnType<typeof tree.get>> => {
-    const problem = validatePath(of)
-    if (problem !== undefined) throw badArguments(`path ${JSON.stringify(of)}: ${problem}`)
+    checkPath(of)
     const znode = tree.get(of)
     if (znode === undefined) throw new ZooKeeperError('NO_NODE', `no znode at ${of}`, { path: of })
     return znode

@@ -2,7 +2,7 @@
  * Event listeners. Unlike an EventEmitter, this class has no event names with a special meaning such as `error`. If a
  * listener throws, the other listeners and the library are not affected.
  */
-import { badArguments, describe } from './arguments.js'
+import { badArguments, checkListener, describe } from './arguments.js'
 import { microtask } from './microtask.js'
 
 type Listener = (...args: never[]) => void
@@ -28,9 +28,7 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
   }
 
   add<Name extends keyof Events & string>(name: Name, listener: Events[Name], once: boolean): void {
-    if (typeof listener !== 'function') {
-      throw badArguments(`a listener must be a function, not ${describe(listener)}`)
-    }
+    checkListener(listener)
     this.#listeners.set(name, [...this.#of(name), { listener, once }])
   }
 

@@ -8,10 +8,9 @@ import { statusOf } from '../host/backup.js'
 import { sizeOf } from '../host/ensemble-file.js'
 import { LiveDirectory } from '../host/query-client.js'
 import type { StatusAnswer } from '../host/query-message.js'
-import { validatePath } from '../protocol/path.js'
 import type { Stat } from '../protocol/stat.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import { badArguments } from './arguments.js'
+import { checkPath } from './arguments.js'
 import type { StoredZnode } from './inspect.js'
 
 /** The status of a replica that runs. */
@@ -74,11 +73,6 @@ export async function openLiveState(dir: string, id?: number): Promise<LiveState
     },
     close: () => live.close(),
   }
-}
-
-function checkPath(path: string): void {
-  const problem = validatePath(path)
-  if (problem !== undefined) throw badArguments(`path ${JSON.stringify(path)}: ${problem}`)
 }
 
 function noNode(path: string): ZooKeeperError {

@@ -1,5 +1,5 @@
 /** The error class of storage: the disk failed, or its data is not usable. */
-import { reasonOf } from '../base/kind.js'
+import { codeOf as optionalCodeOf, reasonOf } from '../base/kind.js'
 import type { ErrorCode } from '../protocol/error-code.js'
 
 export type StorageErrorCode = Extract<
@@ -52,6 +52,5 @@ function adviceOn(reason: string): string {
 
 /** The error code of SQLite or the file system; '' if there is none. */
 export function codeOf(error: unknown): string {
-  if (typeof error !== 'object' || error === null || !('code' in error)) return ''
-  return typeof error.code === 'string' ? error.code : ''
+  return optionalCodeOf(error) ?? ''
 }

@@ -7,8 +7,9 @@ import type { Given } from '../../lib/cli/command.js'
 import { Output } from '../../lib/cli/output.js'
 import { watch } from '../../lib/cli/watch.js'
 import { JuteWriter } from '../../lib/gateway/jute/writer.js'
-import { encodeReply, writeNotification } from '../../lib/gateway/jute/replies.js'
+import { writeNotification } from '../../lib/gateway/jute/replies.js'
 import type { RequestFrame } from '../../lib/gateway/jute/requests.js'
+import { encodeReply } from '../gateway/encode.js'
 import { scriptedServer, welcome } from '../gateway/scripted-server.js'
 
 type Script = (socket: Socket, request: RequestFrame) => void

@@ -14,11 +14,11 @@ import { JuteError } from '../../lib/gateway/jute/jute-error.js'
 import {
   decodeNotification,
   decodeReply,
-  encodeReply,
   writeNotification,
 } from '../../lib/gateway/jute/replies.js'
-import { decodeRequest, encodeRequest } from '../../lib/gateway/jute/requests.js'
+import { decodeRequest } from '../../lib/gateway/jute/requests.js'
 import { JuteWriter } from '../../lib/gateway/jute/writer.js'
+import { encodeReply, encodeRequest } from './encode.js'
 import {
   bytesOf,
   CONNECT_REQUESTS,

@@ -9,7 +9,7 @@ import type { Random } from '../../lib/base/random.js'
 import { decodeConnectResponse, encodeConnectRequest } from '../../lib/gateway/jute/connect.js'
 import type { ConnectResponse } from '../../lib/gateway/jute/connect.js'
 import { FrameCutter } from '../../lib/gateway/jute/frames.js'
-import { encodeRequest } from '../../lib/gateway/jute/requests.js'
+import { encodeRequest } from './encode.js'
 import {
   answeredFrame,
   endingFrame,

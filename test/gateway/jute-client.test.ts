@@ -4,7 +4,7 @@ import type { ExecutionContext } from 'ava'
 import { ClientError, connect } from '../../lib/cli/client.js'
 import type { ConnectOptions, ZooKeeperClient } from '../../lib/cli/client.js'
 import { reconnect } from '../../lib/cli/reconnect.js'
-import { encodeReply } from '../../lib/gateway/jute/replies.js'
+import { encodeReply } from './encode.js'
 import { scriptedServer } from './scripted-server.js'
 
 const GET_A = { kind: 'getData', path: '/a', watch: false } as const

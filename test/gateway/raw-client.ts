@@ -12,8 +12,8 @@ import {
 } from '../../lib/gateway/jute/replies.js'
 import type { WireAcl } from '../../lib/gateway/jute/records.js'
 import type { Reply } from '../../lib/gateway/jute/replies.js'
-import { encodeRequest } from '../../lib/gateway/jute/requests.js'
 import type { ClientRequest, RequestKind } from '../../lib/gateway/jute/requests.js'
+import { encodeRequest } from './encode.js'
 
 export const OPEN: WireAcl[] = [{ perms: 31, scheme: 'world', id: 'anyone' }]
 

@@ -62,12 +62,7 @@ export function readCreate(reader: JuteReader, kind: CreateRequest['kind']): Cre
 }
 
 export function readCreateTtl(reader: JuteReader): CreateTtlRequest {
-  const path = reader.text()
-  const data = reader.buffer()
-  const acl = readAcl(reader)
-  const flags = reader.int()
-  const ttl = reader.long()
-  return { kind: 'createTTL', path, data, acl, flags, ttl }
+  return { ...readCreate(reader, 'create'), kind: 'createTTL', ttl: reader.long() }
 }
 
 export function readVersion<Kind extends VersionRequest['kind']>(

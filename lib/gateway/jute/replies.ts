@@ -18,7 +18,7 @@ import type { WireAcl, WireIdentity, WireStat } from './records.js'
 import type { RequestKind } from './requests.js'
 import { readResults, writeResults } from './results.js'
 import type { OperationResult } from './results.js'
-import { JuteWriter } from './writer.js'
+import type { JuteWriter } from './writer.js'
 
 export interface ReplyHeader {
   /** The xid of the request. */
@@ -115,13 +115,6 @@ export function writeReply(writer: JuteWriter, header: ReplyHeader, body?: Reply
     writeHeader(writer, header)
     if (body !== undefined) writeBody(writer, body)
   })
-}
-
-/** Returns one frame with its length. */
-export function encodeReply(header: ReplyHeader, body?: ReplyBody): Uint8Array {
-  const writer = new JuteWriter()
-  writeReply(writer, header, body)
-  return writer.take()
 }
 
 /** Writes one frame. */

@@ -21,7 +21,7 @@ import type {
 import { JuteReader } from './reader.js'
 import { readAcl, readStrings, writeAcl, writeStrings } from './records.js'
 import type { WireAcl } from './records.js'
-import { JuteWriter } from './writer.js'
+import type { JuteWriter } from './writer.js'
 
 export interface PathRequest {
   readonly kind: 'getACL' | 'sync' | 'getAllChildrenNumber'
@@ -157,17 +157,6 @@ export function decodeRequest(frame: Uint8Array): RequestFrame {
   const request = readRequest(reader, opcode, opcodeName(opcode))
   reader.end()
   return { xid, request }
-}
-
-/**
- * Returns one frame with its length.
- *
- * @throws RangeError for a number that does not fit its field.
- */
-export function encodeRequest(xid: number, request: ClientRequest): Uint8Array {
-  const writer = new JuteWriter()
-  writeRequest(writer, xid, request)
-  return writer.take()
 }
 
 /** Writes one frame. */
