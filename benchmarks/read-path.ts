@@ -129,7 +129,10 @@ function contenders(zk: Session, { map, leaves, parents }: Forest): Contender[] 
     read,
     floor: (path) => Promise.resolve(floor(path)),
   })
+  // A tree's keys were decoded from txns, so `Map.get` must compare their characters. No read can be faster than this.
+  const decoded = new Map(Array.from(map, ([path, entry]) => [Buffer.from(path).toString(), entry]))
   return [
+    sync('Map.get, decoded keys', leaves, (path) => decoded.get(path)?.version),
     sync('existsSync', leaves, (path) => zk.existsSync(path)),
     sync('getDataSync (Buffer)', leaves, (path) => zk.getDataSync(path)),
     sync("getDataSync ('utf8')", hot, (path) => zk.getDataSync(path, text)),

@@ -11,6 +11,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { ownFile } from './own-file.js'
 import { makeTally } from './thread-options.js'
+import type { Port } from './thread-options.js'
 
 interface Ticket {
   readonly kind: 'vivarium ticket'
@@ -28,7 +29,7 @@ interface Ticket {
 export const GREETING = 'vivarium view'
 
 /** Messages from the View to the replica's thread. An ArrayBuffer is a batch of outputs. */
-export type FromAttached = typeof GREETING | ArrayBuffer | AttachMessage | GrowMessage
+export type FromView = ArrayBuffer | AttachMessage | GrowMessage
 
 /** Messages from the replica's thread to the View. An ArrayBuffer is a batch of inputs. */
 export type ToAttached = ArrayBuffer | CloseMessage
@@ -57,17 +58,13 @@ export interface AttachPort extends Pick<Ticket, 'gone' | 'taken' | 'dir'> {
   readonly port: MessagePort
 }
 
-/** @param send  Sends the replica's end of the port to its thread. */
-export function makeAttachPort(
-  dir: string,
-  gone: Int32Array,
-  send: (message: AttachMessage, transfer: readonly MessagePort[]) => void,
-): MessagePort {
+/** @param replica The connection to the replica's thread, which gets the other end of the port. */
+export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): MessagePort {
   const { port1, port2 } = new MessageChannel()
   const taken = makeTally()
   const ticket: Ticket = { kind: 'vivarium ticket', version: packageVersion(), gone, taken, dir }
   port1.postMessage(ticket)
-  send({ kind: 'attach', port: port1, taken }, [port1])
+  replica.postMessage({ kind: 'attach', port: port1, taken } satisfies AttachMessage, [port1])
   return port2
 }
 

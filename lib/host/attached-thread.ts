@@ -2,34 +2,34 @@
  * The connection between a View in another thread and the replica's thread, over a port from `attach`. For the main
  * thread, thread.ts has the same role. This class starts no thread, and `close` ends only this View.
  */
-import { types } from 'node:util'
 import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import { GREETING, makeAttachPort } from './attach-port.js'
+import { GREETING } from './attach-port.js'
 import type { AttachPort, ToAttached } from './attach-port.js'
-import { UNREADABLE } from './thread.js'
 import type { ThreadEvents } from './thread.js'
-import { countBatch } from './thread-options.js'
+import { countBatch, isBatch } from './thread-options.js'
+import { UNREADABLE, ViewChannel } from './view-channel.js'
 
 export interface AttachedThreadEvents extends ThreadEvents {
   /** The replica is about to close. It waits up to `timeoutMs` until this View has ended its sessions. */
   closing(timeoutMs: number): void
 }
 
-export class AttachedThread {
+export class AttachedThread extends ViewChannel {
   readonly gone: Int32Array
   readonly dir: string
   /** Resolves when either side has closed the port. */
   readonly ended: Promise<void>
-  readonly #port: MessagePort
+  protected readonly port: MessagePort
   readonly #taken: Int32Array
   readonly #events: AttachedThreadEvents
 
   constructor({ port, gone, taken, dir }: AttachPort, events: AttachedThreadEvents) {
+    super()
     this.gone = gone
     this.dir = dir
     this.#taken = taken
-    this.#port = port
+    this.port = port
     this.#events = events
     port.on('message', (message: ToAttached) => this.#onMessage(message))
     this.ended = new Promise((resolve) => {
@@ -41,32 +41,17 @@ export class AttachedThread {
     port.postMessage(GREETING)
   }
 
-  send(batch: ArrayBuffer): void {
-    this.#port.postMessage(batch, [batch])
-  }
-
   reject(cause: unknown): void {
     this.#fail(UNREADABLE, cause)
   }
 
-  attach(): MessagePort {
-    return makeAttachPort(this.dir, this.gone, (message, transfer) => {
-      this.#port.postMessage(message, transfer)
-    })
-  }
-
-  grow(size: number): void {
-    this.#port.postMessage({ kind: 'grow', size })
-  }
-
-  /** Idempotent. */
   close(): Promise<void> {
-    this.#port.close()
+    this.port.close()
     return this.ended
   }
 
   #onMessage(message: ToAttached): void {
-    if (!types.isArrayBuffer(message)) return this.#events.closing(message.timeoutMs)
+    if (!isBatch(message)) return this.#events.closing(message.timeoutMs)
     countBatch(this.#taken)
     this.#events.batch(message)
   }

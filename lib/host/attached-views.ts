@@ -1,15 +1,16 @@
 /**
- * The Views in other threads of the application, as the replica's thread sees them. Each has its own port, so its
- * messages do not pass through the main thread. When a thread ends for any reason, its port closes. The replica then
- * detaches the View and ends its sessions.
+ * The Views of the application's threads, as the replica's thread sees them. Each has its own port, so its messages do
+ * not pass through the main thread. When a worker thread ends for any reason, its port closes. The replica then detaches
+ * the View and ends its sessions.
  */
-import { types } from 'node:util'
 import type { MessagePort } from 'node:worker_threads'
 import type { ViewInput } from '../replica/view-message.js'
 import { decodeViewOutputs } from '../wire/port.js'
 import { GREETING } from './attach-port.js'
-import type { AttachMessage, CloseMessage, FromAttached } from './attach-port.js'
+import type { AttachMessage, CloseMessage, FromView } from './attach-port.js'
 import type { Host } from './host.js'
+import { isBatch, postBatch } from './thread-options.js'
+import type { Port } from './thread-options.js'
 import { ViewSender } from './view-sender.js'
 
 /**
@@ -23,13 +24,11 @@ export class AttachedViews {
   readonly #grow: (size: number) => void
   /** The ports that were returned by `attach` and have no View yet. */
   readonly #unclaimed = new Set<MessagePort>()
-  /** The attached Views by their numbers. */
-  readonly #views = new Map<number, { readonly port: MessagePort; readonly lane: ViewSender }>()
-  /**
-   * The last number given to a View. Numbers are never reused, because they identify the View in a `SessionOrigin`. The
-   * main thread's View has the number 0.
-   */
-  #newest = 0
+  /** The ports of the Views in worker threads, by the number of the View. */
+  readonly #ports = new Map<number, MessagePort>()
+  readonly #senders = new Map<number, ViewSender>()
+  /** The number of the next View. Numbers are never reused, because they identify the View in a `SessionOrigin`. */
+  #next = 0
   #isClosing = false
   #onEmpty: (() => void) | undefined
 
@@ -38,13 +37,21 @@ export class AttachedViews {
     this.#grow = grow
   }
 
-  add({ port, taken }: Pick<AttachMessage, 'port' | 'taken'>): void {
+  /** Attaches the View at the other end of the port. Returns its number. */
+  attach(port: Port, taken: Int32Array): number {
+    const view = this.#next++
+    this.#senders.set(view, new ViewSender(taken, (batch) => postBatch(port, batch)))
+    this.#host()?.attachView(view)
+    return view
+  }
+
+  #add({ port, taken }: Pick<AttachMessage, 'port' | 'taken'>): void {
     if (this.#isClosing) return port.close()
     this.#unclaimed.add(port)
     let view: number | undefined
-    port.on('message', (message: FromAttached) => {
-      if (view !== undefined) this.#onMessage(view, message)
-      else if (message === GREETING) view = this.#attach(port, taken)
+    port.on('message', (message: FromView | typeof GREETING) => {
+      if (message === GREETING) view ??= this.#claim(port, taken)
+      else if (view !== undefined) this.onMessage(view, message)
       // A first message other than the greeting comes from application code, not from a View.
       else port.close()
     })
@@ -55,11 +62,11 @@ export class AttachedViews {
   }
 
   toView(view: number, inputs: readonly ViewInput[]): void {
-    this.#views.get(view)?.lane.send(inputs)
+    this.#senders.get(view)?.send(inputs)
   }
 
   /**
-   * Asks all Views to end their sessions. Resolves when they have done so, or after the timeout.
+   * Asks the Views in worker threads to end their sessions. Resolves when they have done so, or after the timeout.
    *
    * A View in a blocked thread misses the request and still trusts its lease. So its port stays open here. `end` closes
    * the port later, after the shared flag `gone` has ended all leases.
@@ -67,9 +74,9 @@ export class AttachedViews {
   async close(timeoutMs: number): Promise<void> {
     this.#isClosing = true
     for (const port of this.#unclaimed) port.close()
-    if (this.#views.size === 0) return
+    if (this.#ports.size === 0) return
     const message: CloseMessage = { kind: 'close', timeoutMs }
-    for (const { port } of this.#views.values()) port.postMessage(message)
+    for (const port of this.#ports.values()) port.postMessage(message)
     await new Promise<void>((resolve) => {
       const timer = setTimeout(resolve, timeoutMs)
       this.#onEmpty = () => {
@@ -86,7 +93,7 @@ export class AttachedViews {
   async end(): Promise<void> {
     this.#isClosing = true
     for (const port of this.#unclaimed) port.close()
-    for (const [view, { port }] of this.#views) {
+    for (const [view, port] of this.#ports) {
       port.close()
       this.#detach(view)
     }
@@ -95,25 +102,23 @@ export class AttachedViews {
     }
   }
 
-  #attach(port: MessagePort, taken: Int32Array): number {
+  #claim(port: MessagePort, taken: Int32Array): number {
     this.#unclaimed.delete(port)
-    this.#newest += 1
-    const lane = new ViewSender(taken, (batch) => port.postMessage(batch, [batch]))
-    this.#views.set(this.#newest, { port, lane })
-    this.#host()?.attachView(this.#newest)
-    return this.#newest
+    const view = this.attach(port, taken)
+    this.#ports.set(view, port)
+    return view
   }
 
   #detach(view: number): void {
-    if (!this.#views.delete(view)) return
+    if (!this.#ports.delete(view)) return
+    this.#senders.delete(view)
     this.#host()?.detachView(view)
-    if (this.#views.size === 0) this.#onEmpty?.()
+    if (this.#ports.size === 0) this.#onEmpty?.()
   }
 
-  #onMessage(view: number, message: FromAttached): void {
-    if (types.isArrayBuffer(message)) this.#host()?.onView(view, decodeViewOutputs(message))
-    else if (message === GREETING) return
+  onMessage(view: number, message: FromView): void {
+    if (isBatch(message)) this.#host()?.onView(view, decodeViewOutputs(message))
     else if (message.kind === 'grow') this.#grow(message.size)
-    else this.add(message)
+    else this.#add(message)
   }
 }

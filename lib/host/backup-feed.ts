@@ -1,8 +1,8 @@
 /** Converts the inputs that a replica sends to a View into the frames of a backup. */
-import { sizeOfTxn } from '../replica/size.js'
 import type { ViewInput } from '../replica/view-message.js'
 import { BackupEncoder } from '../storage/backup-format.js'
 import type { BackupOrigin } from '../storage/backup-format.js'
+import { sizeOfTxn } from '../tree/size.js'
 
 type Entries = (ViewInput & { readonly kind: 'snapshotEnd' })['entries']
 

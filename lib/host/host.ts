@@ -25,6 +25,7 @@ import { StorageError } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import type { Link, Transport } from '../transport/transport.js'
 import { decodeMessages } from '../wire/message.js'
+import { storeTxn } from '../wire/txn.js'
 import { Admission } from './admission.js'
 import { instant, mono } from './clock.js'
 import { Disk } from './disk.js'
@@ -110,9 +111,13 @@ export class Host {
       load: () => this.#load(),
     })
     this.#identity = identityOf(options.replica, options.place, recovered)
-    this.#replica = new Replica(options.replica, options.random, (view, input) => {
-      options.toView(view, [input])
-    })
+    this.#replica = new Replica(
+      { ...options.replica, compact: storeTxn },
+      options.random,
+      (view, input) => {
+        options.toView(view, [input])
+      },
+    )
     this.#transport = options.transport({
       identity: () => this.#identity,
       accept: (peer) => this.#objectionTo(peer),

@@ -1,6 +1,6 @@
 /**
  * Collects the messages to one peer until they are sent. Consecutive messages of one lane (priority class) are sent as
- * one frame. A later commit or ack replaces an earlier one, and consecutive proposals become one message.
+ * one frame. A later commit or ack replaces an earlier one.
  *
  * Only proposals may overtake a queued commit. That is safe, because a slower quorum would produce the same order.
  */
@@ -67,25 +67,8 @@ export class PeerBatch {
       this.#runs.push({ lane, messages: [message] })
       return
     }
-    const merged = merge(last, message)
-    if (merged === undefined) run.messages.push(message)
-    else run.messages[run.messages.length - 1] = merged
+    // An ack includes all earlier ones.
+    if (last.kind === 'ack' && message.kind === 'ack') run.messages.pop()
+    run.messages.push(message)
   }
-}
-
-/**
- * Combines two consecutive messages into one.
- *
- * @returns `undefined` if that is impossible.
- */
-function merge(last: Message, next: Message): Message | undefined {
-  // An ack includes all earlier ones.
-  if (last.kind === 'ack' && next.kind === 'ack') return next
-  if (last.kind === 'proposal' && next.kind === 'proposal') {
-    return { kind: 'proposal', entries: [...last.entries, ...next.entries] }
-  }
-  if (last.kind === 'forward' && next.kind === 'forward') {
-    return { kind: 'forward', requests: [...last.requests, ...next.requests] }
-  }
-  return undefined
 }

@@ -5,10 +5,9 @@
  *
  * The thread ends by itself when everything is closed. It is never terminated while a database is open.
  */
-import { types } from 'node:util'
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../base/assert.js'
-import type { FromThread, ToThread } from './thread-options.js'
+import type { ToThread } from './thread-options.js'
 import { ThreadSide } from './thread-side.js'
 import type { ThreadSideOptions } from './thread-side.js'
 
@@ -16,13 +15,7 @@ async function run(): Promise<void> {
   assert(parentPort !== null, 'this file is the entry of a worker thread')
   const port = parentPort
   const data: Pick<ThreadSideOptions, 'options' | 'flags' | 'taken'> = workerData
-  const side = new ThreadSide({
-    ...data,
-    post: (message: FromThread) => {
-      port.postMessage(message, types.isArrayBuffer(message) ? [message] : [])
-    },
-    over: () => port.close(),
-  })
+  const side = new ThreadSide({ ...data, port })
 
   // Without this listener, an unexpected exception would end this thread while a database is open. That can crash the
   // native code.

@@ -1,8 +1,9 @@
 /** The options and messages that the application's thread and the replica's thread exchange. */
+import type { MessagePort } from 'node:worker_threads'
 import type { ErrorCode } from '../protocol/error-code.js'
 import type { ReplicaBounds, ReplicaTiming } from '../replica/options.js'
 import type { CheckedTls } from '../tls/credentials.js'
-import type { AttachMessage, CloseMessage, GrowMessage } from './attach-port.js'
+import type { CloseMessage, FromView } from './attach-port.js'
 
 /** The ensemble: processes that share a directory, or a fixed list of members. */
 export type Ensemble =
@@ -47,13 +48,23 @@ export function countBatch(taken: Int32Array): void {
   Atomics.add(taken, 0, 1)
 }
 
+/** A `MessagePort` or a `Worker`. */
+export type Port = Pick<MessagePort, 'postMessage'>
+
+/** Copying a shorter batch takes less time than transferring it. */
+const TRANSFER_BYTES_MIN = 4096
+
+export function postBatch(port: Port, batch: ArrayBuffer): void {
+  if (batch.byteLength < TRANSFER_BYTES_MIN) port.postMessage(batch)
+  else port.postMessage(batch, [batch])
+}
+
+export function isBatch(message: ArrayBuffer | { readonly kind: string }): message is ArrayBuffer {
+  return !('kind' in message)
+}
+
 /** Messages from the application's thread to the replica's thread. An ArrayBuffer is a batch of outputs of the View. */
-export type ToThread =
-  | ArrayBuffer
-  | CloseMessage
-  | AttachMessage
-  | GrowMessage
-  | { readonly kind: 'exit' }
+export type ToThread = FromView | CloseMessage | { readonly kind: 'exit' }
 
 /** Messages from the replica's thread to the application's thread. An ArrayBuffer is a batch of inputs for the View. */
 export type FromThread =
@@ -67,4 +78,3 @@ export type FromThread =
   | { readonly kind: 'vacant' }
   /** The voters in the log of a hosted replica, including changes that are not decided yet. */
   | { readonly kind: 'voters'; readonly voterIds: readonly number[] }
-  | { readonly kind: 'closed' }

@@ -1,8 +1,7 @@
 /** Opens and closes everything in the replica's thread: the host, the Views of other threads, and the adopted slots. */
-import { types } from 'node:util'
+import type { MessagePort } from 'node:worker_threads'
 import type { ErrorCode } from '../protocol/error-code.js'
 import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
-import { decodeViewOutputs } from '../wire/port.js'
 import { Adoption } from './adoption.js'
 import { AttachedViews } from './attached-views.js'
 import type { Host } from './host.js'
@@ -11,12 +10,11 @@ import { openReplica } from './open-replica.js'
 import type { OpenedReplica } from './open-replica.js'
 import { openingFailureOf } from './opening-failure.js'
 import { releaseThreads } from './thread.js'
-import { FLAG_GONE, FLAG_RELEASED } from './thread-options.js'
+import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
-import { ViewSender } from './view-sender.js'
 
-/** The number of the main thread's View. */
-const VIEW = 0
+/** The number of the main thread's View, which is attached first. */
+const MAIN_VIEW = 0
 
 export interface ThreadSideOptions {
   readonly options: ThreadOptions
@@ -24,17 +22,15 @@ export interface ThreadSideOptions {
   readonly flags: Int32Array
   /** Memory that is shared with the main thread. It counts the batches that the main thread's View has received. */
   readonly taken: Int32Array
-  readonly post: (message: FromThread) => void
-  /** Called when all files and sockets are closed, so that the thread may end. */
-  readonly over: () => void
+  /** The port to the main thread. Closing it lets this thread end. */
+  readonly port: MessagePort
 }
 
 export class ThreadSide {
   readonly #options: ThreadOptions
   readonly #flags: Int32Array
-  readonly #post: (message: FromThread) => void
-  readonly #over: () => void
-  readonly #lane: ViewSender
+  readonly #taken: Int32Array
+  readonly #port: MessagePort
   readonly #opening: Promise<OpenedReplica>
   readonly #attached = new AttachedViews(
     () => this.#host,
@@ -47,12 +43,11 @@ export class ThreadSide {
   #voterIds = ''
   #isEnding = false
 
-  constructor({ options, flags, taken, post, over }: ThreadSideOptions) {
+  constructor({ options, flags, taken, port }: ThreadSideOptions) {
     this.#options = options
     this.#flags = flags
-    this.#post = post
-    this.#over = over
-    this.#lane = new ViewSender(taken, post)
+    this.#taken = taken
+    this.#port = port
     this.#opening = openReplica(options, {
       toView: (view, inputs) => this.#toView(view, inputs),
       status: (status) => this.#onStatus(status),
@@ -69,29 +64,27 @@ export class ThreadSide {
       this.#queryServer = new QueryServer(host)
       this.#queryServer.start(slots.dir, id)
       // The replica of an adopted slot has no View.
-      if (this.#options.hosted === undefined) host.attachView(VIEW)
+      if (this.#options.hosted === undefined) this.#attached.attach(this.#port, this.#taken)
       this.#adoption = Adoption.of(this.#options, id, slots, () => this.#post({ kind: 'vacant' }))
       this.#post({ kind: 'ready' })
     } catch (error) {
       await this.#host?.close()
       this.#released()
       this.#post({ kind: 'refused', ...openingFailureOf(error) })
-      this.#over()
+      this.#port.close()
     }
   }
 
   onMessage(message: ToThread): void {
-    if (types.isArrayBuffer(message)) {
-      if (!this.#isEnding) this.#host?.onView(VIEW, decodeViewOutputs(message))
-    } else if (message.kind === 'close') {
-      void this.#end(message.timeoutMs)
-    } else if (message.kind === 'attach') {
-      this.#attached.add(message)
-    } else if (message.kind === 'grow') {
-      this.#adoption?.grow(message.size)
-    } else {
-      this.#exit()
-    }
+    if (isBatch(message) || message.kind === 'grow') {
+      if (!this.#isEnding) this.#attached.onMessage(MAIN_VIEW, message)
+    } else if (message.kind === 'attach') this.#attached.onMessage(MAIN_VIEW, message)
+    else if (message.kind === 'close') void this.#end(message.timeoutMs)
+    else this.#exit()
+  }
+
+  #post(message: FromThread): void {
+    this.#port.postMessage(message)
   }
 
   /** Reports that the replica has failed. The application's thread responds with a `close` message. */
@@ -110,8 +103,7 @@ export class ThreadSide {
   }
 
   #toView(view: number, inputs: readonly ViewInput[]): void {
-    if (view === VIEW) this.#lane.send(inputs)
-    else if (view >= FIRST_BACKUP_VIEW) this.#queryServer?.toView(view, inputs)
+    if (view >= FIRST_BACKUP_VIEW) this.#queryServer?.toView(view, inputs)
     else this.#attached.toView(view, inputs)
   }
 
@@ -135,8 +127,7 @@ export class ThreadSide {
     await Promise.all([opened?.host.close(), this.#adoption?.close(), this.#queryServer?.close()])
     opened?.slots.close()
     this.#released()
-    this.#post({ kind: 'closed' })
-    this.#over()
+    this.#port.close()
   }
 
   /**

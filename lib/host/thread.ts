@@ -5,23 +5,25 @@
  * It never terminates the thread, because that would crash the process while a native database is open. When the
  * process exits, the thread is asked to release the database. The exit waits for that, up to a short limit.
  */
-import { types } from 'node:util'
 import { Worker } from 'node:worker_threads'
-import type { MessagePort } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import type { ErrorCode } from '../protocol/error-code.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import { makeAttachPort } from './attach-port.js'
 import { openingFailureOf } from './opening-failure.js'
 import { ownFile } from './own-file.js'
-import { FLAG_GONE, FLAG_RELEASED, FLAGS, countBatch, makeTally } from './thread-options.js'
+import {
+  FLAG_GONE,
+  FLAG_RELEASED,
+  FLAGS,
+  countBatch,
+  isBatch,
+  makeTally,
+} from './thread-options.js'
 import type { Ensemble, FromThread, ThreadOptions, ToThread } from './thread-options.js'
+import { UNREADABLE, ViewChannel } from './view-channel.js'
 
 /** How long the exit of a process waits until its replicas have released their databases. */
 const RELEASE_MS_MAX = 2000
-
-/** This error can only be caused by a defect of Vivarium. */
-export const UNREADABLE = 'the thread of the replica sent a message that cannot be decoded'
 
 export interface ThreadEvents {
   /** A batch of inputs for the View has arrived (wire/port.ts). */
@@ -34,24 +36,24 @@ export interface ThreadEvents {
   voters?(voterIds: readonly number[]): void
 }
 
-export class ReplicaThread {
-  /** Shared memory. Element 0 becomes 1 when the replica has released its database or its thread has ended. */
+export class ReplicaThread extends ViewChannel {
   readonly gone: Int32Array
-  /** The directory of the replica's files. */
   readonly dir: string
+  /** Resolves when the thread has ended for any reason. All its files and sockets are closed then. */
+  readonly ended: Promise<void>
+  protected readonly port: Worker
   readonly #taken: Int32Array = makeTally()
-  readonly #worker: Worker
   readonly #events: ThreadEvents
-  readonly #ended: Promise<void>
   #isClosing = false
   #settle: ((error: ZooKeeperError | undefined) => void) | undefined
 
   private constructor(options: ThreadOptions, events: ThreadEvents) {
+    super()
     this.#events = events
     this.dir = options.dir
     this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
     const { NODE_OPTIONS: _, ...env } = process.env
-    this.#worker = new Worker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
+    this.port = new Worker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
       name: 'vivarium replica',
       workerData: { options, flags: this.gone, taken: this.#taken },
       // An empty list, so that flags of the application, such as a loader or a debugger, do not apply to this thread. A
@@ -59,13 +61,13 @@ export class ReplicaThread {
       execArgv: [],
       env,
     })
-    this.#worker.on('message', (message: FromThread) => this.#onMessage(message))
-    this.#worker.on('error', (error) => {
+    this.port.on('message', (message: FromThread) => this.#onMessage(message))
+    this.port.on('error', (error) => {
       const { code, reason } = openingFailureOf(error)
       this.#fail(code, reason, error)
     })
-    this.#ended = new Promise((resolve) => {
-      this.#worker.once('exit', () => {
+    this.ended = new Promise((resolve) => {
+      this.port.once('exit', () => {
         exitHook.delete(this)
         this.#fail('REPLICA_FAILED', 'the thread of the replica has ended')
         resolve()
@@ -86,35 +88,13 @@ export class ReplicaThread {
       thread.#settle = resolve
     })
     if (error === undefined) return thread
-    await thread.#ended
+    await thread.ended
     throw error
-  }
-
-  /** Resolves when the thread has ended for any reason. All its files and sockets are closed then. */
-  get ended(): Promise<void> {
-    return this.#ended
-  }
-
-  /** @param batch The encoded outputs of the View. The buffer is transferred to the thread. */
-  send(batch: ArrayBuffer): void {
-    if (!this.#isClosing && !this.#isGone) this.#post(batch)
   }
 
   /** Ends the replica, because it has sent a batch that cannot be decoded. */
   reject(cause: unknown): void {
     this.#fail('REPLICA_FAILED', UNREADABLE, cause)
-  }
-
-  /** Returns the port for a View in another thread of this process. */
-  attach(): MessagePort {
-    return makeAttachPort(this.dir, this.gone, (message, transfer) => {
-      this.#worker.postMessage(message, transfer)
-    })
-  }
-
-  /** Runs replicas in the free slots with ids up to `size`, so that they can become voters. `grow(0)` cancels this. */
-  grow(size: number): void {
-    if (!this.#isClosing && !this.#isGone) this.#post({ kind: 'grow', size })
   }
 
   /**
@@ -127,24 +107,19 @@ export class ReplicaThread {
       this.#isClosing = true
       this.#post({ kind: 'close', timeoutMs })
     }
-    return this.#ended
-  }
-
-  get #isGone(): boolean {
-    return Atomics.load(this.gone, FLAG_GONE) !== 0
+    return this.ended
   }
 
   #post(message: ToThread): void {
-    this.#worker.postMessage(message, types.isArrayBuffer(message) ? [message] : [])
+    this.port.postMessage(message)
   }
 
   #onMessage(message: FromThread): void {
-    if (types.isArrayBuffer(message)) {
+    if (isBatch(message)) {
       countBatch(this.#taken)
       return this.#events.batch(message)
     }
     if (message.kind === 'ready') return this.#settled(undefined)
-    if (message.kind === 'closed') return
     if (message.kind === 'vacant') return this.#events.vacant?.()
     if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
     this.#fail(message.code, message.reason)

@@ -5,9 +5,9 @@
 import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
 import { MEMBER_CHANGES_PROTOCOL } from '../protocol/member.js'
 import type { Request, SessionId, SessionRequest } from '../protocol/request.js'
+import { sizeOfRequest } from '../tree/size.js'
 import type { Tree } from '../tree/tree.js'
 import type { ForwardMessage } from './message.js'
-import { sizeOfRequest } from './size.js'
 
 export class Forwards {
   readonly #largeBytes: number

@@ -3,12 +3,10 @@
  * a different state. While the replica does not lead, the methods do nothing.
  */
 import { assert } from '../base/assert.js'
-import type { SessionId } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
 import { majorityOf } from '../zab/election.js'
-import type { Entry } from '../zab/entry.js'
 import { Leading } from '../zab/leading.js'
 import type { LinkNumber } from '../zab/links.js'
 import type { ZabMember } from '../zab/member.js'
@@ -17,8 +15,6 @@ import { DeathWatch } from './death-watch.js'
 import type { Effect } from './effect.js'
 import type { Instant } from './input.js'
 import { Proposer } from './proposer.js'
-import type { Cleaned } from './proposer.js'
-import type { Confirmation, ReportSource } from './leases.js'
 import type { ReplicaOptions } from './options.js'
 import { VoterChanges } from './voter-change.js'
 
@@ -38,10 +34,7 @@ export class LeaderState {
     this.#deaths = new DeathWatch(options.id)
   }
 
-  get isLeading(): boolean {
-    return this.#proposer !== undefined
-  }
-
+  /** `undefined` while this replica does not lead. */
   get proposer(): Proposer | undefined {
     return this.#proposer
   }
@@ -57,9 +50,16 @@ export class LeaderState {
   begin(now: Instant, role: Leading<Txn>, tree: Tree): void {
     assert(this.#proposer === undefined, 'a replica stops leading before it leads again')
     checkDigest(tree, this.#zab.history)
-    const { id, process, bounds } = this.#options
+    const { id, process } = this.#options
     const voterChanges = new VoterChanges(this.#zab, role, this.#options)
-    this.#proposer = new Proposer(now.mono, role, this.#zab.history, tree, bounds, voterChanges)
+    this.#proposer = new Proposer(
+      now.mono,
+      role,
+      this.#zab.history,
+      tree,
+      this.#options,
+      voterChanges,
+    )
     this.#proposer.register({ ...this.#zab.incarnation(), replicaId: id, process }, false)
     this.watchDeaths()
   }
@@ -97,51 +97,6 @@ export class LeaderState {
     const learner = role.learners.find((each) => each.link.link === link)
     const isVoter = this.#zab.voterIds.includes(state.member.replicaId)
     this.#proposer.register(state.member, isVoter && learner?.voter === false)
-  }
-
-  applied(now: Instant, entry: Entry<Txn>): void {
-    this.#proposer?.applied(now.mono, entry)
-  }
-
-  /** Returns false if the epoch has run out of zxids. Then a new epoch must begin. */
-  propose(now: Instant): boolean {
-    return this.#proposer?.propose(now) ?? true
-  }
-
-  report(
-    now: Instant,
-    sessions: readonly (readonly [SessionId, number])[],
-    source: ReportSource,
-  ): void {
-    this.#proposer?.report(now.mono, sessions, source)
-  }
-
-  confirm(ping: number): Confirmation[] {
-    return this.#proposer?.confirm(ping) ?? []
-  }
-
-  extend(delayMs: number): void {
-    this.#proposer?.extend(delayMs)
-  }
-
-  get nextExpiry(): number {
-    return this.#proposer?.nextExpiry ?? Infinity
-  }
-
-  expire(now: Instant): number {
-    return this.#proposer?.expire(now.mono) ?? 0
-  }
-
-  clean(now: Instant): void {
-    this.#proposer?.clean(now)
-  }
-
-  takeCleaned(): Cleaned | undefined {
-    return this.#proposer?.takeCleaned()
-  }
-
-  processGone(replica: number, incarnationKey: number): number {
-    return this.#proposer?.processGone(replica, incarnationKey) ?? 0
   }
 
   /**

@@ -10,6 +10,7 @@ import { PROTOCOL_VERSION } from '../protocol/member.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Request } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
+import { sizeOfTxn } from '../tree/size.js'
 import type { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
 import type { ZabEffect } from '../zab/effect.js'
@@ -34,7 +35,6 @@ import type { Message, SessionReport, SnapEndMessage, SnapNodesMessage } from '.
 import type { ReplicaOptions } from './options.js'
 import { zabOptionsOf } from './options.js'
 import type { PendingRequests } from './pending-requests.js'
-import { sizeOfTxn } from './size.js'
 import { Snapshots } from './snapshots.js'
 import { Reports } from './status.js'
 import { Traces } from './traces.js'
@@ -142,10 +142,10 @@ export class LoadedReplica {
   onTimeout(now: Instant): void {
     const lateMs = now.mono - this.deadline
     // A late timer means that this replica was paused and could receive no heartbeats, so the leases are extended.
-    if (lateMs > this.#options.timing.tickMs) this.#leader.extend(lateMs)
+    if (lateMs > this.#options.timing.tickMs) this.#leader.proposer?.extend(lateMs)
     this.#zab.onTimeout(now.mono)
-    this.count('expiries', this.#leader.expire(now))
-    this.#leader.clean(now)
+    this.count('expiries', this.#leader.proposer?.expire(now.mono) ?? 0)
+    this.#leader.proposer?.clean(now)
     this.#tickAt = this.#nextTick(now)
   }
 
@@ -153,7 +153,7 @@ export class LoadedReplica {
     // A follower needs no timer of its own, because the leader's pings wake it often enough.
     if (this.#leaderLink !== undefined) return Infinity
     const { timing } = this.#options
-    const next = Math.min(mono + quietTickMs(timing), this.#leader.nextExpiry)
+    const next = Math.min(mono + quietTickMs(timing), this.#leader.proposer?.nextExpiry ?? Infinity)
     return Math.max(mono + timing.tickMs, next)
   }
 
@@ -220,7 +220,7 @@ export class LoadedReplica {
   }
 
   onProcessGone(replica: number, incarnationKey: number): void {
-    const closed = this.#leader.processGone(replica, incarnationKey)
+    const closed = this.#leader.proposer?.processGone(replica, incarnationKey) ?? 0
     this.count('knownDeaths', closed > 0 ? 1 : 0)
   }
 
@@ -336,7 +336,7 @@ export class LoadedReplica {
   #apply(now: Instant, entry: Entry<Txn>): void {
     applyDecided(this.#tree, entry)
     this.#pendingRequests.applied(entry.zxid, entry.txn, this.#tree)
-    this.#leader.applied(now, entry)
+    this.#leader.proposer?.applied(now.mono, entry)
   }
 
   #onServing(now: Instant, leader: number): void {
@@ -375,8 +375,8 @@ export class LoadedReplica {
   #report(now: Instant): void {
     if (!this.#views.hasHeartbeats) return
     // The heartbeats of a leader's own sessions also need the pongs of a quorum.
-    if (this.#leader.isLeading) {
-      this.#leader.report(now, this.#views.takeHeartbeats(), 'self')
+    if (this.#leader.proposer !== undefined) {
+      this.#leader.proposer.report(now.mono, this.#views.takeHeartbeats(), 'self')
       return
     }
     if (this.#leaderLink === undefined) return
@@ -389,7 +389,7 @@ export class LoadedReplica {
   }
 
   #confirm(ping: number): void {
-    for (const { source, sessions } of this.#leader.confirm(ping)) {
+    for (const { source, sessions } of this.#leader.proposer?.confirm(ping) ?? []) {
       if (source === 'self') this.#effects.push(...this.#views.lease(sessions, this.#tree))
       else this.#send(source, { kind: 'lease', sessions })
     }
@@ -397,13 +397,14 @@ export class LoadedReplica {
 
   /** Sends new requests of the Views to the leader. Without a leader they are kept. */
   #submit(now: Instant): void {
-    if (this.#leader.isLeading || this.#leaderLink !== undefined)
+    if (this.#leader.proposer !== undefined || this.#leaderLink !== undefined)
       this.#pass(now, this.#pendingRequests.takeNew())
   }
 
   #pass(now: Instant, requests: readonly Request[]): void {
     if (requests.length === 0) return
-    if (this.#leader.isLeading) return this.#leader.proposer?.receive(now.mono, requests)
+    if (this.#leader.proposer !== undefined)
+      return this.#leader.proposer.receive(now.mono, requests)
     const link = this.#leaderLink
     assert(link !== undefined, 'requests are passed to a leader')
     this.count('forwardsSent', requests.length)
@@ -413,11 +414,13 @@ export class LoadedReplica {
   }
 
   #lead(now: Instant): void {
+    const { proposer } = this.#leader
+    if (proposer === undefined) return
     const { length } = this.history
-    const isDone = this.#leader.propose(now)
-    const cleaned = this.#leader.takeCleaned()
-    this.count('containersDeleted', cleaned?.containersDeleted ?? 0)
-    this.count('ttlDeleted', cleaned?.ttlDeleted ?? 0)
+    const isDone = proposer.propose(now)
+    const cleaned = proposer.takeCleaned()
+    this.count('containersDeleted', cleaned.containersDeleted)
+    this.count('ttlDeleted', cleaned.ttlDeleted)
     if (this.history.length > length) this.count('proposals', this.history.length - length)
     if (isDone) return
     const { role } = this.#zab

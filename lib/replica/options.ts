@@ -11,11 +11,11 @@ import {
 } from '../base/limits.js'
 import type { ProcessIdentity } from '../protocol/member.js'
 import { COUNTER_MAX } from '../protocol/zxid.js'
+import { sizeOfTxn } from '../tree/size.js'
 import type { Txn } from '../tree/txn.js'
 import { DEFAULT_TIMING } from '../zab/options.js'
 import type { ZabOptions, ZabTiming } from '../zab/options.js'
 import type { Recovered } from './load.js'
-import { sizeOfTxn } from './size.js'
 
 export interface ReplicaOptions {
   readonly id: number
@@ -32,6 +32,8 @@ export interface ReplicaOptions {
   readonly process: ProcessIdentity | undefined
   readonly timing: ReplicaTiming
   readonly bounds: ReplicaBounds
+  /** Returns an equal txn that takes less memory. A leader calls it for each txn that it adds to its log. */
+  readonly compact?: ((txn: Txn) => Txn) | undefined
 }
 
 /** Limits and intervals. Tests make them very small, so that rare events happen often. */

@@ -10,6 +10,7 @@
  * Only this replica can end such a session. So it adds a closeSession after all other requests of the session.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import type {
   CreateSessionRequest,
   Request,
@@ -30,7 +31,7 @@ interface CreatedSession {
 export class PendingRequests {
   /** Requests to open or attach a session, by origin. */
   readonly #creations = new Map<string, CreateSessionRequest>()
-  readonly #requests = new Map<SessionId, SessionRequest[]>()
+  readonly #requests = new Map<SessionId, Fifo<SessionRequest>>()
   /** Sessions whose creation was applied here, but not yet confirmed by their View. By View, ascending by zxid. */
   readonly #created = new Map<number, CreatedSession[]>()
   /** Requests since the last `takeNew`, in the order of arrival. */
@@ -59,9 +60,11 @@ export class PendingRequests {
   /** Returns false, and drops the request, if the session has been attached again since the request was made. */
   #addRequest(request: SessionRequest): boolean {
     const requests = this.#requests.get(request.session)
-    const newest = requests?.at(-1)
+    const newest = requests?.last
     if (requests === undefined || newest === undefined || ownerOf(newest) < ownerOf(request)) {
-      this.#requests.set(request.session, [request])
+      const first = new Fifo<SessionRequest>()
+      first.push(request)
+      this.#requests.set(request.session, first)
       return true
     }
     if (ownerOf(newest) > ownerOf(request)) return false
@@ -129,7 +132,7 @@ export class PendingRequests {
    * before is applied. Until then, a tree that was reloaded from disk may lack sessions that are alive.
    */
   reconcile(tree: Tree): void {
-    for (const [session, [oldest]] of this.#requests) {
+    for (const [session, { first: oldest }] of this.#requests) {
       const known = tree.sessions.get(session)
       // A session that has ended or belongs to another View has no pending requests. Its View learns that from the
       // state.
@@ -150,8 +153,9 @@ export class PendingRequests {
 
   /** All unsettled requests, each session's in order, for a newly established leader. */
   takeAll(): Request[] {
+    const requests = Array.from(this.#requests.values(), (each) => each.toArray())
     this.#fresh = []
-    return [...this.#creations.values(), ...[...this.#requests.values()].flat()]
+    return [...this.#creations.values(), ...requests.flat()]
   }
 
   takeNew(): Request[] {
@@ -165,7 +169,7 @@ export class PendingRequests {
    * the session. `Infinity` drops all of them.
    */
   #ended(session: SessionId, attached: Zxid): void {
-    const oldest = this.#requests.get(session)?.[0]
+    const oldest = this.#requests.get(session)?.first
     if (oldest !== undefined && ownerOf(oldest) < attached) this.#requests.delete(session)
     if (this.#creations.size === 0) return
     for (const [key, { attach }] of this.#creations) {
@@ -175,7 +179,7 @@ export class PendingRequests {
 
   #endOrphan(session: SessionState | undefined): void {
     if (session === undefined || !this.#isOrphan(session)) return
-    const newest = this.#requests.get(session.id)?.at(-1)
+    const newest = this.#requests.get(session.id)?.last
     if (newest?.body.kind === 'closeSession') return
     const cxid = (newest?.cxid ?? session.lastCxid) + 1
     const body = { kind: 'closeSession' } as const
@@ -183,7 +187,7 @@ export class PendingRequests {
   }
 
   #answered(session: SessionId, cxid: number, tree: Tree): void {
-    const oldest = this.#requests.get(session)?.[0]
+    const oldest = this.#requests.get(session)?.first
     if (oldest === undefined) return
     if (tree.sessions.get(session)?.attached === ownerOf(oldest)) this.#settle(session, cxid)
   }
@@ -200,10 +204,8 @@ export class PendingRequests {
   #settle(session: SessionId, cxid: number): void {
     const requests = this.#requests.get(session)
     if (requests === undefined) return
-    let settled = 0
-    while (settled < requests.length && (requests[settled]?.cxid ?? Infinity) <= cxid) settled += 1
-    if (settled === requests.length) this.#requests.delete(session)
-    else if (settled > 0) requests.splice(0, settled)
+    while ((requests.first?.cxid ?? Infinity) <= cxid) requests.shift()
+    if (requests.length === 0) this.#requests.delete(session)
   }
 }
 

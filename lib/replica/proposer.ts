@@ -41,7 +41,7 @@ import type { Instant } from './input.js'
 import { Leases, pingPauseMs } from './leases.js'
 import type { Confirmation, ReportSource } from './leases.js'
 import type { SessionReport } from './message.js'
-import type { ReplicaBounds } from './options.js'
+import type { ReplicaOptions } from './options.js'
 import type { VoterChanges } from './voter-change.js'
 
 /** A task that becomes a txn. */
@@ -77,6 +77,7 @@ export class Proposer {
   readonly #leases = new Leases()
   readonly #voterChanges: VoterChanges
   readonly #outstandingMax: number
+  readonly #compact: ReplicaOptions['compact']
   /**
    * Incarnation keys of processes that have ended. If a request of such a process still opens a session, the session is
    * closed at once.
@@ -94,7 +95,7 @@ export class Proposer {
     leading: Leading<Txn>,
     history: History<Txn>,
     tree: Tree,
-    bounds: Pick<ReplicaBounds, 'outstandingProposalsMax' | 'containerIntervalMs'>,
+    { bounds, compact }: Pick<ReplicaOptions, 'bounds' | 'compact'>,
     voterChanges: VoterChanges,
   ) {
     assert(history.committed === history.lastZxid, 'all txns of an established leader are decided')
@@ -105,6 +106,7 @@ export class Proposer {
     this.#overlay = new Overlay(tree)
     this.#voterChanges = voterChanges
     this.#outstandingMax = bounds.outstandingProposalsMax
+    this.#compact = compact
     this.#expired = new ExpiredWalk(tree, now, bounds.containerIntervalMs)
     this.#cleanAt = now + CLEANER_INTERVAL_MS
     // A new leader gives every session its full timeout, from the moment it is established.
@@ -142,7 +144,7 @@ export class Proposer {
       if (txn === 'wait') break
       taken += 1
       if (txn === undefined) continue
-      this.#leading.propose(zxid, txn, registrationOf(txn))
+      this.#leading.propose(zxid, this.#compact?.(txn) ?? txn, registrationOf(txn))
       room -= 1
     }
     if (taken === this.#intake.length) this.#intake = []
@@ -334,7 +336,8 @@ export class Proposer {
     wall: number,
   ): Txn | 'wait' {
     const verdict = this.#voterChanges.judge(this.#overlay, body, request.auth, zxid)
-    if (verdict.kind === 'handOver') this.#leading.handOver('it is to be removed')
+    if (verdict.kind === 'handOver')
+      this.#leading.handOver('this leader is being removed from the voters')
     if (verdict.kind === 'wait' || verdict.kind === 'handOver') return 'wait'
     if (verdict.kind === 'propose')
       return prepareReconfigure(this.#overlay, request, verdict.txn, zxid, wall)

@@ -35,9 +35,9 @@ export class SnapshotSender {
     return this.#ended
   }
 
+  /** Ignores the ack of a slice that was not sent, because a faulty peer must not stop the leader. */
   ack(slice: number): void {
-    assert(slice < this.#sent, 'a learner acknowledges only slices that were sent')
-    this.#acked = Math.max(this.#acked, slice + 1)
+    if (slice < this.#sent) this.#acked = Math.max(this.#acked, slice + 1)
   }
 
   /** The messages that may be sent now. The last one of all is `snapEnd`. */

@@ -213,7 +213,7 @@ function adviceFor(reported: ReplicaStatus, ensemble: Ensemble): string {
   if (ensemble.kind === 'listed') {
     if (id === ensemble.id) return ''
     return (
-      `. Another process of this directory is replica ${ensemble.id}. This process joins when that one ends, or earlier as an observer: ` +
+      `. Another process of this directory is replica ${ensemble.id}. This process joins when the other process ends, or earlier as an observer: ` +
       'over TCP this needs a secret or TLS, and ports from 49152 on that the other members can reach'
     )
   }

@@ -27,8 +27,12 @@ export class LocalState {
   /** False once a batch of znodes could not be loaded into `#next`. */
   #isNextSound = true
 
-  /** @returns `undefined` if the result differs from the leader's state. Then this state must not be read any more. */
-  apply(entry: Positioned): Applied | undefined {
+  /**
+   * @param isOwn True if the txn answers a request of this View.
+   * @returns `undefined` if the result differs from the leader's state. Then this state must not be read any more.
+   */
+  apply(entry: Positioned, isOwn = false): Applied | undefined {
+    this.tree.sharesStats = isOwn
     try {
       return this.tree.apply(entry, 'strict')
     } catch {

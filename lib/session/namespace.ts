@@ -7,10 +7,10 @@
 import type { Identity } from '../protocol/acl.js'
 import type { OutcomeResult, RequestBody } from '../protocol/request.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
+import { payloadBytes } from '../tree/size.js'
 import { checkPath } from './arguments.js'
 import { Listeners } from './listeners.js'
 import { refusalError } from './refusal.js'
-import { requestBytes } from './request-body.js'
 import type { SessionCore } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
 import type { SessionEvents } from './session-events.js'
@@ -85,7 +85,7 @@ export class Namespace implements WatchOwner {
     signal: AbortSignal | undefined,
     convert: (result: OutcomeResult) => T,
   ): Promise<T> {
-    const bytes = body.kind === 'sync' || body.kind === 'reconfigure' ? 0 : requestBytes(body)
+    const bytes = body.kind === 'sync' || body.kind === 'reconfigure' ? 0 : payloadBytes(body)
     return this.core.submit(body, bytes, signal, convert, this)
   }
 }

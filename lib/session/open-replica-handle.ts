@@ -8,7 +8,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { AttachPort } from '../host/attach-port.js'
 import { AttachedThread } from '../host/attached-thread.js'
 import { systemClock } from '../host/clock.js'
-import type { ReplicaThread } from '../host/thread.js'
+import type { ViewChannel } from '../host/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
 import { decodeViewInputs, encodeViewOutputs } from '../wire/port.js'
 import { bindDirectory } from './backup.js'
@@ -35,16 +35,10 @@ import type { ViewOptions } from './view.js'
 /** The options of `join` that concern the View. */
 export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest'>
 
-/** The connection to the replica's thread. The main thread and attached threads implement it. */
-type ThreadEnd = Pick<
-  ReplicaThread,
-  'gone' | 'dir' | 'ended' | 'send' | 'reject' | 'attach' | 'grow' | 'close'
->
-
 export class OpenReplica implements ReplicaHandle {
   readonly #reports = new ReplicaReports()
   readonly #onEnd: () => void
-  readonly #thread: ThreadEnd
+  readonly #thread: ViewChannel
   readonly #view: View
   /**
    * Aborted if another process held the requested replica id and released it before this replica began to serve. `join`
@@ -54,7 +48,12 @@ export class OpenReplica implements ReplicaHandle {
   #closing: Promise<void> | undefined
 
   /** @param onEnd Called once when the replica has released its files and its thread, for any reason. */
-  constructor(thread: ThreadEnd, port: ThreadPort, options: ReplicaViewOptions, onEnd: () => void) {
+  constructor(
+    thread: ViewChannel,
+    port: ThreadPort,
+    options: ReplicaViewOptions,
+    onEnd: () => void,
+  ) {
     this.#thread = thread
     this.#onEnd = onEnd
     this.vacancy = port.vacancy.signal
@@ -145,7 +144,7 @@ export class OpenReplica implements ReplicaHandle {
 }
 
 /** Converts the messages between the View and the thread to bytes and back. */
-function viewPortOf(thread: ThreadEnd, port: ThreadPort): ViewPort {
+function viewPortOf(thread: ViewChannel, port: ThreadPort): ViewPort {
   let isClosed = false
   return {
     send: (outputs) => {

@@ -116,13 +116,13 @@ export function created(names: Names): (result: OutcomeResult) => string {
 export function createdWithStat(names: Names): (result: OutcomeResult) => Created {
   return (result) => {
     if (result.kind === 'create')
-      return { path: names.toClientPath(result.path), stat: result.stat }
+      return { path: names.toClientPath(result.path), stat: Object.freeze(result.stat) }
     throw new InvariantError('the outcome of a create has a path')
   }
 }
 
 export function statFrom(result: OutcomeResult): Stat {
-  if (result.kind === 'setData' || result.kind === 'setAcl') return result.stat
+  if (result.kind === 'setData' || result.kind === 'setAcl') return Object.freeze(result.stat)
   throw new InvariantError('the outcome of a setData or setACL has a stat')
 }
 
@@ -131,6 +131,7 @@ export function resultsFrom(names: Names): (result: OutcomeResult) => OperationR
   return (result) => {
     if (result.kind !== 'multi') throw new InvariantError('the outcome of a multi has results')
     return result.results.map((part) => {
+      if ('stat' in part) Object.freeze(part.stat)
       return part.kind === 'create' ? { ...part, path: names.toClientPath(part.path) } : { ...part }
     })
   }

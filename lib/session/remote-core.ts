@@ -10,6 +10,7 @@ import type { WatchKind } from '../protocol/watch-event.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord } from '../tree/record.js'
+import { payloadBytes } from '../tree/size.js'
 import {
   aclOf,
   childrenOf,
@@ -20,7 +21,6 @@ import {
 } from './permitted-reads.js'
 import type { Refusal } from './refusal.js'
 import type { RemoteClient, RemoteEnd, RemoteSession } from './remote.js'
-import { requestBytes } from './request-body.js'
 import { RequestQueue } from './request-queue.js'
 import type { Watcher } from './session-watches.js'
 import type { SessionEnd, SessionHost, ViewSession } from './view-session.js'
@@ -118,7 +118,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
     if (body.kind === 'closeSession') this.#closing = true
     const client = this.#client
     const auth = client === undefined || client.auth.length === 0 ? undefined : client.auth
-    const bytes = bytesOf(body) + (auth ?? []).reduce((sum, { id }) => sum + id.length, 0)
+    const bytes = payloadBytes(body) + (auth ?? []).reduce((sum, { id }) => sum + id.length, 0)
     this.#queue.push({
       body,
       bytes,
@@ -259,8 +259,4 @@ export class RemoteCore implements ViewSession, RemoteSession {
     this.detach()
     client?.onEnd(why)
   }
-}
-
-function bytesOf(body: RequestBody): number {
-  return 'path' in body || body.kind === 'multi' ? requestBytes(body) : 0
 }

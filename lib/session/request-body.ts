@@ -18,6 +18,7 @@ import type {
 import { CONTAINER, TTL_MS_MAX } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
 import { bytesOfAcl, isOpen } from '../tree/access.js'
+import { payloadBytes } from '../tree/size.js'
 import {
   argumentError,
   badArguments,
@@ -174,7 +175,7 @@ export function multiBody(paths: PathResolver, ops: readonly Op[]): MultiOperati
   checkCount(ops.length)
   const operations = ops.map((op: Op | undefined) => operation(paths, op))
   const body: MultiOperation = { kind: 'multi', operations }
-  const bytes = requestBytes(body)
+  const bytes = payloadBytes(body)
   if (bytes > REQUEST_BYTES_MAX) {
     const message = `a multi has ${bytes} bytes; the limit is ${REQUEST_BYTES_MAX}`
     throw argumentError('DATA_TOO_LARGE', message)
@@ -210,13 +211,3 @@ function operation(paths: PathResolver, op: Op | undefined): Operation {
  * Returns the size of paths, data and ACLs, for the comparison with the limits. A path counts as its length in UTF-16
  * units.
  */
-export function requestBytes(body: Operation | MultiOperation | SetAclOperation): number {
-  if (body.kind !== 'multi') {
-    const data = 'data' in body ? (body.data?.length ?? 0) : 0
-    const acl = 'acl' in body && body.acl !== undefined ? bytesOfAcl(body.acl) : 0
-    return body.path.length + data + acl
-  }
-  let bytes = 0
-  for (const part of body.operations) bytes += requestBytes(part)
-  return bytes
-}

@@ -6,6 +6,7 @@
  * Sent requests come first in the queue, and are settled in order.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import type { Identity } from '../protocol/acl.js'
 import type { Outcome, RequestBody, SessionId, SessionRequest } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -39,18 +40,10 @@ interface Entry {
   readonly reads: WaitingRead[]
 }
 
-/** Replaces a settled entry, so that the memory of its data can be freed. */
-const SETTLED: Entry = {
-  request: { body: { kind: 'sync' }, bytes: 0, settle: () => undefined, fail: () => undefined },
-  reads: [],
-}
-
 export class RequestQueue {
   readonly #budget: Budget
-  /** The unsettled entries, oldest first, start at `#head`. Those that were not sent yet start at `#unsent`. */
-  #entries: Entry[] = []
-  #head = 0
-  #unsent = 0
+  readonly #sent = new Fifo<Entry>()
+  #unsent: Entry[] = []
   #lastCxid = 0
 
   constructor(budget: Budget) {
@@ -58,11 +51,11 @@ export class RequestQueue {
   }
 
   get length(): number {
-    return this.#entries.length - this.#head
+    return this.#sent.length + this.#unsent.length
   }
 
   get hasUnsent(): boolean {
-    return this.#unsent < this.#entries.length
+    return this.#unsent.length > 0
   }
 
   get #lastSettledCxid(): number {
@@ -71,18 +64,18 @@ export class RequestQueue {
 
   /** The cxid of the oldest request that was sent and is not settled. If there is none, the next cxid. */
   get #oldestCxid(): number {
-    return this.#lastCxid - (this.#unsent - this.#head) + 1
+    return this.#lastCxid - this.#sent.length + 1
   }
 
   push(request: PendingRequest): void {
-    this.#entries.push({ request, reads: [] })
+    this.#unsent.push({ request, reads: [] })
     this.#budget.bytesInFlight += request.bytes
   }
 
   /** Makes the read wait for the newest request in the queue. The queue must not be empty. */
   wait(read: WaitingRead): void {
-    const last = this.#entries.at(-1)
-    assert(last !== undefined && this.length > 0, 'a read waits for a request')
+    const last = this.#unsent.at(-1) ?? this.#sent.last
+    assert(last !== undefined, 'a read waits for a request')
     last.reads.push(read)
   }
 
@@ -93,14 +86,12 @@ export class RequestQueue {
    *   them.
    */
   withdraw(request: PendingRequest): readonly WaitingRead[] | undefined {
-    // Searches only the unsent requests, because an application may abort thousands of sent ones with one signal.
-    let index = this.#unsent
-    while (index < this.#entries.length && this.#entries[index]?.request !== request) index += 1
-    if (index === this.#entries.length) return undefined
-    const [entry] = this.#entries.splice(index, 1)
+    const index = this.#unsent.findIndex((entry) => entry.request === request)
+    if (index < 0) return undefined
+    const [entry] = this.#unsent.splice(index, 1)
     assert(entry !== undefined, 'the entry was found')
     this.#budget.bytesInFlight -= request.bytes
-    const earlier = index > this.#head ? this.#entries[index - 1] : undefined
+    const earlier = this.#unsent[index - 1] ?? this.#sent.last
     if (earlier === undefined) return entry.reads
     earlier.reads.push(...entry.reads)
     return []
@@ -112,9 +103,10 @@ export class RequestQueue {
    * @param attached zxid of the txn that created the session in this View or attached it to this View.
    */
   take(session: SessionId, attached: Zxid): SessionRequest[] {
-    const taken = this.#entries.slice(this.#unsent)
+    const taken = this.#unsent
     const settled = this.#lastSettledCxid
-    this.#unsent = this.#entries.length
+    this.#unsent = []
+    for (const entry of taken) this.#sent.push(entry)
     const owner = attached === session ? undefined : attached
     return taken.map(({ request: { body, auth } }) => {
       this.#lastCxid += 1
@@ -129,13 +121,9 @@ export class RequestQueue {
    */
   settle(cxid: number, outcome: Outcome): void {
     if (cxid < this.#oldestCxid) return
-    assert(this.#head < this.#unsent, 'only a sent request can be settled')
     assert(cxid === this.#oldestCxid, 'requests are settled in order')
-    const entry = this.#entries[this.#head]
-    assert(entry !== undefined, 'the queue has the oldest request')
-    this.#entries[this.#head] = SETTLED
-    this.#head += 1
-    this.#compact()
+    const entry = this.#sent.shift()
+    assert(entry !== undefined, 'only a sent request can be settled')
     this.#budget.bytesInFlight -= entry.request.bytes
     entry.request.settle(outcome)
     for (const read of entry.reads) read.evaluate()
@@ -149,23 +137,15 @@ export class RequestQueue {
 
   /** Removes all waiting reads from the queue. */
   takeReads(): WaitingRead[] {
-    return this.#entries.slice(this.#head).flatMap((entry) => entry.reads.splice(0))
+    return [...this.#sent.toArray(), ...this.#unsent].flatMap((entry) => entry.reads.splice(0))
   }
 
   /** Empties the queue. */
   drain(): Entry[] {
-    const entries = this.#entries.slice(this.#head)
-    this.#entries = []
-    this.#head = 0
-    this.#unsent = 0
+    const entries = [...this.#sent.toArray(), ...this.#unsent]
+    this.#sent.clear()
+    this.#unsent = []
     for (const { request } of entries) this.#budget.bytesInFlight -= request.bytes
     return entries
-  }
-
-  #compact(): void {
-    if (this.#head < 256 || this.#head * 2 < this.#entries.length) return
-    this.#entries = this.#entries.slice(this.#head)
-    this.#unsent -= this.#head
-    this.#head = 0
   }
 }

@@ -318,7 +318,9 @@ export class View implements SessionHost {
     if (this.#isDiverged || this.#refusal !== undefined) return
     // A replica that has reloaded its state from disk resends txns that this View has already applied.
     if (entry.zxid <= this.localState.tree.lastZxid) return
-    const applied = this.localState.apply(entry)
+    const { origin } = entry.txn
+    const isOwn = origin !== undefined && this.#sessions.own.has(origin.session)
+    const applied = this.localState.apply(entry, isOwn)
     if (applied === undefined) {
       this.#onDivergence(entry)
       return

@@ -6,6 +6,7 @@
  * once and is done. Leaving the loop removes the watch.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import { WATCH_EVENTS_BUFFERED_MAX } from '../base/limits.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
@@ -16,9 +17,7 @@ interface Waiting {
 }
 
 export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefined> {
-  /** The events, oldest first. The application has already read the entries before index `#head`. */
-  #buffer: WatchEvent[] = []
-  #head = 0
+  readonly #buffer = new Fifo<WatchEvent>()
   readonly #waiting: Waiting[] = []
   #ended = false
   #error: { readonly reason: unknown } | undefined
@@ -35,7 +34,7 @@ export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefine
     const waiting = this.#waiting.shift()
     if (waiting !== undefined) {
       waiting.resolve({ value: event, done: false })
-    } else if (this.#buffer.length - this.#head < WATCH_EVENTS_BUFFERED_MAX) {
+    } else if (this.#buffer.length < WATCH_EVENTS_BUFFERED_MAX) {
       this.#buffer.push(event)
     } else {
       const message = `${WATCH_EVENTS_BUFFERED_MAX} watch events were not consumed in time; read the state again`
@@ -50,13 +49,13 @@ export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefine
     this.#error = error
     this.#remove()
     if (this.#waiting.length === 0) return
-    assert(this.#buffer.length === this.#head, 'no caller waits while events are buffered')
+    assert(this.#buffer.length === 0, 'no caller waits while events are buffered')
     for (const waiting of this.#waiting.splice(0)) this.#finish(waiting)
   }
 
   next(): Promise<IteratorResult<WatchEvent, undefined>> {
     return new Promise((resolve, reject) => {
-      const event = this.#take()
+      const event = this.#buffer.shift()
       if (event !== undefined) resolve({ value: event, done: false })
       else if (this.#ended) this.#finish({ resolve, reject })
       else this.#waiting.push({ resolve, reject })
@@ -65,8 +64,7 @@ export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefine
 
   return(): Promise<IteratorResult<WatchEvent, undefined>> {
     this.end()
-    this.#buffer = []
-    this.#head = 0
+    this.#buffer.clear()
     this.#error = undefined
     return Promise.resolve({ value: undefined, done: true })
   }
@@ -77,17 +75,6 @@ export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefine
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.return()
-  }
-
-  #take(): WatchEvent | undefined {
-    const event = this.#buffer[this.#head]
-    if (event === undefined) return undefined
-    this.#head += 1
-    if (this.#head > 64 && this.#head * 2 > this.#buffer.length) {
-      this.#buffer = this.#buffer.slice(this.#head)
-      this.#head = 0
-    }
-    return event
   }
 
   #finish(waiting: Waiting): void {

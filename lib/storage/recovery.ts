@@ -11,8 +11,9 @@ import type { Zxid } from '../protocol/zxid.js'
 import { follows, formatZxid } from '../protocol/zxid.js'
 import type { RecoveredSnapshot, SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Txn } from '../tree/txn.js'
-import { storedEntry } from '../wire/entry.js'
+import { entryOf } from '../wire/entry.js'
 import { unpackSnapshotTail, unpackZnodes } from '../wire/snapshot.js'
+import { StoredTxn } from '../wire/txn.js'
 import { WireError } from '../wire/wire-error.js'
 import type { Entry } from '../zab/entry.js'
 import { checksumOf } from './checksum.js'
@@ -99,7 +100,7 @@ function readLog(database: Database.Database, { base, last }: Position): Entry<T
       if (!isSound(zxid, txn, crc)) {
         throw new Damage(`the log entry ${formatZxid(zxid)} has a wrong checksum`)
       }
-      entries.push(storedEntry(zxid, run, begin, at))
+      entries.push(entryOf(zxid, new StoredTxn(run, begin, at)))
       previous = zxid
     }
   }

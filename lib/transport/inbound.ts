@@ -133,8 +133,8 @@ export class Inbound {
     this.#hasFrame = false
     try {
       // The handshake may end inside the chunk. The bytes after it are read as frames of the link.
-      let rest = chunk
-      while (rest.length > 0 && !this.#isClosed) rest = rest.subarray(this.#reader.feed(rest))
+      let at = this.#reader.feed(chunk)
+      while (at < chunk.length && !this.#isClosed) at += this.#reader.feed(chunk.subarray(at))
     } catch (error) {
       // Any other error comes from a callback of the host, which must handle it.
       if (!(error instanceof FrameError)) throw error

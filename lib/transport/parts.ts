@@ -12,7 +12,7 @@
  */
 import { crc32 } from 'node:zlib'
 import { FrameError } from '../wire/frame.js'
-import { Scratch } from '../wire/scratch.js'
+import { viewOf } from '../wire/slab.js'
 
 /** The first protocol version that sends parts. */
 export const PARTS_VERSION = 4
@@ -76,10 +76,19 @@ export function receiptOf(bytes: number, number: number): Part {
 
 function writeHeader({ header, content }: Part, kind: number, number: number): void {
   const word = kind * 0x100_0000 + content.length
-  const view = new DataView(header.buffer, header.byteOffset, PART_HEADER_BYTES)
-  view.setUint32(0, word)
-  view.setUint32(4, ~word)
-  view.setUint32(8, checksumOf(content, word, number))
+  writeWord(header, 0, word)
+  writeWord(header, 4, ~word)
+  writeWord(header, 8, checksumOf(content, word, number))
+}
+
+function writeWord(bytes: Uint8Array, at: number, word: number): void {
+  for (let byte = 0; byte < 4; byte++) bytes[at + byte] = word >>> (24 - 8 * byte)
+}
+
+function readWord(bytes: Uint8Array, at: number): number {
+  return (
+    ((bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!) >>> 0
+  )
 }
 
 function checksumOf(content: Uint8Array, word: number, number: number): number {
@@ -92,14 +101,15 @@ function newPart(): Buffer {
 
 /**
  * The buffer in which parts are joined. All `PartReader`s of a thread can share it, because each reader delivers its
- * frame before another reader runs.
+ * frame before another reader runs. A new buffer for each frame would cause more full garbage collections.
  */
-const scratch = new Scratch()
+let scratch: Buffer | undefined
+const SCRATCH_BYTES = 2 * 1024 * 1024
 
 /** Joins the contents of parts. The result is valid until the next call. */
 function frameOf(contents: readonly Uint8Array[], bytes: number): Uint8Array {
-  scratch.reset()
-  const frame = scratch.take(bytes)
+  scratch ??= Buffer.allocUnsafeSlow(SCRATCH_BYTES)
+  const frame = viewOf(bytes <= SCRATCH_BYTES ? scratch : Buffer.allocUnsafe(bytes), 0, bytes)
   for (const [index, content] of contents.entries()) frame.set(content, index * PART_BYTES)
   return frame
 }
@@ -167,9 +177,9 @@ export class PartReader {
   #next(chunk: Uint8Array, offset: number): number {
     if (this.#cutLength > 0 || chunk.length - offset < PART_HEADER_BYTES)
       return this.#gather(chunk, offset)
-    const end = offset + this.#lengthOf(chunk.subarray(offset))
+    const end = offset + this.#lengthOf(chunk, offset)
     if (end > chunk.length) return this.#gather(chunk, offset)
-    this.#take(chunk.subarray(offset, end))
+    this.#take(chunk, offset, end)
     return end
   }
 
@@ -181,38 +191,37 @@ export class PartReader {
     this.#cutLength += added.length
     if (this.#cutLength === length && isHeader) this.#lengthOf(this.#cut)
     else if (this.#cutLength === length) {
-      const part = this.#cut.subarray(0, length)
+      const part = this.#cut
       this.#cut = newPart()
       this.#cutLength = 0
-      this.#take(part)
+      this.#take(part, 0, length)
     }
     return offset + added.length
   }
 
-  /** Returns the length of the part that begins with these bytes, including its header. */
-  #lengthOf(part: Uint8Array): number {
-    const view = new DataView(part.buffer, part.byteOffset, PART_HEADER_BYTES)
-    const word = view.getUint32(0)
-    if (view.getUint32(4) !== ~word >>> 0) throw this.#damaged('the header of a part')
+  /** Returns the length of the part that begins at `at`, including its header. */
+  #lengthOf(chunk: Uint8Array, at = 0): number {
+    const word = readWord(chunk, at)
+    if (readWord(chunk, at + 4) !== ~word >>> 0) throw this.#damaged('the header of a part')
     const length = word & 0xff_ffff
     if (length === 0) throw this.#fail('FRAME_EMPTY', 'a part is empty')
     if (length <= PART_BYTES) return PART_HEADER_BYTES + length
     throw this.#fail('FRAME_TOO_LARGE', `a part has ${length} bytes; the limit is ${PART_BYTES}`)
   }
 
-  #take(part: Uint8Array): void {
-    const view = new DataView(part.buffer, part.byteOffset, part.byteLength)
-    const word = view.getUint32(0)
-    const content = part.subarray(PART_HEADER_BYTES)
-    if (view.getUint32(8) !== checksumOf(content, word, this.#parts)) throw this.#damaged('a part')
+  #take(chunk: Uint8Array, at: number, end: number): void {
+    const word = readWord(chunk, at)
+    const content = viewOf(chunk, at + PART_HEADER_BYTES, end)
+    if (readWord(chunk, at + 8) !== checksumOf(content, word, this.#parts))
+      throw this.#damaged('a part')
     this.#parts += 1
     const kind = word >>> 24
     if (kind === RECEIPT && content.length === RECEIPT_BYTES) {
-      const bytes = view.getUint32(PART_HEADER_BYTES)
+      const bytes = readWord(content, 0)
       if (this.#events.receipt(bytes)) return
       throw this.#fail('FRAME_DAMAGED', `a receipt for ${bytes} bytes that were not sent`)
     }
-    this.#receivedBytes += part.length
+    this.#receivedBytes += end - at
     this.#collect(kind & ~GOES_ON, content, (kind & GOES_ON) !== 0)
   }
 

@@ -6,6 +6,7 @@
  * frame waits for every older one of an earlier lane, as `Lane` (transport.ts) requires.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import { FRAME_HEADER_BYTES, writeFrameHeader } from '../wire/frame.js'
 import { LANES, cutIntoParts, receiptOf, sealPart, type Part } from './parts.js'
 import { RECEIPT_BYTES_MIN, SendWindow } from './send-window.js'
@@ -29,15 +30,13 @@ interface Held {
   readonly isCut: boolean
   readonly parts: readonly Part[]
   /** The number of parts that were written. */
-  left: number
-  next: Held | undefined
+  written: number
 }
 
 /** The waiting frames of one lane, oldest first. */
 interface Queue {
   readonly lane: number
-  first: Held | undefined
-  last: Held | undefined
+  readonly held: Fifo<Held>
   /**
    * The bytes that this lane has sent. The lane with the fewest is next. When an empty lane gets a frame, its count is
    * raised to that of the lane that sent last, so that idle time earns no extra turns.
@@ -50,7 +49,7 @@ export class SendQueue {
   readonly #queueBytesMax: number
   readonly #clock: () => number
   readonly #queues: readonly Queue[] = Array.from({ length: LANES }, (_, lane) => {
-    return { lane, first: undefined, last: undefined, turnBytes: 0 }
+    return { lane, held: new Fifo<Held>(), turnBytes: 0 }
   })
   /** `undefined` while frames are sent whole. */
   #window: SendWindow | undefined
@@ -93,7 +92,7 @@ export class SendQueue {
     if (this.queuedBytes + bytes > this.#queueBytesMax) return false
     this.#heldBytes += bytes
     this.#frames += 1
-    const held = { number: this.#frames, isCut, parts, left: 0, next: undefined }
+    const held = { number: this.#frames, isCut, parts, written: 0 }
     this.#hold(isCut ? lane : 0, held)
     // Write now, not at the end of the event loop's turn. This replica blocks on its own disk next, and the peer can
     // write to its disk meanwhile.
@@ -128,19 +127,14 @@ export class SendQueue {
     if (!this.#socket.destroyed) this.#flush()
     this.#isStopped = true
     this.#heldBytes = 0
-    for (const queue of this.#queues) queue.first = undefined
+    for (const queue of this.#queues) queue.held.clear()
   }
 
   #hold(lane: Lane, held: Held): void {
     const queue = this.#queues[lane]
     assert(queue !== undefined, 'a frame has a lane')
-    if (queue.first === undefined) {
-      queue.first = held
-      queue.turnBytes = Math.max(queue.turnBytes, this.#turnBytes)
-    } else if (queue.last !== undefined) {
-      queue.last.next = held
-    }
-    queue.last = held
+    if (queue.held.length === 0) queue.turnBytes = Math.max(queue.turnBytes, this.#turnBytes)
+    queue.held.push(held)
   }
 
   #flush(): void {
@@ -162,27 +156,29 @@ export class SendQueue {
 
   /** Returns the lane whose frame is written next. */
   #next(now: number): Queue | undefined {
-    const [urgent] = this.#queues
-    if (urgent?.first !== undefined) return urgent
-    if (this.#heldBytes === 0 || this.#window?.isOpen(now) === false) return undefined
+    if (this.#heldBytes === 0) return undefined
+    const urgent = this.#queues[0]
+    if (urgent?.held.first !== undefined) return urgent
+    if (this.#window?.isOpen(now) === false) return undefined
     let chosen: Queue | undefined
     let oldest = Infinity
     for (const queue of this.#queues) {
+      const { first } = queue.held
       // An older frame of an earlier lane must be sent first.
-      if (queue.first === undefined || queue.first.number > oldest) continue
-      oldest = queue.first.number
+      if (first === undefined || first.number > oldest) continue
+      oldest = first.number
       if (chosen === undefined || queue.turnBytes < chosen.turnBytes) chosen = queue
     }
     return chosen
   }
 
   #writePart(queue: Queue, now: number): void {
-    const { first } = queue
-    const part = first?.parts[first.left]
+    const { first } = queue.held
+    const part = first?.parts[first.written]
     assert(first !== undefined && part !== undefined, 'a lane whose turn it is has a part')
-    first.left += 1
-    const isWhole = first.left === first.parts.length
-    if (isWhole) queue.first = first.next
+    first.written += 1
+    const isWhole = first.written === first.parts.length
+    if (isWhole) queue.held.shift()
     const bytes = lengthOf(part)
     queue.turnBytes += bytes
     if (queue.lane > 0) this.#turnBytes = queue.turnBytes

@@ -9,6 +9,7 @@ import { assert, unreachable } from '../base/assert.js'
 import { ERRNO } from '../protocol/error-code.js'
 import { parentOf } from '../protocol/path.js'
 import type { OperationResult, Outcome, OutcomeResult, SessionId } from '../protocol/request.js'
+import type { Stat } from '../protocol/stat.js'
 import { CONFIG_PATH } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { addDigest, hashMember, subtractDigest } from './digest.js'
@@ -61,7 +62,7 @@ export function applyBody(store: Store, zxid: Zxid, time: number, body: TxnBody)
       return NONE
     case 'setAcl': {
       const znode = applySetAcl(store, body)
-      return store.keepsResults ? { kind: 'setAcl', stat: znode.stat } : NONE
+      return store.keepsResults ? { kind: 'setAcl', stat: statOf(store, znode) } : NONE
     }
     case 'multi':
       return applyMulti(store, zxid, time, body)
@@ -82,7 +83,7 @@ export function applyBody(store: Store, zxid: Zxid, time: number, body: TxnBody)
       return NONE
     case 'reconfigure': {
       const znode = applyReconfigure(store, zxid, time, body)
-      return store.keepsResults ? { kind: 'setData', stat: znode.stat } : NONE
+      return store.keepsResults ? { kind: 'setData', stat: statOf(store, znode) } : NONE
     }
     default:
       return unreachable(body)
@@ -100,14 +101,14 @@ export function applyOperation(
     case 'create': {
       const znode = applyCreate(store, zxid, time, operation)
       if (!store.keepsResults) return CHECKED
-      return { kind: 'create', path: operation.path, stat: znode.stat }
+      return { kind: 'create', path: operation.path, stat: statOf(store, znode) }
     }
     case 'delete':
       applyDelete(store, zxid, operation.path)
       return DELETED
     case 'setData': {
       const znode = applySetData(store, zxid, time, operation)
-      return store.keepsResults ? { kind: 'setData', stat: znode.stat } : CHECKED
+      return store.keepsResults ? { kind: 'setData', stat: statOf(store, znode) } : CHECKED
     }
     case 'check':
       return CHECKED
@@ -264,6 +265,10 @@ function applyRegister(store: Store, zxid: Zxid, txn: RegisterTxn): void {
 export function nextVersion(version: number): number {
   const next = (version + 1) | 0
   return next === -1 ? 0 : next
+}
+
+function statOf(store: Store, znode: Znode): Stat {
+  return store.sharesStats === true ? znode.stat : znode.toStat()
 }
 
 function isOwner(store: Store, path: string, session: SessionId): boolean {

@@ -35,8 +35,10 @@ const ACL_ENTRY = 11
 const LOW_SEED = 0x2545_f491
 const HIGH_SEED = 0x6c07_8965
 
-/** For fewer bytes, making a DataView takes more time than it saves. */
-const VIEW_BYTES_MIN = 256
+/** Data is hashed in a copy, block by block. That is faster than a new DataView for each call. */
+const BLOCK_BYTES = 4096
+const block = new Uint8Array(BLOCK_BYTES)
+const words = new DataView(block.buffer)
 
 /** Sum of two digests, modulo 2^52. Exact, because both are below 2^52. */
 export function addDigest(left: Digest, right: Digest): Digest {
@@ -139,42 +141,21 @@ export function hashMember(member: MemberRecord): Digest {
 /** Hash of bytes, read as little-endian words of 4 bytes. `undefined` and empty data have different hashes. */
 export function hashData(data: Uint8Array | undefined): Digest {
   if (data === undefined) return hashNumbers(NO_DATA, 0, 0, 0, 0)
-  return data.length < VIEW_BYTES_MIN ? hashBytes(data) : hashWords(data)
-}
-
-function hashBytes(data: Uint8Array): Digest {
-  const length = data.length
-  const whole = length & ~3
+  const { length } = data
   let low = LOW_SEED ^ length
   let high = HIGH_SEED ^ DATA
-  for (let index = 0; index < whole; index += 4) {
-    const word =
-      data[index]! | (data[index + 1]! << 8) | (data[index + 2]! << 16) | (data[index + 3]! << 24)
-    low = mixLow(low, word)
-    high = mixHigh(high, word)
+  for (let from = 0; from < length; from += BLOCK_BYTES) {
+    block.set(length <= BLOCK_BYTES ? data : data.subarray(from, from + BLOCK_BYTES))
+    const end = Math.min(BLOCK_BYTES, length - from) & ~3
+    for (let index = 0; index < end; index += 4) {
+      const word = words.getInt32(index, true)
+      low = mixLow(low, word)
+      high = mixHigh(high, word)
+    }
   }
-  return hashRest(data, whole, low, high)
-}
-
-/** The same as `hashBytes`, faster for long data. */
-function hashWords(data: Uint8Array): Digest {
-  const length = data.length
-  const whole = length & ~3
-  const view = new DataView(data.buffer, data.byteOffset, length)
-  let low = LOW_SEED ^ length
-  let high = HIGH_SEED ^ DATA
-  for (let index = 0; index < whole; index += 4) {
-    const word = view.getInt32(index, true)
-    low = mixLow(low, word)
-    high = mixHigh(high, word)
-  }
-  return hashRest(data, whole, low, high)
-}
-
-function hashRest(data: Uint8Array, start: number, low: number, high: number): Digest {
-  let word = 0
-  for (let index = data.length - 1; index >= start; index--) word = (word << 8) | data[index]!
-  return finish(mixLow(low, word), mixHigh(high, word))
+  let rest = 0
+  for (let index = length - 1; index >= (length & ~3); index--) rest = (rest << 8) | data[index]!
+  return finish(mixLow(low, rest), mixHigh(high, rest))
 }
 
 function hashText(text: string): Digest {

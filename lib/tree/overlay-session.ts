@@ -3,6 +3,7 @@
  * txns are in the tree's session.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { addDigest, hashOutcome, hashSession, subtractDigest } from './digest.js'
@@ -19,7 +20,6 @@ interface ProposedOutcome {
 }
 
 const CREATED_MIN = 64
-const TAKEN_MIN = 64
 
 export class OverlaySession implements SessionSlot {
   readonly id: SessionId
@@ -40,8 +40,7 @@ export class OverlaySession implements SessionSlot {
   #lastCxid: number = 0
   #settled: number = 0
   #outcomesDigest: Digest = 0
-  #proposed: ProposedOutcome[] = []
-  #taken: number = 0
+  readonly #proposed = new Fifo<ProposedOutcome>()
 
   /** Copies the session from the tree, or makes a new one if the tree does not have the id. */
   constructor(
@@ -95,8 +94,7 @@ export class OverlaySession implements SessionSlot {
     this.#lastCxid = 0
     this.#settled = 0
     this.#outcomesDigest = 0
-    this.#proposed = []
-    this.#taken = 0
+    this.#proposed.clear()
   }
 
   keep(cxid: number, zxid: Zxid, outcome: Outcome): void {
@@ -121,9 +119,8 @@ export class OverlaySession implements SessionSlot {
     const isSame = committed?.attached === this.#attached
     const inTree = isSame ? committed.digestBetween(this.#settled, settled) : 0
     let dropped = inTree
-    for (; this.#taken < this.#proposed.length; this.#taken++) {
-      const proposed = this.#proposed[this.#taken]
-      if (proposed === undefined || proposed.cxid > settled) break
+    while ((this.#proposed.first?.cxid ?? Infinity) <= settled) {
+      const proposed = this.#proposed.shift()!
       if (proposed.zxid > applied) dropped = addDigest(dropped, proposed.hash)
     }
     this.#outcomesDigest = subtractDigest(this.#outcomesDigest, dropped)
@@ -132,11 +129,7 @@ export class OverlaySession implements SessionSlot {
 
   /** Drops changes that the tree has applied. `isProposed` tells whether a proposed txn has changed a path. */
   prune(applied: Zxid, isProposed: (path: string) => boolean): void {
-    while ((this.#proposed[this.#taken]?.zxid ?? Infinity) <= applied) this.#taken++
-    if (this.#taken >= TAKEN_MIN && this.#taken * 2 >= this.#proposed.length) {
-      this.#proposed = this.#proposed.slice(this.#taken)
-      this.#taken = 0
-    }
+    while ((this.#proposed.first?.zxid ?? Infinity) <= applied) this.#proposed.shift()
     if (this.created.size <= this.#createdMax) return
     for (const path of this.created) if (!isProposed(path)) this.created.delete(path)
     this.#createdMax = Math.max(CREATED_MIN, 2 * this.created.size)

@@ -4,6 +4,7 @@
  * it when it stops leading.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
 import type { SessionId, SessionOrigin } from '../protocol/request.js'
@@ -17,7 +18,6 @@ import { originKey } from './session-state.js'
 import type { Store } from './store.js'
 import { Quotas, countUsage, setsQuota } from './quotas.js'
 import type { Usage } from './quotas.js'
-import { ChangeQueue } from './change-queue.js'
 import type { Positioned, Tree } from './tree.js'
 import type { Digest } from './txn.js'
 import type { Znode } from './znode.js'
@@ -52,8 +52,8 @@ export class Overlay implements Store {
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
   readonly #origins: Map<string, OverlaySession> = new Map()
   readonly #members: Map<number, { readonly member: MemberRecord; readonly zxid: Zxid }> = new Map()
-  readonly #touchedPaths: ChangeQueue<string> = new ChangeQueue()
-  readonly #touchedSessions: ChangeQueue<OverlaySession> = new ChangeQueue()
+  /** The path or session of each proposed change, oldest first, until the tree has applied the change. */
+  readonly #touched = new Fifo<{ readonly zxid: Zxid; readonly item: string | OverlaySession }>()
   /**
    * Total length of the paths of each session's ephemerals. It is counted when first needed, and then kept up to date.
    */
@@ -156,13 +156,12 @@ export class Overlay implements Store {
       applied <= this.tree.lastZxid,
       'changes are dropped only after the tree has applied them',
     )
-    for (let path; (path = this.#touchedPaths.take(applied)) !== undefined;) {
-      const proposed = this.#znodes.get(path)
-      if (proposed !== undefined && proposed.zxid <= applied) this.#znodes.delete(path)
-    }
-    for (let session; (session = this.#touchedSessions.take(applied)) !== undefined;) {
-      if (session.zxid <= applied) this.#dropSession(session)
-      else session.prune(applied, this.#isProposed)
+    while ((this.#touched.first?.zxid ?? Infinity) <= applied) {
+      const { item } = this.#touched.shift()!
+      if (typeof item === 'string') {
+        if ((this.#znodes.get(item)?.zxid ?? Infinity) <= applied) this.#znodes.delete(item)
+      } else if (item.zxid <= applied) this.#dropSession(item)
+      else item.prune(applied, this.#isProposed)
     }
     for (const [replica, { zxid }] of this.#members) {
       if (zxid <= applied) this.#members.delete(replica)
@@ -283,7 +282,7 @@ export class Overlay implements Store {
     assert(this.#zxid !== 0, 'the state changes only within a txn')
     this.#undo?.push({ path, before })
     this.#znodes.set(path, { znode, zxid: this.#zxid, savepoint: this.#savepoint })
-    this.#touchedPaths.push(this.#zxid, path)
+    this.#touched.push({ zxid: this.#zxid, item: path })
     return znode
   }
 
@@ -291,7 +290,7 @@ export class Overlay implements Store {
     assert(this.#zxid !== 0, 'the state changes only within a txn')
     if (proposed.zxid === this.#zxid) return
     proposed.zxid = this.#zxid
-    this.#touchedPaths.push(this.#zxid, path)
+    this.#touched.push({ zxid: this.#zxid, item: path })
   }
 
   hasSession(id: SessionId): boolean {
@@ -402,7 +401,7 @@ export class Overlay implements Store {
     assert(this.#zxid !== 0, 'the state changes only within a txn')
     if (session.zxid === this.#zxid) return
     session.zxid = this.#zxid
-    this.#touchedSessions.push(this.#zxid, session)
+    this.#touched.push({ zxid: this.#zxid, item: session })
   }
 
   member(replica: number): MemberRecord | undefined {

@@ -3,6 +3,7 @@
  * session is alive is not part of the state: the leader decides that by its clock.
  */
 import { assert } from '../base/assert.js'
+import { Fifo } from '../base/fifo.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import {
@@ -17,11 +18,6 @@ import type { KeptOutcome, SessionRecord } from './record.js'
 import type { SessionSlot } from './store.js'
 import type { Digest } from './txn.js'
 
-/**
- * `#kept` is compacted once at least this many of its outcomes are dropped and they fill at least half of the array.
- */
-const DROPPED_MIN = 64
-
 export class SessionState implements SessionSlot {
   readonly id: SessionId
   readonly timeoutMs: number
@@ -34,8 +30,7 @@ export class SessionState implements SessionSlot {
   settled: number = 0
   /** Sum of the hashes of the kept outcomes. */
   outcomesDigest: Digest = 0
-  #kept: KeptOutcome[] = []
-  #dropped: number = 0
+  readonly #kept = new Fifo<KeptOutcome>()
 
   #origin: SessionOrigin
   #attached: Zxid
@@ -77,7 +72,7 @@ export class SessionState implements SessionSlot {
 
   /** Outcomes that the View has not settled, ascending by cxid. */
   get outcomes(): readonly KeptOutcome[] {
-    return this.#kept.slice(this.#dropped)
+    return this.#kept.toArray()
   }
 
   get hash(): Digest {
@@ -93,8 +88,7 @@ export class SessionState implements SessionSlot {
     this.lastCxid = 0
     this.settled = 0
     this.outcomesDigest = 0
-    this.#kept = []
-    this.#dropped = 0
+    this.#kept.clear()
   }
 
   keep(cxid: number, _zxid: Zxid, outcome: Outcome): void {
@@ -106,22 +100,18 @@ export class SessionState implements SessionSlot {
 
   forget(settled: number): void {
     if (settled <= this.settled) return
-    for (; this.#dropped < this.#kept.length; this.#dropped++) {
-      const kept = this.#kept[this.#dropped]
-      if (kept === undefined || kept.cxid > settled) break
+    while ((this.#kept.first?.cxid ?? Infinity) <= settled) {
+      const kept = this.#kept.shift()!
       this.outcomesDigest = subtractDigest(this.outcomesDigest, hashKept(this.id, kept))
     }
     this.settled = settled
-    if (this.#dropped < DROPPED_MIN || this.#dropped * 2 < this.#kept.length) return
-    this.#kept = this.#kept.slice(this.#dropped)
-    this.#dropped = 0
   }
 
   /** Sum of the hashes of the kept outcomes with a cxid in (`after`, `upTo`]. */
   digestBetween(after: number, upTo: number): Digest {
     let sum = 0
     for (let index = this.#firstAbove(after); index < this.#kept.length; index++) {
-      const kept = this.#kept[index]
+      const kept = this.#kept.at(index)
       if (kept === undefined || kept.cxid > upTo) break
       sum = addDigest(sum, hashKept(this.id, kept))
     }
@@ -130,11 +120,11 @@ export class SessionState implements SessionSlot {
 
   /** Index of the first kept outcome with a cxid above `cxid`. */
   #firstAbove(cxid: number): number {
-    let from = this.#dropped
+    let from = 0
     let to = this.#kept.length
     while (from < to) {
       const middle = (from + to) >>> 1
-      const kept = this.#kept[middle]
+      const kept = this.#kept.at(middle)
       assert(kept !== undefined, 'the index of an outcome is inside the array')
       if (kept.cxid <= cxid) from = middle + 1
       else to = middle

@@ -32,6 +32,8 @@ export interface Store {
   digest: Digest
   /** True if outcomes must contain paths and stats; false if success or failure is enough. */
   readonly keepsResults: boolean
+  /** True if an application gets the outcome of the current txn. Its stats must then be the frozen ones that reads share. */
+  readonly sharesStats?: boolean
 
   /** The znode at `path`. It must not be changed. */
   get(path: string): Znode | undefined

@@ -35,9 +35,10 @@ export class Znode {
   readonly owner: SessionId
   /** `CONTAINER`, a time to live in ms, or `KEPT` for any other znode, including an ephemeral. */
   readonly retention: Retention
-  mzxid: Zxid
-  mtime: number
-  pzxid: Zxid
+  // Numbers that change begin as 0, not as `undefined`. Then V8 overwrites them in place, and allocates nothing.
+  mzxid: Zxid = 0
+  mtime: number = 0
+  pzxid: Zxid = 0
   version: number
   /** Number of children ever created. This is also the sequence number of the next sequential child. */
   created: number
@@ -47,10 +48,10 @@ export class Znode {
   /** Names of the children; `undefined` if there are none, to save memory. */
   children: Set<string> | undefined = undefined
   readonly #identity: Digest
-  #content: Digest
+  #content: Digest = 0
   /** Hash of ACL and retention; 0 for the defaults. */
   #access: Digest
-  #hash: Digest
+  #hash: Digest = 0
 
   /**
    * Use {@link createZnode} or {@link znodeFromRecord}.
@@ -79,7 +80,12 @@ export class Znode {
 
   /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
   get stat(): Stat {
-    this.#stat ??= Object.freeze({
+    return (this.#stat ??= Object.freeze(this.toStat()))
+  }
+
+  /** A new stat that is neither frozen nor kept here. */
+  toStat(): Stat {
+    return {
       czxid: this.czxid,
       mzxid: this.mzxid,
       pzxid: this.pzxid,
@@ -92,8 +98,7 @@ export class Znode {
       ephemeralOwner: this.owner,
       dataLength: this.data === undefined ? 0 : this.data.length,
       numChildren: this.numChildren,
-    })
-    return this.#stat
+    }
   }
 
   /** This znode's part of the digest. */
@@ -110,6 +115,7 @@ export class Znode {
   prove(path: string, zxid: Zxid): void {
     const isIntact =
       this.#hash === this.#count() &&
+      this.#access === hashAccess(this.#identity, this) &&
       this.#identity === hashIdentity(path, this.czxid, this.ctime, this.owner) &&
       this.#content === hashContent(this.data, this.mzxid, this.mtime, this.version)
     if (isIntact) return

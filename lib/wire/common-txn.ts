@@ -5,13 +5,12 @@
  */
 import { REQUEST_BYTES_MAX } from '../base/limits.js'
 import type { Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
+import { DIGEST_END, INT32_MAX } from './field.js'
+import type { Part } from './slab.js'
 import { CREATE, DELETE, SET_DATA } from './txn-fields.js'
 
 const ARRAY_OF = 0x90
 const NIL = 0xc0
-/** Digests are sums modulo 2^52. */
-const DIGEST_END = 2 ** 52
-const INT32_MAX = 2 ** 31 - 1
 /** Longer paths, and paths with non-ASCII characters, are left to the general decoder. */
 const PATH_BYTES_MAX = 128
 
@@ -21,9 +20,6 @@ const unitsByLength: number[][] = []
 
 /** Offset of the next byte to read. */
 let at = 0
-
-/** Extracts a znode's data from `bytes`, as a view or as a copy. */
-export type Part = (bytes: Uint8Array, begin: number, end: number) => Uint8Array
 
 /** Decodes the txn from `begin` to `end`. Returns `undefined` if the txn is invalid or needs the general decoder. */
 export function readCommonTxn(
@@ -139,5 +135,5 @@ function readData(bytes: Uint8Array, end: number, part: Part): Uint8Array | unde
 }
 
 function isCount(number: number | undefined): number is number {
-  return Number.isSafeInteger(number)
+  return number !== undefined && number >= 0 && Number.isSafeInteger(number)
 }

@@ -18,6 +18,7 @@ import { isRetention } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
 import { EPOCH_MAX } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
+import { copyOf } from './slab.js'
 import { WireError } from './wire-error.js'
 
 /** Maximum length of a path in UTF-16 units. The extra 10 leave room for a sequence number. */
@@ -27,9 +28,9 @@ const NAME_UNITS_MAX = IDENTITY_UNITS_MAX
 /** Maximum length of a text for users, in UTF-16 units. */
 const TEXT_UNITS_MAX = 65_536
 const UINT32_MAX = 2 ** 32 - 1
-const INT32_MAX = 2 ** 31 - 1
+export const INT32_MAX: number = 2 ** 31 - 1
 /** Digests are sums modulo 2^52. */
-const DIGEST_END = 2 ** 52
+export const DIGEST_END: number = 2 ** 52
 
 export type Fields = readonly unknown[]
 
@@ -180,21 +181,12 @@ export function wordOf<T>(words: readonly T[], value: unknown): T {
 
 /** Data of a znode as a copy. A view would keep the whole frame in memory. */
 export function dataOf(value: unknown): Uint8Array | undefined {
-  const data = dataViewOf(value)
-  return data && copyOf(data)
-}
-
-/**
- * Data of a znode as a view of the decoded bytes. The view keeps their whole buffer in memory, so use this function
- * only if the buffer contains little besides the data.
- */
-export function dataViewOf(value: unknown): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined
   const bytes = bytesOf(value)
   if (bytes.length > REQUEST_BYTES_MAX) {
     throw new WireError(`expected at most ${REQUEST_BYTES_MAX} bytes, found ${bytes.length}`)
   }
-  return bytes
+  return copyOf(bytes)
 }
 
 /** Bytes as a view of the frame. */
@@ -240,42 +232,4 @@ function stringOf(value: unknown, unitsMax: number): string {
     throw new WireError(`expected a string of at most ${unitsMax} units, found ${value.length}`)
   }
   return value
-}
-
-/**
- * Small byte strings are copied into shared buffers of this size. A separate buffer for each takes three times as long
- * and causes much more garbage collection. But as long as one string is in use, its whole shared buffer stays in
- * memory.
- */
-const SLAB_BYTES = 8192
-/** A byte string longer than this gets its own buffer. */
-const SHARED_BYTES_MAX = SLAB_BYTES / 4
-
-/** Above this many bytes a call of `set` costs less than a loop. */
-const LOOP_BYTES_MAX = 128
-
-let slab = new ArrayBuffer(SLAB_BYTES)
-let used = 0
-
-/**
- * Copies bytes into a buffer that may contain other copies too. So the result must not be transferred to another
- * thread.
- */
-export function copyOf(bytes: Uint8Array): Uint8Array {
-  return copyOfPart(bytes, 0, bytes.length)
-}
-
-/** Like `copyOf`, for the bytes from `begin` to `end`. Copies a short range in a loop, to avoid creating a subarray. */
-export function copyOfPart(bytes: Uint8Array, begin: number, end: number): Uint8Array {
-  const length = end - begin
-  if (length > SHARED_BYTES_MAX) return new Uint8Array(bytes.subarray(begin, end))
-  if (used + length > SLAB_BYTES) {
-    slab = new ArrayBuffer(SLAB_BYTES)
-    used = 0
-  }
-  const copy = new Uint8Array(slab, used, length)
-  if (length > LOOP_BYTES_MAX) copy.set(bytes.subarray(begin, end))
-  else for (let index = 0; index < length; index++) copy[index] = bytes[begin + index]!
-  used += length
-  return copy
 }

@@ -5,18 +5,20 @@
  * Decoding any bytes gives messages whose fields all have valid types and ranges, or a `WireError`, which ends the
  * peer's link. The meaning of a message is not checked here.
  */
+import { Buffer } from 'node:buffer'
 import { assert } from '../base/assert.js'
 import { FRAME_BYTES_MAX, SESSIONS_PER_VIEW_MAX } from '../base/limits.js'
 import type { ForwardMessage, Message, SessionReport } from '../replica/message.js'
+import { BatchWriter, readBatch } from './batch.js'
+import type { BatchFormat } from './batch.js'
 import { list, union } from './codec.js'
 import type { Codec } from './codec.js'
-import { countOf, fieldsOf, listOf, unexpected, zxidOf } from './field.js'
+import { countOf, fieldsOf, unexpected, zxidOf } from './field.js'
 import { INCARNATION } from './identity.js'
-import { packPooled, unpack } from './pack.js'
-import { piecesOf } from './piece.js'
 import { REQUEST } from './request.js'
 import { SESSION, SNAPSHOT_TAIL, ZNODES } from './snapshot.js'
-import { ZAB_MESSAGES } from './zab-message.js'
+import { decodeTxn } from './txn.js'
+import { ZAB_MESSAGES, checkProposed } from './zab-message.js'
 
 /** Maximum number of sessions in one report. A replica may serve several Views. */
 const SESSIONS_PER_REPORT_MAX = 100 * SESSIONS_PER_VIEW_MAX
@@ -48,44 +50,53 @@ const MESSAGE = union<SentMessage>({
 })
 
 /**
- * Target size of a frame. Further messages go into the next frame, so that the receiver can handle the first messages
+ * A frame ends when it has this size. Further messages go into the next frame, so that the receiver can handle the first messages
  * earlier.
  */
-const FRAME_BYTES_WANTED = 1024 * 1024
+const FRAME_BYTES_WANTED = 512 * 1024
+
+const FRAME: BatchFormat<Message> = {
+  message: MESSAGE,
+  entriesCode: ZAB_MESSAGES.proposal[0],
+  messageOf: (entries) => ({ kind: 'proposal', entries: checkProposed(entries) }),
+  decodeTxn,
+}
+
+const writer = new BatchWriter()
+
+function write(message: Message): void {
+  if (message.kind === 'proposal') writer.addEntries(FRAME.entriesCode, message.entries)
+  else writer.add(MESSAGE.encode(message))
+}
 
 /** Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does not. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
-  return packPooled(messages.map(MESSAGE.encode))
+  for (const message of messages) write(message)
+  return Buffer.from(writer.take())
 }
 
 /**
- * Encodes the messages as frames of moderate size, in order. A long proposal or forward becomes several messages with
- * the same meaning.
+ * Encodes the messages as frames of moderate size, in order. A proposal or forward that fits in no frame becomes several
+ * messages with the same meaning.
  */
 export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
   const frames: Uint8Array[] = []
-  let batch: Message[] = []
-  let bytes = 0
-  for (const piece of piecesOf(messages, FRAME_BYTES_WANTED)) {
-    if (batch.length > 0 && bytes + piece.bytes > FRAME_BYTES_WANTED) {
-      frames.push(...framesOf(batch))
-      batch = []
-      bytes = 0
-    }
-    batch.push(piece.message)
-    bytes += piece.bytes
+  let first = 0
+  for (let end = 1; end <= messages.length; end++) {
+    write(messages[end - 1]!)
+    if (writer.length < FRAME_BYTES_WANTED && end < messages.length) continue
+    const frame = writer.take()
+    if (frame.length <= FRAME_BYTES_MAX) frames.push(Buffer.from(frame))
+    else frames.push(...encodeHalves(messages.slice(first, end)))
+    first = end
   }
-  if (batch.length > 0) frames.push(...framesOf(batch))
   return frames
 }
 
-/** Returns one frame, or more if the messages are longer than estimated. */
-function framesOf(messages: readonly Message[]): Uint8Array[] {
-  const frame = encodeMessages(messages)
-  if (frame.length <= FRAME_BYTES_MAX) return [frame]
+function encodeHalves(messages: readonly Message[]): Uint8Array[] {
   const halves = messages.length > 1 ? halvesOf(messages) : halvesOfOne(messages[0])
   assert(halves !== undefined, 'a message that cannot be cut fits in a frame')
-  return halves.flatMap(framesOf)
+  return halves.flatMap(encodeFrames)
 }
 
 function halvesOf<T>(items: readonly T[]): readonly (readonly T[])[] {
@@ -110,5 +121,5 @@ function halvesOfOne(message: Message | undefined): readonly (readonly Message[]
 export function decodeMessages(frame: Uint8Array): Message[] {
   if (frame.length > FRAME_BYTES_MAX)
     throw unexpected(`a frame of at most ${FRAME_BYTES_MAX} bytes`, frame.length)
-  return listOf(unpack(frame), Infinity, MESSAGE.decode)
+  return readBatch(frame, FRAME)
 }

@@ -1,16 +1,14 @@
 /**
  * MessagePack by msgpackr, restricted to arrays with a fixed order of fields: no records and no extension types.
  *
- * Results are never views of the encoder's own buffer. The whole thread shares that buffer, and it never gets smaller.
- * A view would keep all of it in memory, and posting a view to another thread would copy all of it. So results are
- * copied at once, and the next call uses the buffer from its beginning.
+ * The whole thread shares the encoder's buffer, and each call uses it from its beginning. So results are copied at once.
  *
  * `msgpackr/pack` does not load msgpackr's native addon. The addon returns strings as slices of longer strings. Such
  * slices are slow as `Map` keys, and the tree uses decoded paths as keys.
  */
 import { Buffer } from 'node:buffer'
 import { RESET_BUFFER_MODE, Packr, addExtension } from 'msgpackr/pack'
-import { checkShape } from './shape.js'
+import { checkEnd, endOfValue } from './shape.js'
 import { WireError } from './wire-error.js'
 
 /** The values that the formats contain. `undefined` is written as nil. */
@@ -36,9 +34,14 @@ if (typeof NodeBytes === 'function' && NodeBytes !== Uint8Array) {
 
 const packr = new Packr({ useRecords: false, encodeUndefinedAsNil: true, moreTypes: false })
 
+/** Encodes a value into the encoder's own buffer. The result is valid until the next value is encoded. */
+export function packTemporary(value: Packable): Uint8Array {
+  return packr.pack(value, RESET_BUFFER_MODE)
+}
+
 /** Encodes a value into its own `ArrayBuffer`, which may be transferred. */
 export function pack(value: Packable): Uint8Array<ArrayBuffer> {
-  return new Uint8Array(packr.pack(value, RESET_BUFFER_MODE))
+  return new Uint8Array(packTemporary(value))
 }
 
 /**
@@ -46,7 +49,7 @@ export function pack(value: Packable): Uint8Array<ArrayBuffer> {
  * similar lifetimes. They must not be transferred to another thread.
  */
 export function packPooled(value: Packable): Uint8Array {
-  return Buffer.from(packr.pack(value, RESET_BUFFER_MODE))
+  return Buffer.from(packTemporary(value))
 }
 
 /** Decodes bytes that this process has encoded, so their shape is not checked. */
@@ -60,9 +63,14 @@ export function unpackOwn(bytes: Uint8Array): unknown {
  * @throws WireError if the bytes are not exactly one value of the allowed shapes.
  */
 export function unpack(bytes: Uint8Array): unknown {
-  checkShape(bytes)
+  checkEnd(bytes, endOfValue(bytes, 0))
+  return unpackPart(bytes, 0, bytes.length)
+}
+
+/** Decodes a value that `endOfValue` has checked. */
+export function unpackPart(bytes: Uint8Array, start: number, end: number): unknown {
   try {
-    return packr.unpack(bytes)
+    return packr.unpack(bytes, { start, end })
   } catch (error) {
     throw new WireError('the value cannot be decoded', { cause: error })
   }

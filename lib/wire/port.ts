@@ -14,11 +14,11 @@ import type {
   ViewOutput,
 } from '../replica/view-message.js'
 import type { ZnodeRecord } from '../tree/record.js'
-import type { Txn } from '../tree/txn.js'
-import type { Entry } from '../zab/entry.js'
+import { BatchWriter, readBatch } from './batch.js'
+import type { BatchFormat } from './batch.js'
 import { list, optional, record, union, word } from './codec.js'
 import type { Codec } from './codec.js'
-import { packRun, unpackRun } from './entry.js'
+import { ENTRY } from './entry.js'
 import {
   booleanOf,
   bytesOf,
@@ -36,16 +36,10 @@ import {
 import { SESSION_REPORT } from './message.js'
 import { pack, unpackOwn } from './pack.js'
 import { REQUEST } from './request.js'
-import { Scratch } from './scratch.js'
 import { SNAPSHOT_TAIL, packZnodes, unpackOwnZnodes } from './snapshot.js'
+import { decodePart } from './txn.js'
 
-/** Temporary memory for the log entries that `packRun` encodes. Each call of `encodeViewInputs` reuses it. */
-const runs = new Scratch()
-
-const RUN: Codec<readonly Entry<Txn>[]> = {
-  encode: (entries) => packRun(entries, runs),
-  decode: (value) => unpackRun(bytesOf(value)),
-}
+const TXNS = 5
 
 const BATCH: Codec<readonly ZnodeRecord[]> = {
   encode: packZnodes,
@@ -116,8 +110,8 @@ const VIEW_INPUT = union<ViewInput>({
   attached: [1, { replica: uint32Of, incarnationKey: uint32Of, view: countOf }],
   snapshotBegin: [2, {}],
   snapshotNodes: [3, { nodes: BATCH }],
-  snapshotEnd: [4, { tail: SNAPSHOT_TAIL, entries: RUN }],
-  txns: [5, { entries: RUN }],
+  snapshotEnd: [4, { tail: SNAPSHOT_TAIL, entries: list(ENTRY) }],
+  txns: [TXNS, { entries: list(ENTRY) }],
   lease: [6, { sessions: SESSION_REPORT }],
   status: [7, { status: STATUS }],
   failed: [8, { reason: textOf, code: nameOf }],
@@ -127,6 +121,15 @@ const VIEW_INPUT = union<ViewInput>({
   served: [13, {}],
   retry: [12, { attempt: countOf, delayMs: countOf, reason: textOf }],
 })
+
+const INPUTS: BatchFormat<ViewInput> = {
+  message: VIEW_INPUT,
+  entriesCode: TXNS,
+  messageOf: (entries) => ({ kind: 'txns', entries }),
+  decodeTxn: decodePart,
+}
+
+const writer = new BatchWriter()
 
 const VIEW_OUTPUT = union<ViewOutput>({
   requests: [1, { requests: list(REQUEST) }],
@@ -138,12 +141,15 @@ const VIEW_OUTPUT = union<ViewOutput>({
 
 /** Replica → View. */
 export function encodeViewInputs(inputs: readonly ViewInput[]): ArrayBuffer {
-  runs.reset()
-  return pack(inputs.map(VIEW_INPUT.encode)).buffer
+  for (const input of inputs) {
+    if (input.kind === 'txns') writer.addEntries(TXNS, input.entries)
+    else writer.add(VIEW_INPUT.encode(input))
+  }
+  return new Uint8Array(writer.take()).buffer
 }
 
 export function decodeViewInputs(buffer: ArrayBuffer): ViewInput[] {
-  return listOf(unpackOwn(new Uint8Array(buffer)), Infinity, VIEW_INPUT.decode)
+  return readBatch(new Uint8Array(buffer), INPUTS)
 }
 
 /** View → replica. */

@@ -31,19 +31,37 @@ const FIXED: readonly number[] = [
   1, 2, 4, -1,
 ]
 
-/** Throws `WireError` unless `bytes` are one value of the allowed shapes. */
-export function checkShape(bytes: Uint8Array): void {
+/** Throws `WireError` if any bytes follow `position`. */
+export function checkEnd({ length }: Uint8Array, position: number): void {
+  if (position !== length)
+    throw new WireError(`${length - position} bytes after the end of the value`)
+}
+
+/** Returns the number of items of the array at `position`, and the position of the first one. @throws WireError */
+export function arrayAt(
+  bytes: Uint8Array,
+  position: number,
+): { readonly count: number; readonly first: number } {
+  const token = bytes[position] ?? 0
+  if (!isArray(token)) throw new WireError('expected an array')
+  const lengthBytes = token < 0xa0 ? 0 : token === 0xdc ? 2 : 4
+  const count = token < 0xa0 ? token & 0x0f : readLength(bytes, position + 1, lengthBytes)
+  const first = position + 1 + lengthBytes
+  // Each item has at least one byte. So a short frame cannot claim to contain a long array.
+  if (count > bytes.length - first) throw new WireError('an array is incomplete')
+  return { count, first }
+}
+
+/** Returns the position after the value at `begin`. Throws `WireError` unless the value has an allowed shape. */
+export function endOfValue(bytes: Uint8Array, begin: number): number {
   const end = bytes.length
-  let position = 0
+  let position = begin
   let depth = 0
   pending[0] = 1
   for (;;) {
     while (pending[depth] === 0) {
-      if (depth === 0) {
-        if (position !== end)
-          throw new WireError(`${end - position} bytes after the end of the value`)
-        return
-      }
+      if (position > end) throw new WireError('the value is incomplete')
+      if (depth === 0) return position
       depth -= 1
     }
     pending[depth]! -= 1
@@ -51,26 +69,21 @@ export function checkShape(bytes: Uint8Array): void {
     const token = bytes[position]!
     position += 1
     if (token < 0x80 || token >= 0xe0) continue
-    const items = arrayLength(bytes, token, position)
-    if (items < 0) {
+    if (!isArray(token)) {
       position = skip(bytes, token, position)
       continue
     }
-    position += token < 0xa0 ? 0 : token === 0xdc ? 2 : 4
-    // Each item has at least one byte. So a short frame cannot claim to contain a long array.
-    if (items > end - position) throw new WireError('an array is incomplete')
+    const { count, first } = arrayAt(bytes, position - 1)
+    position = first
     depth += 1
     if (depth > DEPTH_MAX) throw new WireError('arrays are nested too deeply')
-    pending[depth] = items
+    pending[depth] = count
   }
 }
 
-/** Returns the number of items if `token`, the first byte of a value, begins an array; otherwise −1. */
-function arrayLength(bytes: Uint8Array, token: number, position: number): number {
-  if (token >= 0x90 && token < 0xa0) return token & 0x0f
-  if (token === 0xdc) return readLength(bytes, position, 2)
-  if (token === 0xdd) return readLength(bytes, position, 4)
-  return -1
+/** @param token The first byte of a value. */
+function isArray(token: number): boolean {
+  return (token >= 0x90 && token < 0xa0) || token === 0xdc || token === 0xdd
 }
 
 /** Returns the position after a value that is not an array. `token` is the value's first byte, already read. */
@@ -92,7 +105,7 @@ function lengthBytesOf(token: number): number {
   return 0
 }
 
-function readLength(bytes: Uint8Array, position: number, lengthBytes: number): number {
+export function readLength(bytes: Uint8Array, position: number, lengthBytes: number): number {
   if (position + lengthBytes > bytes.length) throw new WireError('a length is incomplete')
   let length = 0
   for (let index = 0; index < lengthBytes; index++) length = length * 256 + bytes[position + index]!

@@ -49,7 +49,7 @@ export function unpackZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   return nodes
 }
 
-/** Decodes a batch that this process has encoded, and so skips `checkShape`. */
+/** Decodes a batch that this process has encoded, and so skips `endOfValue`. */
 export function unpackOwnZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   return ZNODES.decode(unpackOwn(bytes))
 }

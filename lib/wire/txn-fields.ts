@@ -17,7 +17,6 @@ import {
   booleanOf,
   bytesOf,
   codeOf,
-  copyOf,
   countOf,
   dataOf,
   digestOf,
@@ -37,19 +36,19 @@ import {
 import { INCARNATION, PROCESS, SESSION_ORIGIN, voterIdsOf } from './identity.js'
 import type { Packable } from './pack.js'
 import { addProperties, createFieldsOf, withProperties } from './properties.js'
+import { copyOf } from './slab.js'
 
 export function fieldsOfTxn({ time, digest, origin, body }: Txn): Packable {
   return [time, digest, origin && [origin.session, origin.cxid, origin.settled], encodeBody(body)]
 }
 
-/** @param data  Decodes the data of a znode. */
-export function txnOf(value: unknown, data: typeof dataOf): Txn {
+export function txnOf(value: unknown): Txn {
   const fields = fieldsOf(value, 4)
   return {
     time: finiteOf(fields[0]),
     origin: optionalOf(fields[2], decodeOrigin),
     digest: digestOf(fields[1]),
-    body: decodeBody(fields[3], data),
+    body: decodeBody(fields[3]),
   }
 }
 
@@ -130,12 +129,11 @@ function encodeCloseSession(body: CloseSessionTxn): Packable {
   return [CLOSE_SESSION, body.session, body.paths]
 }
 
-function decodeBody(value: unknown, data: typeof dataOf): TxnBody {
+function decodeBody(value: unknown): TxnBody {
   switch (codeOf(value)) {
     case MULTI: {
       const fields = fieldsOf(value, 2)
-      const decode = (operation: unknown): OperationTxn => decodeOperation(operation, dataOf)
-      return { kind: 'multi', operations: listOf(fields[1], MULTI_OPERATIONS_MAX, decode) }
+      return { kind: 'multi', operations: listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation) }
     }
     case ERROR:
       return decodeError(value)
@@ -168,18 +166,18 @@ function decodeBody(value: unknown, data: typeof dataOf): TxnBody {
     case REGISTER:
       return decodeRegister(value)
     default: {
-      const operation = decodeOperation(value, data)
+      const operation = decodeOperation(value)
       if (operation.kind === 'check') throw unexpected('a txn', CHECK)
       return operation
     }
   }
 }
 
-function decodeOperation(value: unknown, data: typeof dataOf): OperationTxn {
+function decodeOperation(value: unknown): OperationTxn {
   const code = codeOf(value)
   switch (code) {
     case CREATE:
-      return decodeCreate(value, data)
+      return decodeCreate(value)
     case DELETE:
       return { kind: 'delete', path: pathOf(fieldsOf(value, 2)[1]) }
     case SET_DATA: {
@@ -187,7 +185,7 @@ function decodeOperation(value: unknown, data: typeof dataOf): OperationTxn {
       return {
         kind: 'setData',
         path: pathOf(fields[1]),
-        data: data(fields[2]),
+        data: dataOf(fields[2]),
         version: int32Of(fields[3]),
       }
     }
@@ -199,12 +197,12 @@ function decodeOperation(value: unknown, data: typeof dataOf): OperationTxn {
   }
 }
 
-function decodeCreate(value: unknown, data: typeof dataOf): CreateTxn {
+function decodeCreate(value: unknown): CreateTxn {
   const fields = createFieldsOf(value, 5)
   const create: CreateTxn = {
     kind: 'create',
     path: pathOf(fields[1]),
-    data: data(fields[2]),
+    data: dataOf(fields[2]),
     owner: zxidOf(fields[3]),
     parentCreated: countOf(fields[4]),
   }

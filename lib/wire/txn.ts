@@ -1,78 +1,53 @@
 /**
  * Encodes txns as bytes, in one format for the log on disk, for peers and for Views.
  *
- * The bytes are cached with the txn object. So a leader encodes a txn once for its disk, all peers and its Views,
+ * The log in memory keeps these bytes. So a leader encodes a txn once for its disk, all peers and its Views,
  * and a follower stores the received bytes. The format is part of the disk format: tests contain its golden bytes,
  * and a change needs a new format version.
  */
 import type { Digest, Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
 import { readBodyCode, readCommonTxn } from './common-txn.js'
-import { copyOf, copyOfPart, dataOf, dataViewOf } from './field.js'
-import { packPooled, unpack } from './pack.js'
+import { packPooled, packTemporary, unpack } from './pack.js'
+import { SLAB_BYTES, copyAs, copyOf, viewOf } from './slab.js'
+import type { Part } from './slab.js'
 import { RECONFIGURE, REGISTER, fieldsOfTxn, txnOf } from './txn-fields.js'
-
-/**
- * A constructor that returns the given object instead of a new one. So a subclass can add a private field to that
- * object.
- */
-class Same {
-  constructor(object: object) {
-    return object
-  }
-}
-
-/**
- * Caches the bytes of a txn in a private field of the txn object. That works for frozen objects too, is invisible to
- * other code, and takes about half the time of a WeakMap. The bytes are garbage-collected with the txn.
- */
-class Encoded extends Same {
-  readonly #bytes: Uint8Array
-
-  constructor(txn: Txn, bytes: Uint8Array) {
-    super(txn)
-    this.#bytes = bytes
-  }
-
-  static bytesOf(txn: object): Uint8Array | undefined {
-    return #bytes in txn ? txn.#bytes : undefined
-  }
-
-  static remember(txn: Txn, bytes: Uint8Array): void {
-    new Encoded(txn, bytes)
-  }
-}
 
 /** Returns the txn's bytes. Do not change or transfer them. */
 export function encodeTxn(txn: Txn): Uint8Array {
-  const known = StoredTxn.bytesOf(txn) ?? Encoded.bytesOf(txn)
-  if (known !== undefined) return known
-  const bytes = packPooled(fieldsOfTxn(txn))
-  Encoded.remember(txn, bytes)
-  return bytes
+  return txn instanceof StoredTxn ? txn.bytes : packPooled(fieldsOfTxn(txn))
+}
+
+/** Encodes a txn that a leader has prepared. */
+export function storeTxn(txn: Txn): StoredTxn {
+  const bytes = packTemporary(fieldsOfTxn(txn))
+  return copyAs(bytes, 0, bytes.length, storedTxn)
 }
 
 /**
- * Decodes a txn. The result does not refer to `bytes`: they are copied once. The copy is cached for `encodeTxn`. The
- * txn's znode data is a view of that copy; only a multi copies its data again.
+ * Checks and copies the bytes of a txn.
  *
  * @throws WireError
  */
-export function decodeTxn(bytes: Uint8Array): Txn {
-  const own = copyOf(bytes)
-  const txn = readCommonTxn(own, 0, own.length, viewOf) ?? txnOf(unpack(own), dataViewOf)
-  Encoded.remember(txn, own)
-  return txn
+export function decodeTxn(bytes: Uint8Array, begin = 0, end: number = bytes.length): StoredTxn {
+  decodePart(bytes, begin, end, noCopy)
+  return copyAs(bytes, begin, end, storedTxn)
 }
 
-/** Decodes the txn in the bytes of `run` from `begin` to `end`. The result shares no memory with `run`. */
-export function decodePart(run: Uint8Array, begin: number, end: number): Txn {
-  return (
-    readCommonTxn(run, begin, end, copyOfPart) ?? txnOf(unpack(run.subarray(begin, end)), dataOf)
-  )
+/**
+ * Decodes the txn in the bytes of `run` from `begin` to `end`.
+ *
+ * @param part Makes the data of a znode. By default the result shares no memory with `run`.
+ */
+export function decodePart(run: Uint8Array, begin: number, end: number, part: Part = copyOf): Txn {
+  return readCommonTxn(run, begin, end, part) ?? txnOf(unpack(viewOf(run, begin, end)))
 }
 
-function viewOf(bytes: Uint8Array, begin: number, end: number): Uint8Array {
-  return bytes.subarray(begin, end)
+function storedTxn(run: Uint8Array, begin: number, end: number): StoredTxn {
+  return new StoredTxn(run, begin, end)
+}
+
+function noCopy(bytes: Uint8Array): Uint8Array {
+  return bytes
 }
 
 /** Bytes of an entry of the log besides its txn. */
@@ -98,8 +73,8 @@ export class StoredTxn implements Txn {
     this.#end = end
   }
 
-  static bytesOf(txn: object): Uint8Array | undefined {
-    return #run in txn ? txn.#run.subarray(txn.#begin, txn.#end) : undefined
+  get bytes(): Uint8Array {
+    return viewOf(this.#run, this.#begin, this.#end)
   }
 
   get approximateBytes(): number {
@@ -133,7 +108,9 @@ export class StoredTxn implements Txn {
   }
 
   static #decode(txn: StoredTxn): Txn {
-    decoded = decodePart(txn.#run, txn.#begin, txn.#end)
+    // A znode keeps its data for a long time. So the data is copied if the buffer holds much else.
+    const otherBytes = txn.#run.length - (txn.#end - txn.#begin)
+    decoded = decodePart(txn.#run, txn.#begin, txn.#end, otherBytes < SLAB_BYTES ? viewOf : copyOf)
     newest = txn
     return decoded
   }

@@ -13,22 +13,20 @@ const STATES: readonly MemberState[] = ['looking', 'following', 'leading', 'obse
 const VOTE = record<Vote>({ leader: uint32Of, epoch: epochOf, zxid: zxidOf })
 const PULSE = { epoch: epochOf, number: countOf }
 
-/** One or more entries, ascending. */
 const ENTRIES: Codec<readonly Entry<Txn>[]> = {
   encode: list(ENTRY).encode,
-  decode: (value) => {
-    const entries = list(ENTRY).decode(value)
-    if (entries.length === 0) throw unexpected('one entry or more', 0)
-    entries.forEach(checkAscending)
-    return entries
-  },
+  decode: (value) => checkProposed(list(ENTRY).decode(value)),
 }
 
-function checkAscending(entry: Entry<Txn>, index: number, entries: readonly Entry<Txn>[]): void {
-  const previous = entries[index - 1]
-  if (previous !== undefined && previous.zxid >= entry.zxid) {
-    throw unexpected('ascending zxids', entry.zxid)
+/** Returns the entries of a proposal. @throws WireError unless there is at least one, and their zxids ascend. */
+export function checkProposed(entries: readonly Entry<Txn>[]): readonly Entry<Txn>[] {
+  if (entries.length === 0) throw unexpected('one entry or more', 0)
+  let previous = 0
+  for (const { zxid } of entries) {
+    if (zxid <= previous) throw unexpected('ascending zxids', zxid)
+    previous = zxid
   }
+  return entries
 }
 
 export const ZAB_MESSAGES: Variants<ZabMessage<Txn>> = {

@@ -28,7 +28,7 @@ import type { Role } from './role.js'
 /** The follower’s phase. `ticket` is the write that must be durable before the next message is sent. */
 type Phase<T> =
   | { readonly kind: 'info' }
-  | { readonly kind: 'epochAsked'; readonly ticket: Ticket; readonly fresh: boolean }
+  | { readonly kind: 'epochAsked'; readonly ticket: Ticket }
   | { readonly kind: 'epochAcked' }
   | { readonly kind: 'diff'; readonly from: Zxid; readonly entries: Entry<T>[] }
   | {
@@ -137,7 +137,7 @@ export class Following<T> implements Role<T> {
 
   onPersisted(): void {
     const phase = this.#phase
-    if (phase.kind === 'epochAsked') this.#ackEpoch(phase.ticket, phase.fresh)
+    if (phase.kind === 'epochAsked') this.#ackEpoch(phase.ticket)
     if (phase.kind === 'synchronized') this.#ackNewLeader(phase.ticket)
     if (phase.kind === 'acked' || phase.kind === 'broadcast') this.#ack()
   }
@@ -218,13 +218,13 @@ export class Following<T> implements Role<T> {
       return this.#sendAckEpoch(false)
     }
     const ticket = history.setMeta({ acceptedEpoch: epoch })
-    this.#phase = { kind: 'epochAsked', ticket, fresh: true }
+    this.#phase = { kind: 'epochAsked', ticket }
   }
 
-  #ackEpoch(ticket: Ticket, fresh: boolean): void {
+  #ackEpoch(ticket: Ticket): void {
     if (!this.#zab.journal.isDurable(ticket)) return
     this.#phase = { kind: 'epochAcked' }
-    this.#sendAckEpoch(fresh)
+    this.#sendAckEpoch(true)
   }
 
   #sendAckEpoch(fresh: boolean): void {

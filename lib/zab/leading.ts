@@ -303,7 +303,7 @@ export class Leading<T> implements Role<T> {
     if (this.#isBootstrap && !this.#learners.isConfigured(learner)) return
     if (this.#isBootstrap) return this.resign('a voter left while the cluster was being formed')
     const isAbandoned = this.#phase.kind !== 'gathering' && !this.#learners.isQuorum(() => true)
-    if (isAbandoned) this.resign('the quorum that asked to be led has left')
+    if (isAbandoned) this.resign('the remaining learners no longer make a quorum')
   }
 
   #onNotification(link: LinkState, message: NotificationMessage): void {

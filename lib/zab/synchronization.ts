@@ -94,8 +94,7 @@ function readableBy({ protocol, voterIds }: Member, registry: Registry): Registr
 
 type SyncPlan =
   /** The logs are equal up to `from`. The learner drops its later entries and gets the leader's. */
-  | { readonly kind: 'diff'; readonly from: Zxid; readonly truncates: boolean }
-  | { readonly kind: 'snap' }
+  { readonly kind: 'diff'; readonly from: Zxid } | { readonly kind: 'snap' }
 
 /**
  * Decides how a learner gets its leader's history.
@@ -109,16 +108,12 @@ function planSync(
   leaderBase: Zxid,
   learnerEnds: readonly Zxid[],
 ): SyncPlan {
-  const learnerLast = learnerEnds.at(-1)
   const learnerBase = learnerEnds[0]
-  assert(
-    learnerLast !== undefined && learnerBase !== undefined,
-    'a learner reports at least the base zxid of its log',
-  )
+  assert(learnerBase !== undefined, 'a learner reports at least the base zxid of its log')
   const from = sharedPoint(leaderEnds, learnerEnds)
   // A learner cannot truncate its log below the base. Older txns are decided, and exist only in its snapshot.
   if (from === undefined || from < leaderBase || from < learnerBase) return { kind: 'snap' }
-  return { kind: 'diff', from, truncates: from < learnerLast }
+  return { kind: 'diff', from }
 }
 
 function sharedPoint(leaderEnds: readonly Zxid[], learnerEnds: readonly Zxid[]): Zxid | undefined {

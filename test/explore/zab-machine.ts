@@ -269,7 +269,8 @@ class ZabMachine implements Machine {
       this.#propose('refusal', undefined)
     if (verdict.kind === 'refuse' || verdict.kind === 'wait') return
     this.#change = undefined
-    if (verdict.kind === 'handOver') return leading.handOver('it is to be removed')
+    if (verdict.kind === 'handOver')
+      return leading.handOver('this leader is being removed from the voters')
     const { voterIds, removed } = verdict.txn
     this.#propose(`voters ${voterIds.join()}`, { voterIds, removed })
   }

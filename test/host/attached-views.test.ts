@@ -69,7 +69,9 @@ async function scene(t: ExecutionContext): Promise<Scene> {
     await host.close()
   })
   await host.start()
-  const session = await join({ port: makeAttachPort('', gone, (message) => attached.add(message)) })
+  const session = await join({
+    port: makeAttachPort('', gone, { postMessage: (message) => attached.onMessage(0, message) }),
+  })
   const ended = new Promise<{ state: string; error: ZooKeeperError | undefined }>((resolve) => {
     session.on('state', (state, error) => {
       if (state !== 'suspended') resolve({ state, error })

@@ -79,9 +79,9 @@ test('another voter replaces a chosen one that stalls or is gone, and an observe
   leader.write()
   leader.ack(2, false)
   leader.ack(1)
-  t.deepEqual(leader.write(), ['', 'proposal', ''])
+  t.deepEqual(leader.write(), ['', 'proposal,proposal', ''])
   leader.pacing.linkDown(1)
-  t.deepEqual(leader.write(), ['proposal', '', ''])
+  t.deepEqual(leader.write(), ['proposal,proposal', '', ''])
 })
 
 test('many txns do not wait', (t) => {
@@ -94,16 +94,14 @@ test('any other message leaves at once, after the delayed ones', (t) => {
   t.deepEqual(leader.send({ kind: 'ping', epoch: 1, number: 1 }), ['commit,ping', `${ALL},ping`])
 })
 
-test('delayed txns become one proposal, followed by the newest commit', (t) => {
+test('delayed txns leave together, followed by the newest commit', (t) => {
   const leader = new Leader(3)
   leader.write()
   leader.write()
   const { zxid } = leader
   t.deepEqual(messagesOf(leader.batches[1]!.take()), [
-    {
-      kind: 'proposal',
-      entries: [zxid - 1, zxid].map((each) => ({ zxid: each, txn: setData(1) })),
-    },
+    { kind: 'proposal', entries: [{ zxid: zxid - 1, txn: setData(1) }] },
+    { kind: 'proposal', entries: [{ zxid, txn: setData(1) }] },
     { kind: 'commit', zxid },
   ])
 })

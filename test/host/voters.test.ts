@@ -2,6 +2,7 @@
 import test from 'ava'
 import type { Member } from '../../lib/protocol/member.js'
 import { Admission } from '../../lib/host/admission.js'
+import { plain } from '../wire/plain.js'
 import { Scene, VIEW } from './scene.js'
 
 function memberOf(replicaId: number, databaseId: string, voterIds: readonly number[]): Member {
@@ -28,7 +29,7 @@ test('a member of the last release that links during a change loses its link, be
   const write = scene.storage.write.bind(scene.storage)
   scene.storage.write = (writes) => {
     const old = { ...memberOf(7, 'old', [1]), protocol: 3, role: 'observer' } as const
-    const isChange = JSON.stringify(writes).includes('"reconfigure"')
+    const isChange = JSON.stringify(plain(writes)).includes('"reconfigure"')
     if (isChange) scene.transport.up(old, 1)
     write(writes)
   }

@@ -66,7 +66,7 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'lock',
     bug: 'what a create makes after it was given up is not deleted',
     file: 'entry.js',
-    edits: [['if (!isOpen)', 'if (false)']],
+    edits: [['leave(options.session, entry.path).catch(() => undefined);', '']],
   },
   {
     name: 'abort-leaves-watch',
@@ -163,7 +163,7 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'simple-lock',
     bug: 'what a create makes after it was given up is not deleted',
     file: 'simple-lock.js',
-    edits: [['if (signal.aborted && made !== undefined)', 'if (false)']],
+    edits: [['leave(session, path).catch(() => undefined);', ';']],
   },
   {
     name: 'simple-watch-left',

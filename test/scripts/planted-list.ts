@@ -63,12 +63,12 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       file: 'zab/following.js',
       edits: [
         [
-          "if (!this.#zab.journal.isDurable(ticket))\n            return;\n        this.#phase = { kind: 'epochAcked' };\n        this.#sendAckEpoch(fresh);",
-          "this.#phase = { kind: 'epochAcked' };\n        this.#sendAckEpoch(fresh);",
+          "if (!this.#zab.journal.isDurable(ticket))\n            return;\n        this.#phase = { kind: 'epochAcked' };\n        this.#sendAckEpoch(true);",
+          "this.#phase = { kind: 'epochAcked' };\n        this.#sendAckEpoch(true);",
         ],
         [
-          "this.#phase = { kind: 'epochAsked', ticket, fresh: true };",
-          "this.#phase = { kind: 'epochAsked', ticket, fresh: true };\n        this.#ackEpoch(ticket, true);",
+          "this.#phase = { kind: 'epochAsked', ticket };",
+          "this.#phase = { kind: 'epochAsked', ticket };\n        this.#ackEpoch(ticket);",
         ],
       ],
     },

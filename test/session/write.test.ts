@@ -15,6 +15,7 @@ test('writes resolve with the path, the stat and nothing, as ZooKeeper’s do', 
   const stat = await session.setData('/a', 'two', 0)
   t.is(stat.version, 1)
   t.true(Object.isFrozen(stat))
+  t.is(session.existsSync('/a'), stat)
   t.is(await session.delete('/b'), undefined)
   t.is(await session.sync(), undefined)
 })

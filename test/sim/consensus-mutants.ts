@@ -41,15 +41,13 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     needs: ['wallJump'],
     bug: 'sessions expire by another clock than the leader’s monotonic one',
     file: 'replica/leader-state.js',
-    edits: [
-      ['new Proposer(now.mono, ', 'new Proposer(now.wall, '],
-      ['?.applied(now.mono, ', '?.applied(now.wall, '],
-      ['?.report(now.mono, ', '?.report(now.wall, '],
-      ['?.expire(now.mono)', '?.expire(now.wall)'],
-    ],
+    edits: [['new Proposer(now.mono, ', 'new Proposer(now.wall, ']],
     also: {
       file: 'replica/loaded-replica.js',
       edits: [
+        ['?.applied(now.mono, ', '?.applied(now.wall, '],
+        ['proposer.report(now.mono, ', 'proposer.report(now.wall, '],
+        ['?.expire(now.mono)', '?.expire(now.wall)'],
         [
           'this.#leader.over(link)?.report(now.mono, ',
           'this.#leader.over(link)?.report(now.wall, ',

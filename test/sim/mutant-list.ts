@@ -161,7 +161,7 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'replica/pending-requests.js',
     edits: [
       [
-        '        this.#fresh = [];\n        return [...this.#creations.values(), ...[...this.#requests.values()].flat()];',
+        '        this.#fresh = [];\n        return [...this.#creations.values(), ...requests.flat()];',
         '        return this.takeNew();',
       ],
     ],
@@ -170,12 +170,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'resubmission-out-of-order',
     bug: 'a replica sends its requests again in another order',
     file: 'replica/pending-requests.js',
-    edits: [
-      [
-        '...[...this.#requests.values()].flat()]',
-        '...[...this.#requests.values()].flat().toReversed()]',
-      ],
-    ],
+    edits: [['...requests.flat()]', '...requests.flat().toReversed()]']],
   },
   {
     name: 'duplicates-prepared',

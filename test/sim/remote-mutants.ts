@@ -23,7 +23,7 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
     name: 'outcomes-stay-proposed',
     bug: 'a leader keeps the outcomes of a session when it is attached',
     file: 'tree/overlay-session.js',
-    edits: [['        this.#outcomesDigest = 0;\n        this.#proposed = [];\n', '']],
+    edits: [['        this.#outcomesDigest = 0;\n        this.#proposed.clear();\n', '']],
   },
   {
     name: 'count-goes-on',

@@ -77,7 +77,9 @@ test.serial('a process that cannot observe joins when the one before it ends', a
   const old = await Promise.all(options.map((each) => Remote.join(t, each)))
   const next = Remote.start(t)
   const joined = next.join(options[0]!)
-  await eventually('it says what it waits for', () => /joins when that one ends/.test(next.output))
+  await eventually('it says what it waits for', () =>
+    /joins when the other process ends/.test(next.output),
+  )
   t.is(next.id, 0)
   await old[0]!.kill()
   await joined

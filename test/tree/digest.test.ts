@@ -9,6 +9,7 @@ import {
   hashZnode,
   subtractDigest,
 } from '../../lib/tree/digest.js'
+import { Tree } from '../../lib/tree/tree.js'
 import { quotaUsage } from './quota-usage.js'
 import { Leader, randomStep } from './leader.js'
 
@@ -102,4 +103,25 @@ test('the overlay has the tree’s digest once the tree has applied all txns, an
     t.is(leader.tree.digest, leader.overlay.digest)
     t.deepEqual(quotaUsage(leader.overlay), quotaUsage(leader.tree))
   }
+})
+
+test('data of any length has the hash that stored digests contain', (t) => {
+  const hashes = [
+    [0, 498323014122401],
+    [3, 671535202222659],
+    [255, 1306289156161836],
+    [4095, 110885371539306],
+    [4096, 1178887734433697],
+    [4097, 35569713492076],
+    [4100, 4122644079989343],
+    [70001, 457559040841983],
+  ] as const
+  for (const [length, hash] of hashes)
+    t.is(hashData(Uint8Array.from({ length }, (_, index) => index % 251)), hash)
+})
+
+test('permissions that have changed in memory do not get into a snapshot', (t) => {
+  const tree = new Tree()
+  tree.get('/')!.acl = [{ perms: 30, scheme: 'world', id: 'anyone' }]
+  t.throws(() => tree.walk(0).next(Infinity), { message: /has changed in memory/ })
 })

@@ -2,6 +2,7 @@
 import test from 'ava'
 import type { Message } from '../../lib/replica/message.js'
 import { decodeMessages, encodeMessages } from '../../lib/wire/message.js'
+import { plain } from './plain.js'
 
 const incarnation = { databaseId: 'db', incarnation: 3, incarnationKey: 4 }
 const registry = { asOf: 5, voters: [{ replica: 1, ...incarnation }] }
@@ -108,6 +109,6 @@ const GOLDEN: readonly (readonly [hex: string, message: Message])[] = [
 for (const [hex, message] of GOLDEN) {
   test(`the bytes of a message ${message.kind} are those of the last release`, (t) => {
     t.is(Buffer.from(encodeMessages([message])).toString('hex'), hex)
-    t.deepEqual(decodeMessages(Buffer.from(hex, 'hex')), [message])
+    t.deepEqual(plain(decodeMessages(Buffer.from(hex, 'hex'))), [message])
   })
 }

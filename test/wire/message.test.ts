@@ -8,18 +8,20 @@ import { Packr } from 'msgpackr'
 import { FRAME_BYTES_MAX } from '../../lib/base/limits.js'
 import { Random } from '../../lib/base/random.js'
 import { makeZxid } from '../../lib/protocol/zxid.js'
-import { entryOf } from '../../lib/wire/entry.js'
+import { ENTRY, entryOf } from '../../lib/wire/entry.js'
 import { decodeMessages, encodeFrames, encodeMessages } from '../../lib/wire/message.js'
+import { pack } from '../../lib/wire/pack.js'
 import { WireError } from '../../lib/wire/wire-error.js'
 import { MESSAGES, message } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
+import { plain } from './plain.js'
 
 for (const [kind, make] of Object.entries(MESSAGES)) {
   test(`a ${kind} message arrives as it was sent`, (t) => {
     const random = new Random(1)
     for (let round = 0; round < 60; round++) {
       const sent = [make(random), make(random)]
-      t.deepEqual(decodeMessages(encodeMessages(sent)), sent)
+      t.deepEqual(plain(decodeMessages(encodeMessages(sent))), sent)
     }
   })
 }
@@ -30,7 +32,7 @@ test('decoded messages do not refer to the frame', (t) => {
   const frame = encodeMessages(sent)
   const received = decodeMessages(frame)
   frame.fill(0xff)
-  t.deepEqual(received, sent)
+  t.deepEqual(plain(received), sent)
 })
 
 function setData(data: Uint8Array, version: number) {
@@ -68,7 +70,7 @@ test('the messages of a long turn become several frames, in order', (t) => {
   t.deepEqual(runs, ['ping', 'proposal', 'commit', 'forward'])
   const arrived = received.flatMap((each) => (each.kind === 'proposal' ? each.entries : []))
   // AVA's own comparison is too slow for so many bytes.
-  t.true(isDeepStrictEqual(arrived, entries))
+  t.true(isDeepStrictEqual(plain(arrived), entries))
   const asked = received.flatMap((each) => (each.kind === 'forward' ? each.requests : []))
   t.true(isDeepStrictEqual(asked, requests))
 })
@@ -82,6 +84,27 @@ test('the messages of a short turn are one frame', (t) => {
 
 const packr = new Packr({ useRecords: false, moreTypes: true, encodeUndefinedAsNil: true })
 const FIRST = 2 ** 32 + 1
+
+test('a proposal has the bytes that msgpackr gives, with headers of every length', (t) => {
+  const lengths = [...times(40, (index) => 220 + index), ...times(40, (index) => 65_500 + index)]
+  const sized = lengths.map((length, index) => setData(new Uint8Array(length), index + 1))
+  const small = times(65_536, (index) => setData(new Uint8Array(1), index + 1))
+  for (const entries of [
+    sized,
+    ...[15, 16, 65_535, 65_536].map((count) => small.slice(0, count)),
+  ]) {
+    const frame = encodeMessages([{ kind: 'proposal', entries }])
+    t.is(Buffer.compare(frame, pack([[10, entries.map(ENTRY.encode)]])), 0)
+    t.is(Buffer.compare(frame, encodeMessages(decodeMessages(frame))), 0)
+  }
+})
+
+test('a frame holds any number of messages', (t) => {
+  for (const count of [0, 15, 16, 65_535, 65_536]) {
+    const sent = times(count, (zxid) => ({ kind: 'commit', zxid }) as const)
+    t.true(isDeepStrictEqual(decodeMessages(encodeMessages(sent)), sent))
+  }
+})
 
 const MALFORMED: readonly (readonly [string, unknown])[] = [
   ['no list at all', 7],

@@ -14,6 +14,7 @@ import { decodeMessages, encodeMessages } from '../../lib/wire/message.js'
 import { decodeTxn, encodeTxn } from '../../lib/wire/txn.js'
 import { WireError } from '../../lib/wire/wire-error.js'
 import { Leader, create, multi } from '../tree/leader.js'
+import { plain } from './plain.js'
 
 const PATHS = [
   '',
@@ -151,7 +152,7 @@ for (const seed of [1, 2, 3, 4, 5, 6]) {
     let count = 0
     const note = (entry: Positioned): void => {
       const copy = { zxid: entry.zxid, txn: decodeTxn(Uint8Array.from(encodeTxn(entry.txn))) }
-      t.deepEqual(copy.txn, entry.txn)
+      t.deepEqual(plain(copy.txn), entry.txn)
       other.apply(copy, 'strict')
       leader.tree.apply(entry, 'strict')
       leader.overlay.prune(entry.zxid)

@@ -4,15 +4,17 @@ import { Random } from '../../lib/base/random.js'
 import { makeZxid } from '../../lib/protocol/zxid.js'
 import type { Txn, TxnBody } from '../../lib/tree/txn.js'
 import { entryOf } from '../../lib/wire/entry.js'
+import { pack } from '../../lib/wire/pack.js'
 import {
   packSnapshotTail,
   packZnodes,
   unpackSnapshotTail,
   unpackZnodes,
 } from '../../lib/wire/snapshot.js'
-import { decodeTxn, encodeTxn } from '../../lib/wire/txn.js'
+import { decodeTxn, encodeTxn, storeTxn } from '../../lib/wire/txn.js'
 import { WireError } from '../../lib/wire/wire-error.js'
 import { tail, times, txn, znode } from './arbitrary.js'
+import { plain } from './plain.js'
 
 const ORIGIN = { replica: 2, incarnationKey: 0xfedcba98, view: 1, number: 7 }
 const SESSION = makeZxid(3, 9)
@@ -135,7 +137,7 @@ function golden(body: TxnBody): Txn {
 for (const [index, [body, hex]] of GOLDEN.entries()) {
   test(`the bytes of a ${body.kind} txn are the same as in the last release (${index})`, (t) => {
     t.is(Buffer.from(encodeTxn(golden(body))).toString('hex'), HEAD + hex)
-    t.deepEqual(decodeTxn(Buffer.from(HEAD + hex, 'hex')), golden(body))
+    t.deepEqual(plain(decodeTxn(Buffer.from(HEAD + hex, 'hex'))), golden(body))
   })
 }
 
@@ -143,19 +145,28 @@ test('a txn is decoded as it was encoded', (t) => {
   const random = new Random(1)
   for (let round = 0; round < 500; round++) {
     const sent = txn(random)
-    t.deepEqual(decodeTxn(Uint8Array.from(encodeTxn(sent))), sent)
+    t.deepEqual(plain(decodeTxn(Uint8Array.from(encodeTxn(sent)))), sent)
   }
 })
 
-test('a txn is encoded only once, and a decoded txn never', (t) => {
-  const sent = Object.freeze(golden({ kind: 'sync' }))
-  const bytes = encodeTxn(sent)
-  t.is(encodeTxn(sent), bytes)
+test('a txn in the log is never encoded again', (t) => {
+  const sent = golden({ kind: 'sync' })
+  for (const stored of [storeTxn(sent), decodeTxn(encodeTxn(sent))]) {
+    t.deepEqual(plain(stored), sent)
+    t.is(encodeTxn(stored).buffer, encodeTxn(stored).buffer)
+    t.is(encodeTxn(stored).byteOffset, encodeTxn(stored).byteOffset)
+  }
+})
 
-  const received = decodeTxn(Uint8Array.from(bytes))
-  const kept = encodeTxn(received)
-  t.deepEqual(Uint8Array.from(kept), Uint8Array.from(bytes))
-  t.is(encodeTxn(received), kept)
+test('a common txn with a negative count is refused like any other txn', (t) => {
+  const negative = -(2 ** 40)
+  for (const fields of [
+    [1, negative, null, [2, '/a']],
+    [1, 1, [negative, 1, 0], [2, '/a']],
+    [1, 1, null, [3, '/a', null, negative]],
+    [1, 1, null, [1, '/a', null, negative, 1]],
+  ])
+    t.throws(() => decodeTxn(pack(fields)), { instanceOf: WireError })
 })
 
 test('the cached bytes of a txn do not change with the frame from which it was decoded', (t) => {

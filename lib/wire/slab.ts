@@ -1,0 +1,37 @@
+/**
+ * Copies small byte strings into shared buffers, the slabs. A separate buffer for each takes three times as long and
+ * causes much more garbage collection. But as long as one string is in use, its whole slab stays in memory. A copy must
+ * not be transferred to another thread.
+ */
+export const SLAB_BYTES = 8192
+/** A byte string longer than this gets its own buffer. */
+const SHARED_BYTES_MAX = SLAB_BYTES / 4
+
+/** Makes a value of the bytes from `begin` to `end`. */
+export type Part<T = Uint8Array> = (bytes: Uint8Array, begin: number, end: number) => T
+
+let slab = new Uint8Array(SLAB_BYTES)
+let usedBytes = 0
+
+/** Copies the bytes from `begin` to `end`, and calls `make` with the place of the copy. */
+export function copyAs<T>(bytes: Uint8Array, begin: number, end: number, make: Part<T>): T {
+  const length = end - begin
+  const source = length === bytes.length ? bytes : viewOf(bytes, begin, end)
+  if (length > SHARED_BYTES_MAX) return make(new Uint8Array(source), 0, length)
+  if (usedBytes + length > SLAB_BYTES) {
+    slab = new Uint8Array(SLAB_BYTES)
+    usedBytes = 0
+  }
+  slab.set(source, usedBytes)
+  usedBytes += length
+  return make(slab, usedBytes - length, usedBytes)
+}
+
+export function copyOf(bytes: Uint8Array, begin = 0, end: number = bytes.length): Uint8Array {
+  return copyAs(bytes, begin, end, viewOf)
+}
+
+/** Like `subarray`, which is slower because it looks up the class of its result. */
+export function viewOf(bytes: Uint8Array, begin: number, end: number): Uint8Array {
+  return new Uint8Array(bytes.buffer, bytes.byteOffset + begin, end - begin)
+}
