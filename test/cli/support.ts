@@ -22,7 +22,7 @@ export async function vivarium(
   input: string | Uint8Array = '',
 ): Promise<Result> {
   const child = idle.pop() ?? startCommands()
-  const patience = args.includes('--connect') ? PATIENT : []
+  const patience = args.includes('--connect') && !args.includes('--timeout') ? PATIENT : []
   const result = await answerTo({ args: [...args, ...patience], input }, child)
   if (child.connected) idle.push(child)
   return result

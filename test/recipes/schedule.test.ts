@@ -157,11 +157,11 @@ test('the expression applies in its time zone', async (t) => {
   const { world, sessions } = await scene(t)
   const timeZone = 'Europe/Berlin'
   const times: string[] = []
-  schedule(sessions[0], 'job', '30 2 * * *', (_, { time }) => times.push(time.toISOString()), {
+  schedule(sessions[0], 'job', '20 23 * * *', (_, { time }) => times.push(time.toISOString()), {
     timeZone,
   }).catch(() => undefined)
   await world.until(() => times.length === 1, { timeout: 1440 * MINUTE })
-  t.deepEqual(times, ['2023-11-15T01:30:00.000Z'])
+  t.deepEqual(times, ['2023-11-14T22:20:00.000Z'])
 })
 
 test('an abort ends the call when the job has ended, or at once while it waits', async (t) => {
