@@ -70,7 +70,7 @@ async function tellOf(config: Config<Settings>): Promise<void> {
 }
 
 /**
- * Does the job until another process may. `held` turns false by this machine's own clock before that; a job that writes
+ * Does the job while this process leads. `held` turns false by the local clock before another can lead. A job that writes
  * elsewhere sends the token along, so that an old leader's late write is refused.
  */
 async function lead(

@@ -10,7 +10,7 @@ import { randomUUID } from 'node:crypto'
 
 const NAME = 'VIVARIUM_TEST_RUN'
 
-/** Looked for again until there is none: one may have been about to start the next. */
+/** The script repeats until no process is left, because one may spawn a child just before it is killed. */
 const KILL = `cat > /dev/null
 while pids=$(grep -lszxF "$0" /proc/[0-9]*/environ | cut -d/ -f3) && [ -n "$pids" ]
 do kill -9 $pids; sleep 0.1; done`
@@ -19,7 +19,7 @@ if (!process.env[NAME]) {
   const value = randomUUID()
   const guard = spawn('sh', ['-c', KILL, `${NAME}=${value}`], {
     stdio: ['pipe', 'ignore', 'ignore'],
-    // Signals to the group of this process are not for it.
+    // The shell gets its own process group, so that it survives signals to this one.
     detached: true,
   })
   guard.unref()

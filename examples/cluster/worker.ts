@@ -18,7 +18,7 @@ import type {
 const JOINED = 0
 /** The time of a read is the mean of this many reads. */
 const READS = 10_000
-/** Writes are issued in groups, so that at the kill some are on their way, some logged and some decided. */
+/** Writes are issued in groups, so that at the kill some are in flight, some logged and some committed. */
 const GROUP = 100
 /** This many windows settle before the kill, so that the writes run at full speed. */
 const WINDOWS_BEFORE_KILL = 4

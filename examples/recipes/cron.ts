@@ -1,4 +1,4 @@
-/** A job that runs by schedule in one of several processes, and in another when that one dies: node dist/examples/recipes/cron.js */
+/** A scheduled job that runs in one of several processes, and fails over when that one dies: node dist/examples/recipes/cron.js */
 import { join } from 'vivarium'
 import { schedule } from 'vivarium/recipes'
 import { Workers, dir, isWorker, say } from './workers.js'

@@ -11,7 +11,7 @@ const IMPOSSIBLE = '13'
 
 async function work(job: string, { token, lost }: QueueItem): Promise<void> {
   say({ begins: job, token })
-  // A process that has lost the job stops, because another one has begun with it.
+  // A process that has lost the job stops, because another process has taken it over.
   await delay(20, undefined, { signal: lost })
   if (job === IMPOSSIBLE) throw new Error('nobody can do it')
   say({ did: job })
@@ -35,7 +35,7 @@ if (isWorker) {
     )
     const victim = workers.facts.at(-1)?.worker ?? 0
     console.log(`worker ${victim} is killed in the midst of a job`)
-    // The victim is not filling the queue, because that worker takes jobs only after it has filled it.
+    // The victim cannot be filling the queue: the worker that fills it takes jobs only afterwards.
     await workers.kill(victim)
     const did = await workers.until(
       ({ did }) => did !== undefined,

@@ -38,7 +38,7 @@ async function answerTo(
   }
 }
 
-test('a replica that a leader serves is live and ready', async (t) => {
+test('a replica with a leader is live and ready', async (t) => {
   t.deepEqual(await answerTo('/livez'), { status: 200, body: 'ok\n' })
   t.deepEqual(await answerTo('/readyz?verbose'), { status: 200, body: 'ok\n' })
 })

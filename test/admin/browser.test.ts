@@ -9,44 +9,47 @@ import { isInstalled, Page } from './chromium.js'
 
 const inChromium = isInstalled ? test : test.skip
 
-inChromium('in Chromium users’ text stays text, and the page writes what is typed', async (t) => {
-  const zk = await (await world(t, { size: 1 })).join(1)
-  const name = '<img src=x onerror=hit()><script>hit()<'
-  await zk.create(`/${name}`, '<script>hit()</script>')
-  const handler = admin(zk, { write: true })
-  const server = createServer(handler).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
-  const page = await Page.open(`${origin}#znodes?path=${encodeURIComponent(`/${name}`)}`)
-  t.teardown(async () => {
-    await page.close()
-    handler.close()
-    server.close()
-    server.closeAllConnections()
-  })
+inChromium(
+  'in Chromium the console escapes HTML in names and data, and saves edited data',
+  async (t) => {
+    const zk = await (await world(t, { size: 1 })).join(1)
+    const name = '<img src=x onerror=hit()><script>hit()<'
+    await zk.create(`/${name}`, '<script>hit()</script>')
+    const handler = admin(zk, { write: true })
+    const server = createServer(handler).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+    const page = await Page.open(`${origin}#znodes?path=${encodeURIComponent(`/${name}`)}`)
+    t.teardown(async () => {
+      await page.close()
+      handler.close()
+      server.close()
+      server.closeAllConnections()
+    })
 
-  t.is(await page.until('document.querySelector("pre")?.textContent'), '<script>hit()</script>')
-  t.is(await page.until('document.title'), `/${name} – Vivarium`)
-  t.true(await page.until('document.querySelectorAll("main img, main script").length === 0'))
+    t.is(await page.until('document.querySelector("pre")?.textContent'), '<script>hit()</script>')
+    t.is(await page.until('document.title'), `/${name} – Vivarium`)
+    t.true(await page.until('document.querySelectorAll("main img, main script").length === 0'))
 
-  // The skip link moves the focus and keeps the view.
-  await page.until(
-    '(document.querySelector(".skip").click(), document.activeElement.id === "main")',
-  )
-  t.regex(String(await page.until('location.hash')), /^#znodes/)
+    // The skip link moves the focus and keeps the view.
+    await page.until(
+      '(document.querySelector(".skip").click(), document.activeElement.id === "main")',
+    )
+    t.regex(String(await page.until('location.hash')), /^#znodes/)
 
-  const press = (text: string): string =>
-    `[...document.querySelectorAll('button')].some((one) => one.textContent === '${text}' && (one.click(), true))`
-  await page.until(press('Change data'))
-  await page.until('document.querySelector("dialog textarea").value = "typed"')
-  await page.until(press('Save'))
-  await page.until('document.querySelector("pre")?.textContent === "typed"')
-  t.is(zk.getDataSync(`/${name}`, { encoding: 'utf8' }).data, 'typed')
+    const press = (text: string): string =>
+      `[...document.querySelectorAll('button')].some((one) => one.textContent === '${text}' && (one.click(), true))`
+    await page.until(press('Change data'))
+    await page.until('document.querySelector("dialog textarea").value = "typed"')
+    await page.until(press('Save'))
+    await page.until('document.querySelector("pre")?.textContent === "typed"')
+    t.is(zk.getDataSync(`/${name}`, { encoding: 'utf8' }).data, 'typed')
 
-  t.deepEqual(page.problems, [])
-  const elsewhere = page.requests.filter((url) => !url.startsWith(origin))
-  t.deepEqual(
-    elsewhere.filter((url) => !url.startsWith('data:')),
-    [],
-  )
-})
+    t.deepEqual(page.problems, [])
+    const elsewhere = page.requests.filter((url) => !url.startsWith(origin))
+    t.deepEqual(
+      elsewhere.filter((url) => !url.startsWith('data:')),
+      [],
+    )
+  },
+)

@@ -1,6 +1,6 @@
 /**
  * Runs many commands in one process, because the start of Node.js takes longer than most commands. Each command runs as
- * in a process of its own: it ends when nothing of it keeps the process running.
+ * in a process of its own: it ends when none of its handles keeps the event loop alive.
  */
 import { Readable } from 'node:stream'
 import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'

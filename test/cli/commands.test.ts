@@ -114,7 +114,7 @@ test('sequential, container and TTL znodes can be created', async (t) => {
   t.is((await run('create', '-c', '-s', '/kinds/no')).code, 2)
 })
 
-test('an ephemeral exists as long as the command with --hold', async (t) => {
+test('an ephemeral created with --hold exists until the command ends', async (t) => {
   const refused = await run('create', '-e', '/ephemeral')
   t.is(refused.code, 2)
   t.regex(refused.stderr, /--hold/)

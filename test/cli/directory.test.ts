@@ -119,7 +119,7 @@ test('a backup over --connect is refused, and the message says what to do instea
   t.regex(stderr, /no consistent snapshot: run vivarium backup --dir DIRECTORY FILE on the machine/)
 })
 
-test('the number of voters of a shared directory changes over the directory and over a gateway', async (t) => {
+test('`member size` resizes a shared directory, with --dir and with --connect', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await joinEnsemble({ dir })
   t.teardown(() => zk.close({ timeout: 0 }))

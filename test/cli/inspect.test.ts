@@ -27,7 +27,7 @@ async function replica(dir: string, logBytesBeforeSnapshot?: number): Promise<Se
   return joinWith({ dir }, { bounds })
 }
 
-/** Returns a directory with the files of a replica that was closed in order. */
+/** Returns a directory with the files of a replica that was closed cleanly. */
 async function left(t: ExecutionContext): Promise<string> {
   const dir = temporaryDirectory(t)
   const zk = await replica(dir)
@@ -119,7 +119,7 @@ test('`inspect` changes no file, and leaves none behind', async (t) => {
   }
 })
 
-test('the state in the files is read like that of a server', async (t) => {
+test('read commands work on the files of a stopped replica as on a server', async (t) => {
   const dir = await left(t)
   const read = async (...args: readonly string[]): Promise<string> => {
     const [command = '', ...rest] = args
@@ -161,13 +161,13 @@ test('the files of a living process are not read, and the process itself answers
   t.deepEqual(Object.keys(found[0] ?? {}), ['id', 'path', 'held'])
   t.regex(found[0]?.held ?? '', /held by a living process/)
   t.is((await vivarium(['get', '--dir', dir, '/a'])).stdout, 'x\n')
-  // The replica continues without an effect of the inspection.
+  // The inspection has not affected the replica.
   await zk.setData('/a', 'y')
   await zk.close()
   t.is((await vivarium(['get', '--dir', dir, '/a'])).stdout, 'y\n')
 })
 
-test('the lock alone shows that a replica runs, and so does its socket', async (t) => {
+test('`inspect` detects a running replica by either its lock or its socket', async (t) => {
   const listed = temporaryDirectory(t)
   const listen = `unix:${join(listed, 'own.sock')}`
   const member = await joinWith({ dir: listed, id: 1, listen, peers: { 1: listen } }, {})

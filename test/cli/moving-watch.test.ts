@@ -1,4 +1,4 @@
-// From which zxid a watch continues at another server. The servers here do on purpose what real ones do rarely.
+// The zxid from which a watch resumes at another server. Scripted servers force timings that are rare with real ones.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Socket } from 'node:net'

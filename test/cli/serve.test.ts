@@ -312,7 +312,7 @@ test('a watch continues at another server when its own is killed, without missin
   await eventually('the watch is set', () => watch.stderr.includes('watches /watched'))
   t.like(await vivarium(['set', '--connect', rest, '/watched', 'one']), { code: 0 })
   await eventually('the first event', () => watch.lines.length === 1)
-  // When this request is answered, the ping of the watch after its event is answered too.
+  // The watch sends a ping after its event. Once this request is answered, so is that ping.
   t.like(await vivarium(['stat', '--connect', first.address, '/watched']), { code: 0 })
   await first.child.kill()
   t.like(await vivarium(['rm', '--connect', rest, '/watched']), { code: 0 })

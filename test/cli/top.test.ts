@@ -7,7 +7,7 @@ import { top } from '../../lib/cli/top.js'
 import { join } from '../../lib/index.js'
 import { temporaryDirectory } from '../system/support.js'
 
-test('top keeps no listener of an interval that has passed', async (t) => {
+test('`top` does not leak an abort listener on each refresh', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir })
   t.teardown(() => zk.close())

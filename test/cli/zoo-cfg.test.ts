@@ -114,7 +114,7 @@ const BAD_LINES = [
 ] as const
 
 for (const [key, text] of BAD_LINES) {
-  test(`no server: ${key}=${text}`, (t) => {
+  test(`an invalid server line is refused: ${key}=${text}`, (t) => {
     const error = t.throws(() => parseServerLine(key, text), { instanceOf: Failure })
     t.true(error?.message.startsWith(`${key}=${text}: `), error?.message)
     t.is(error?.exitCode, 2)
@@ -257,7 +257,7 @@ test('a key with wrong upper or lower case is ignored, and the warning names the
   ])
 })
 
-test('a greater limit for frames than 4 MiB is lowered, with a warning', (t) => {
+test('a frame limit above 4 MiB is lowered, with a warning', (t) => {
   t.deepEqual(parse(`${BASE}jute.maxbuffer=4194304`).warnings, [])
   t.deepEqual(parse(`${BASE}jute.maxbuffer=10485760`).warnings, [
     'line 3: jute.maxbuffer=10485760: 4194304 is used, the maximum',
@@ -307,7 +307,7 @@ for (const [lines, expected] of KEPT) {
     ],
     ['behind a byte order mark', `\ufeff${BASE}${lines}`],
   ] as const) {
-    test(`kept, ${how}: ${lines.replaceAll('\n', ', ')}`, (t) => {
+    test(`an access restriction is parsed, ${how}: ${lines.replaceAll('\n', ', ')}`, (t) => {
       t.like(parse(text), { dataDir: '/d', clientPort: 2181, warnings: [], ...expected })
     })
   }

@@ -1,4 +1,4 @@
-/** Decides from the reports of all workers whose process may be replaced without interrupting writes. */
+/** Which worker may be replaced without interrupting writes, given the reports of all workers. */
 import test from 'ava'
 import { canSpare, NO_REPLICA } from '../../lib/cluster/report.js'
 import type { Report } from '../../lib/cluster/report.js'

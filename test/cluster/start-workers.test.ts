@@ -68,24 +68,27 @@ async function replacesAll(t: ExecutionContext, workers: Workers): Promise<void>
   t.false(pidsOf(workers).some((pid) => before.includes(pid)))
 }
 
-test.serial('every process is a replica, and one that dies, or all, can be replaced', async (t) => {
-  const workers = await start(t, IDLE, { workers: 4 })
-  const roles = new Set(workers.status().map(({ role }) => role))
-  for (const role of ['leading', 'following', 'observing'] as const) t.true(roles.has(role), role)
-  // The leader must not have the last number. Otherwise the order of the restart would prove nothing.
-  const number = workers.status()[3]?.leads === true ? 4 : 1
-  const before = pidsOf(workers)
-  await killed(workers, number)
-  t.deepEqual(
-    pidsOf(workers).map((pid) => before.includes(pid)),
-    [1, 2, 3, 4].map((each) => each !== number),
-  )
-  t.deepEqual(workers.status()[number - 1]?.death, { code: null, signal: 'SIGKILL' })
-  await replacesAll(t, workers)
-  const pids = pidsOf(workers)
-  await workers.close()
-  t.deepEqual(pids.filter(isRunning), [])
-})
+test.serial(
+  'every worker is a replica, a dead worker is replaced, and a restart replaces all',
+  async (t) => {
+    const workers = await start(t, IDLE, { workers: 4 })
+    const roles = new Set(workers.status().map(({ role }) => role))
+    for (const role of ['leading', 'following', 'observing'] as const) t.true(roles.has(role), role)
+    // The leader must not have the last number. Otherwise the order of the restart would prove nothing.
+    const number = workers.status()[3]?.leads === true ? 4 : 1
+    const before = pidsOf(workers)
+    await killed(workers, number)
+    t.deepEqual(
+      pidsOf(workers).map((pid) => before.includes(pid)),
+      [1, 2, 3, 4].map((each) => each !== number),
+    )
+    t.deepEqual(workers.status()[number - 1]?.death, { code: null, signal: 'SIGKILL' })
+    await replacesAll(t, workers)
+    const pids = pidsOf(workers)
+    await workers.close()
+    t.deepEqual(pids.filter(isRunning), [])
+  },
+)
 
 test.serial(
   'startWorkers rejects if the program cannot start, and can be aborted while it waits',

@@ -111,7 +111,7 @@ test.serial('a worker that cannot be started for a while is tried again', async 
   await eventually('node:cluster has forgotten them', isForgotten, HANG_MS)
 })
 
-test('a restart replaces no worker that the majority in sync needs', async (t) => {
+test('a restart does not replace a worker that is needed for an in-sync quorum', async (t) => {
   const { workers } = await start(t, 3)
   const ended = endings(workers)
   // The third worker is stopped. Its last report says that it is in sync.

@@ -1,4 +1,4 @@
-// ZooKeeper's rules, one row each, asked in process and through the gateway: the same table, the same answers.
+// Checks ZooKeeper's rules, one per row, both in process and through the gateway.
 import test from 'ava'
 import { ensemble } from '../../lib/testing/index.js'
 import type { Access, Client } from './client.js'

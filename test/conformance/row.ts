@@ -8,9 +8,9 @@ export interface Scene {
   readonly base: string
   /** A further session, closed when the row is done. */
   readonly other: () => Promise<Client>
-  /** Events that the client got, below `base`, in order, with the path relative to it; a sync lets them come. */
+  /** Syncs, then returns the client's events below `base` in order, with paths relative to `base`. */
   readonly events: (client?: Client) => Promise<string[]>
-  /** Waits until it holds; time is real here. */
+  /** Waits in real time until the condition is true. */
   readonly until: (condition: () => Promise<boolean>) => Promise<void>
 }
 

@@ -36,7 +36,7 @@ export const MULTI_ROWS: readonly Row[] = [
     expect: 1,
   },
   {
-    rule: 'multi: a failure tells 0 before it, its own number, and −2 after it; nothing is applied',
+    rule: 'multi: a failure applies nothing, and reports 0 for earlier operations, its own error code, and −2 for later ones',
     run: async ({ client, base }) => {
       const failure = client.multi([
         { kind: 'create', path: `${base}/a` },
@@ -52,7 +52,7 @@ export const MULTI_ROWS: readonly Row[] = [
     expect: [[0, -103, -2], undefined],
   },
   {
-    rule: 'multi: a failure takes the change of the parent back too',
+    rule: 'multi: a failure also rolls back the stat of the parent',
     run: async ({ client, base }) => {
       await code(
         client.multi([
@@ -78,7 +78,7 @@ export const MULTI_ROWS: readonly Row[] = [
     expect: ['/n-0000000000', '/n-0000000001'],
   },
   {
-    rule: 'multi: containers, times to live and ephemerals may be created in one',
+    rule: 'multi: it can create containers, TTL znodes and ephemerals',
     run: async ({ client, base }) => {
       const results = await client.multi([
         { kind: 'create', path: `${base}/c`, flags: { container: true } },

@@ -85,7 +85,7 @@ const CREATE: readonly Row[] = [
     expect: 'NO_CHILDREN_FOR_EPHEMERALS',
   },
   {
-    rule: 'create: a hard quota of znodes is kept',
+    rule: 'create: a hard quota of znodes is enforced',
     run: async ({ client, base }) => {
       await limit(client, base, 'countHardLimit=2')
       await client.create(`${base}/a`)
@@ -94,7 +94,7 @@ const CREATE: readonly Row[] = [
     expect: 'QUOTA_EXCEEDED',
   },
   {
-    rule: 'create: a hard quota of bytes is kept',
+    rule: 'create: a hard quota of bytes is enforced',
     run: async ({ client, base }) => {
       await limit(client, base, 'byteHardLimit=4')
       await client.create(`${base}/a`, '1234')
@@ -216,7 +216,7 @@ const SET: readonly Row[] = [
     expect: 'INVALID_ACL',
   },
   {
-    rule: 'setACL: `auth` of nobody in particular is invalid',
+    rule: 'setACL: the `auth` scheme is invalid for an unauthenticated session',
     run: ({ client, base }) => {
       return code(client.setACL(base, [{ perms: PERMS.ALL, scheme: 'auth', id: '' }]))
     },
@@ -271,7 +271,7 @@ const CHECK: readonly Row[] = [
 
 const READS: readonly Row[] = [
   {
-    rule: 'exists: of a missing znode nobody needs a permission',
+    rule: 'exists: a missing znode needs no permission',
     run: async ({ client, base }) => {
       await client.setACL(base, NOBODY)
       return (await client.exists(`${base}/none`)) === undefined
@@ -279,7 +279,7 @@ const READS: readonly Row[] = [
     expect: true,
   },
   {
-    rule: 'exists: of a znode that nobody may read is refused',
+    rule: 'exists: an existing znode needs READ',
     run: async ({ client, base }) => {
       await client.create(`${base}/a`, '', { acl: NOBODY })
       return code(client.exists(`${base}/a`))

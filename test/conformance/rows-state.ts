@@ -17,7 +17,7 @@ function changed(before: Stat, after: Stat | undefined): string[] {
 
 const STATS: readonly Row[] = [
   {
-    rule: 'a new znode has one zxid three times, and every version 0',
+    rule: 'a new znode has equal czxid, mzxid and pzxid, and every version is 0',
     run: async ({ client, base }) => {
       const { stat } = await client.create(`${base}/a`, 'abc')
       const { czxid, mzxid, pzxid, ...rest } = stat
@@ -69,7 +69,7 @@ const STATS: readonly Row[] = [
     expect: [['cversion', 'numChildren', 'pzxid'], true, 1],
   },
   {
-    rule: 'deleting a child counts once more',
+    rule: 'deleting a child increments cversion again',
     run: async ({ client, base }) => {
       await client.create(`${base}/a`)
       const before = await client.exists(base)
@@ -80,7 +80,7 @@ const STATS: readonly Row[] = [
     expect: [['cversion', 'numChildren', 'pzxid'], 2, 0],
   },
   {
-    rule: 'a grandchild changes nothing',
+    rule: 'creating a grandchild does not change the stat of a znode',
     run: async ({ client, base }) => {
       await client.create(`${base}/a`)
       const before = await client.exists(base)
@@ -111,7 +111,7 @@ const STATS: readonly Row[] = [
     expect: [],
   },
   {
-    rule: 'children of a session that ends are deleted in one zxid',
+    rule: 'the ephemerals of an ended session are deleted in one txn',
     run: async ({ client, base, other }) => {
       const mortal = await other()
       await mortal.create(`${base}/a`, '', { ephemeral: true })
@@ -135,7 +135,7 @@ const SEQUENCES: readonly Row[] = [
     expect: '/n-0000000000',
   },
   {
-    rule: 'every creation counts, with any name; deletions and failures do not',
+    rule: 'every create of a child advances the sequence number; deletes and failed creates do not',
     run: async ({ client, base }) => {
       await client.create(`${base}/a`)
       await client.delete(`${base}/a`)
@@ -158,7 +158,7 @@ const SEQUENCES: readonly Row[] = [
     expect: '/n-0000000000',
   },
   {
-    rule: 'a new life of the parent begins at 0 again',
+    rule: 'sequence numbers restart at 0 under a recreated parent',
     run: async ({ client, base }) => {
       await client.create(`${base}/p`)
       await client.create(`${base}/p/a`)
@@ -174,7 +174,7 @@ const SEQUENCES: readonly Row[] = [
 
 const RETENTION: readonly Row[] = [
   {
-    rule: 'a container goes some time after its last child, and not before its first',
+    rule: 'a container is deleted after its last child, but not before it has had one',
     run: async ({ client, base, until }) => {
       await client.create(`${base}/unused`, '', { container: true })
       await client.create(`${base}/c`, '', { container: true })
@@ -186,7 +186,7 @@ const RETENTION: readonly Row[] = [
     expect: true,
   },
   {
-    rule: 'a znode with a time to live goes when it has been left alone for so long, and not with children',
+    rule: 'a TTL znode expires when it is unmodified for its TTL and has no children',
     run: async ({ client, base, until }) => {
       const flags = { ttl: 100 }
       await client.create(`${base}/t`, '', flags)
@@ -213,7 +213,7 @@ const ACCESS: readonly Row[] = [
     expect: [{ perms: 31, scheme: 'world', id: 'anyone' }],
   },
   {
-    rule: 'who knows the password may',
+    rule: 'a digest ACL admits a session with the right password',
     run: async ({ client, base, other }) => {
       const owner = await other()
       await owner.addAuth('digest', 'ann:secret')
@@ -267,7 +267,7 @@ const ACCESS: readonly Row[] = [
     expect: ['NO_AUTH', 'OK'],
   },
   {
-    rule: 'a session is everybody it has proved to be',
+    rule: 'whoAmI lists every identity that a session has added',
     run: async ({ other }) => {
       const both = await other()
       await both.addAuth('digest', 'ann:secret')

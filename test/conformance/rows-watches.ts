@@ -53,22 +53,22 @@ const recursive =
 
 const ONCE: readonly Row[] = [
   {
-    rule: 'exists on a missing znode hears of its creation, once',
+    rule: 'an exists watch on a missing znode fires once, on its creation',
     run: heard(exists('/a'), create('/a'), set('/a')),
     expect: ['NodeCreated /a'],
   },
   {
-    rule: 'exists on a znode hears of its data',
+    rule: 'an exists watch fires on a data change',
     run: heard(exists(''), set(''), set('')),
     expect: ['NodeDataChanged '],
   },
   {
-    rule: 'getData hears of its data, once',
+    rule: 'a getData watch fires once on data changes',
     run: heard(getData(''), set(''), set('')),
     expect: ['NodeDataChanged '],
   },
   {
-    rule: 'getData hears of its deletion',
+    rule: 'a getData watch fires when its znode is deleted',
     run: async (scene) => {
       await scene.client.create(`${scene.base}/a`)
       return heard(getData('/a'), remove('/a'))(scene)
@@ -76,17 +76,17 @@ const ONCE: readonly Row[] = [
     expect: ['NodeDeleted /a'],
   },
   {
-    rule: 'getData does not hear of children',
+    rule: 'a getData watch does not fire for children',
     run: heard(getData(''), create('/a')),
     expect: [],
   },
   {
-    rule: 'getChildren hears of a creation, once',
+    rule: 'a getChildren watch fires once when children are created',
     run: heard(getChildren(''), create('/a'), create('/b')),
     expect: ['NodeChildrenChanged '],
   },
   {
-    rule: 'getChildren does not hear of data, nor of grandchildren',
+    rule: 'a getChildren watch does not fire for data changes or grandchildren',
     run: async (scene) => {
       await scene.client.create(`${scene.base}/a`)
       return heard(getChildren(''), set(''), set('/a'), create('/a/b'))(scene)
@@ -94,7 +94,7 @@ const ONCE: readonly Row[] = [
     expect: [],
   },
   {
-    rule: 'getChildren hears of the deletion of the znode itself',
+    rule: 'a getChildren watch fires when its znode is deleted',
     run: async (scene) => {
       await scene.client.create(`${scene.base}/a`)
       return heard(getChildren('/a'), remove('/a'))(scene)
@@ -102,7 +102,7 @@ const ONCE: readonly Row[] = [
     expect: ['NodeDeleted /a'],
   },
   {
-    rule: 'of a deletion a session that watches data and children hears once',
+    rule: 'a session with a data watch and a child watch gets one event for a deletion',
     run: async (scene) => {
       await scene.client.create(`${scene.base}/a`)
       await getData('/a')(scene)
@@ -135,7 +135,7 @@ const ONCE: readonly Row[] = [
 
 const PERSISTENT: readonly Row[] = [
   {
-    rule: 'a persistent watch hears of everything but its grandchildren, again and again',
+    rule: 'a persistent watch fires on every change of the znode or its list of children, but not for grandchildren',
     run: heard(persistent(''), set(''), create('/a'), set('/a'), create('/a/b'), set('')),
     expect: ['NodeDataChanged ', 'NodeChildrenChanged ', 'NodeDataChanged '],
   },
@@ -145,7 +145,7 @@ const PERSISTENT: readonly Row[] = [
     expect: ['NodeCreated /a', 'NodeDeleted /a', 'NodeCreated /a'],
   },
   {
-    rule: 'a recursive watch hears of all below, and never that children changed',
+    rule: 'a recursive watch fires for all descendants, and never with NodeChildrenChanged',
     run: heard(recursive(''), set(''), create('/a'), create('/a/b'), set('/a/b'), remove('/a/b')),
     expect: [
       'NodeDataChanged ',
@@ -156,7 +156,7 @@ const PERSISTENT: readonly Row[] = [
     ],
   },
   {
-    rule: 'a multi is heard operation by operation',
+    rule: 'a multi fires watches operation by operation',
     run: heard(recursive(''), ({ client, base }) => {
       return client.multi([
         { kind: 'create', path: `${base}/a` },
@@ -167,7 +167,7 @@ const PERSISTENT: readonly Row[] = [
     expect: ['NodeCreated /a', 'NodeDataChanged /a', 'NodeDeleted /a'],
   },
   {
-    rule: 'a persistent and a one-shot watch on one path are one event',
+    rule: 'a persistent and a one-shot watch on one path produce one event',
     run: async (scene) => {
       await persistent('')(scene)
       return heard(getData(''), set(''), set(''))(scene)
@@ -175,7 +175,7 @@ const PERSISTENT: readonly Row[] = [
     expect: ['NodeDataChanged ', 'NodeDataChanged '],
   },
   {
-    rule: 'a session hears of what it does itself, before its answer',
+    rule: 'a session gets the event of its own write before the reply',
     run: async ({ client, base }) => {
       await client.addWatch(base, 'persistent')
       const before = client.events.length
@@ -185,7 +185,7 @@ const PERSISTENT: readonly Row[] = [
     expect: 1,
   },
   {
-    rule: 'the end of a session deletes its ephemerals, each of which is heard',
+    rule: 'the end of a session fires a watch for each deleted ephemeral',
     run: async (scene) => {
       const mortal = await scene.other()
       await mortal.create(`${scene.base}/a`, '', { ephemeral: true })
@@ -199,7 +199,7 @@ const PERSISTENT: readonly Row[] = [
 
 const REMOVED: readonly Row[] = [
   {
-    rule: 'a watch that was removed hears nothing of what comes',
+    rule: 'a removed watch does not fire',
     run: async (scene) => {
       await persistent('')(scene)
       await scene.client.removeWatches(scene.base, 'any')
@@ -211,7 +211,7 @@ const REMOVED: readonly Row[] = [
     expect: 0,
   },
   {
-    rule: 'removing what is not there is told',
+    rule: 'removing a watch that does not exist is an error',
     run: ({ client, base }) => code(client.removeWatches(base, 'any')),
     expect: 'NO_WATCHER',
   },
@@ -232,7 +232,7 @@ const REMOVED: readonly Row[] = [
 
 const FILTERED: readonly Row[] = [
   {
-    rule: 'who may not read a znode does not hear of it (CVE-2024-23944)',
+    rule: 'a session gets no event for a znode that it may not read (CVE-2024-23944)',
     run: async (scene) => {
       await recursive('')(scene)
       const writer = await scene.other()
@@ -244,7 +244,7 @@ const FILTERED: readonly Row[] = [
     expect: ['NodeCreated /open'],
   },
   {
-    rule: 'of children hears only who may read their parent',
+    rule: 'child events need READ on the parent',
     run: async (scene) => {
       await persistent('')(scene)
       const writer = await scene.other()

@@ -9,7 +9,7 @@ import { Program } from './program.js'
 
 const built = fileURLToPath(new URL('../../examples/', import.meta.url))
 
-test('the story of the cluster holds in every claim, and ends by itself with 0', async (t) => {
+test('the cluster demo verifies all its claims and exits with 0', async (t) => {
   t.timeout(180_000)
   const program = new Program(join(built, 'cluster.js'), [], tmpdir())
   t.teardown(() => program.kill('SIGTERM'))

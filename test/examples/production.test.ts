@@ -38,7 +38,7 @@ async function areReady(ports: readonly number[]): Promise<void> {
 }
 
 test.serial(
-  'on one machine the workers have own ports for metrics, and are replaced',
+  'on one machine each worker has its own metrics port, and SIGHUP replaces the workers',
   async (t) => {
     t.timeout(4 * MINUTES)
     const port = await freePorts(3)
@@ -60,33 +60,36 @@ test.serial(
   },
 )
 
-test.serial('of three machines one can end while it waits, and all form an ensemble', async (t) => {
-  t.timeout(4 * MINUTES)
-  const port = await freePorts(15)
-  const ids = [1, 2, 3]
-  const peers = Object.fromEntries(ids.map((id) => [id, `tcp://127.0.0.1:${port + id}`]))
-  const adminPorts = ids.map((id) => port + 3 * id + 2)
-  const dirs = adminPorts.map((adminPort) => application(t, adminPort))
-  const start = (id: number, program: string): Child => {
-    const env = {
-      PORT: String(port + 3 * id + 1),
-      VIVARIUM_ID: String(id),
-      VIVARIUM_PEERS: JSON.stringify(peers),
-      VIVARIUM_SECRET: 'secret',
+test.serial(
+  'a service exits cleanly while it waits for its peers, and three machines form an ensemble',
+  async (t) => {
+    t.timeout(4 * MINUTES)
+    const port = await freePorts(15)
+    const ids = [1, 2, 3]
+    const peers = Object.fromEntries(ids.map((id) => [id, `tcp://127.0.0.1:${port + id}`]))
+    const adminPorts = ids.map((id) => port + 3 * id + 2)
+    const dirs = adminPorts.map((adminPort) => application(t, adminPort))
+    const start = (id: number, program: string): Child => {
+      const env = {
+        PORT: String(port + 3 * id + 1),
+        VIVARIUM_ID: String(id),
+        VIVARIUM_PEERS: JSON.stringify(peers),
+        VIVARIUM_SECRET: 'secret',
+      }
+      return Child.start(t, program, [], { cwd: dirs[id - 1] ?? '', env })
     }
-    return Child.start(t, program, [], { cwd: dirs[id - 1] ?? '', env })
-  }
-  const alone = start(1, 'service.mjs')
-  await eventually('it waits for the others', () => / waits for /.test(alone.stderr))
-  alone.process.kill('SIGTERM')
-  const { code, stderr } = await alone.end()
-  t.is(code, 0, stderr)
+    const alone = start(1, 'service.mjs')
+    await eventually('it waits for the others', () => / waits for /.test(alone.stderr))
+    alone.process.kill('SIGTERM')
+    const { code, stderr } = await alone.end()
+    t.is(code, 0, stderr)
 
-  const machines = ids.map((id) => start(id, 'main.mjs'))
-  await areReady(adminPorts.flatMap((adminPort) => [adminPort, adminPort + 1]))
-  const [first] = machines
-  first?.process.kill('SIGHUP')
-  await first?.said('deployed', 2 * MINUTES)
-  for (const machine of machines) machine.process.kill('SIGTERM')
-  for (const machine of machines) t.is((await machine.end(MINUTES)).code, 0, machine.stderr)
-})
+    const machines = ids.map((id) => start(id, 'main.mjs'))
+    await areReady(adminPorts.flatMap((adminPort) => [adminPort, adminPort + 1]))
+    const [first] = machines
+    first?.process.kill('SIGHUP')
+    await first?.said('deployed', 2 * MINUTES)
+    for (const machine of machines) machine.process.kill('SIGTERM')
+    for (const machine of machines) t.is((await machine.end(MINUTES)).code, 0, machine.stderr)
+  },
+)

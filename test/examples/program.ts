@@ -1,4 +1,4 @@
-/** A program of this repository in a process of its own: its lines as they come, and its end. */
+/** Runs a program of this repository as a child process, and reports its output lines and its exit. */
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { createInterface } from 'node:readline'
@@ -47,7 +47,7 @@ export class Program {
     if (!this.isOver) this.#child.kill(signal)
   }
 
-  /** The first line that matches, once there is one. Rejects when the program ends without. */
+  /** Resolves with the first matching line. Rejects if the program exits without printing one. */
   line(pattern: RegExp): Promise<string> {
     return new Promise((resolve, reject) => {
       const check = (): void => {

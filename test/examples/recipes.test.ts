@@ -16,7 +16,7 @@ const STORIES = {
 }
 
 for (const [name, line] of Object.entries(STORIES)) {
-  test.serial(`the example ${name} comes true`, async (t) => {
+  test.serial(`the example ${name} verifies its claims`, async (t) => {
     t.timeout(180_000)
     const file = fileURLToPath(new URL(`../../examples/recipes/${name}.js`, import.meta.url))
     const program = new Program(file, [], tmpdir())
@@ -40,7 +40,7 @@ const SAID = [
   /^call 12$/,
 ]
 
-test('each program of the manual has its line here', (t) => {
+test('each program of the manual has an expected last line in this test', (t) => {
   t.is(PROGRAMS.length, SAID.length)
 })
 

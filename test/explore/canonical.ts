@@ -94,7 +94,7 @@ function writeObject(value: object, now: Now, seen: Seen, parts: string[]): void
     seen.set(value, seen.size)
     parts.push(value.constructor.name)
     if (writeCollection(value, now, seen, parts)) return
-    // Its numbers are absolute; between two steps only how many writes are on their way matters.
+    // A journal's tickets are absolute, but only the number of pending writes affects behaviour.
     if (value.constructor.name === 'Journal') {
       const journal = value as Record<string, unknown>
       const [next, durable] = own('next durable').map((name) => journal[name])

@@ -30,7 +30,7 @@ interface Claim {
   readonly voter: boolean
 }
 
-/** A database that votes, as it is on its disk. */
+/** The durable state of a voter. */
 interface Voter {
   readonly id: number
   readonly voterIds: readonly number[]
@@ -115,7 +115,7 @@ export class Checks {
     return number
   }
 
-  /** Leadership, and leader log completeness: it has delivered its whole log by now. */
+  /** Checks that an epoch has one leader, and that its log, fully delivered by now, equals the decided txns. */
   establish(past: number, id: number, output: Output & { kind: 'established' }): number {
     const { decided, reigns } = this.past(past)
     const { epoch, base, entries } = output
@@ -135,8 +135,8 @@ export class Checks {
   }
 
   /**
-   * Committed log durability: a majority of the databases that vote has everything that is decided. After a change of the
-   * voters, members may have different lists. Then, by what is on the disks, no member that lacks something decided could
+   * Committed log durability: a majority of the voters has every decided txn on disk. After a reconfiguration, members may
+   * have different lists of voters. Then the check is that no member whose disk lacks a decided txn could
    * be elected: each member counts by the list in its own log, and elects no member with an older log.
    */
   durable(past: number, row: Row, imageOf: (number: number) => Image): void {
@@ -193,7 +193,7 @@ export class Checks {
     return true
   }
 
-  /** `undefined` if its database has no vote. */
+  /** Returns `undefined` if the member's database has no vote. */
   #voterOf(id: number, { meta, base, entries }: Image): Voter | undefined {
     if (!meta.voter) return undefined
     const change = entries.findLast(({ zxid, registration }) => {

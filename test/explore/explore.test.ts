@@ -12,7 +12,7 @@ const QUICK = ['ack-newleader-early', 'voteless-counts', 'adopted-epochs-ignored
 const library = await openLibrary()
 
 for (const space of SPACES) {
-  test.serial(`nothing that can happen breaks a promise: ${space.about}`, (t) => {
+  test.serial(`no reachable state violates an invariant: ${space.about}`, (t) => {
     const limits = space.depth === undefined ? NO_LIMITS : { ...NO_LIMITS, depth: 14 }
     const { outcome, path, states } = explore(space, library, space.small, limits)
     t.is(outcome.violation?.message, undefined, path.join('\n'))

@@ -1,4 +1,4 @@
-/** One run through one space. */
+/** Explores one state space. */
 import type { Library } from './library.js'
 import { Progress } from './progress.js'
 import { Search } from './search.js'
@@ -16,9 +16,9 @@ export interface Explored {
   readonly members: number
   /** For each rare event, the number of distinct steps that caused it. */
   readonly marks: ReadonlyMap<string, number>
-  /** The table of members' states, to be looked at. */
+  /** The table of members' states, for inspection. */
   readonly states: States
-  /** The way to the violation, line by line. */
+  /** The trace that leads to the violation, line by line. */
   readonly path: readonly string[]
 }
 

@@ -17,7 +17,7 @@ export type AnyWrite = Write | ZabWrite<unknown>
 /** The content of a disk. Each transaction replaces it as a whole. */
 export interface Image {
   readonly meta: Meta
-  /** Openings of this database so far. */
+  /** How often this database has been opened. */
   readonly incarnation: number
   readonly base: Zxid
   readonly entries: readonly Entry<unknown>[]
@@ -43,7 +43,7 @@ export type MachineInput =
   | { readonly kind: 'lead' }
   /** Replaces an election: the member follows the peer of that link. */
   | { readonly kind: 'follow'; readonly link: number }
-  /** A client asks for this. */
+  /** A client's request. */
   | { readonly kind: 'ask'; readonly request: string }
 
 export type Output =
@@ -93,12 +93,12 @@ export interface Machine {
   step(input: MachineInput): readonly Output[]
   canonical(): string
   facts(): Facts
-  /** How often rare things have happened to it. */
+  /** Counts of this member's rare events. */
   counters(): ReadonlyMap<ZabCounter, number>
 }
 
 export interface MachineKind {
-  /** @param id  From 1 on. */
+  /** @param id  Starts at 1. */
   open(id: number, image: Image): { readonly machine: Machine; readonly outputs: readonly Output[] }
   /** Returns the disk after a transaction. */
   write(image: Image, writes: readonly AnyWrite[]): Image

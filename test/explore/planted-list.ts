@@ -174,9 +174,9 @@ export const PLANTED: readonly Planted[] = [
     budget: { breaks: 1 },
   },
   {
-    // A leader whose epoch shows in no log may then change the voters: what Raft's first single-server changes allowed.
+    // A leader whose epoch is in no log may then change the voters. Raft's original single-server changes had this bug.
     name: 'adopted-epochs-ignored',
-    bug: 'a leader changes the voters when a majority has adopted its epoch, and only logs decide who leads',
+    bug: 'elections compare only the last zxids and ignore currentEpoch, which makes a change of the voters unsafe',
     changes: [
       {
         file: 'zab/election.js',

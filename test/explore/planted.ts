@@ -1,6 +1,6 @@
 /**
- * Plants one bug at a time and shows that going through a space finds it. Run it after a build:
- * `node dist/test/explore/planted.js [name]`. With a name the way to the violation is printed.
+ * Plants one bug at a time and shows that the explorer finds it. Run it after a build:
+ * `node dist/test/explore/planted.js [name]`. With a name it prints the trace of the violation.
  */
 import { explore } from './explore.js'
 import type { Explored } from './explore.js'
@@ -11,7 +11,7 @@ import { SPACES } from './spaces.js'
 
 const LIMITS = { states: 2_000_000, depth: Infinity }
 
-/** Goes through the bug's space until it is found. */
+/** Explores the bug's space until the bug is found. */
 export async function hunt({ changes, space: name, budget }: Planted): Promise<Explored> {
   const space = SPACES.find((each) => each.name === name)
   if (space === undefined) throw new Error(`no space ${name}`)

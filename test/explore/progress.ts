@@ -21,7 +21,7 @@ export class Progress {
     this.#world = world
   }
 
-  /** @throws Violation if it never comes to rest with a leader that all have caught up with. */
+  /** @throws Violation if the ensemble never settles with a leader and all members caught up. */
   check(end: Row): void {
     // From here on elections are real.
     const { isOracle } = this.#world

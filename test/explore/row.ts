@@ -18,7 +18,7 @@ export interface WorldOptions {
   readonly voterIds: readonly number[]
   /** The clients' requests, in order. */
   readonly requests: readonly string[]
-  /** A new link may be up at one end before that end has heard of the old one's end. */
+  /** True if a member may get a new link before it has noticed that the old one broke. */
   readonly overlap: boolean
   /**
    * Elections are random: a looking member may begin to lead, or to follow any leader, at any moment. So safety that
@@ -30,7 +30,7 @@ export interface WorldOptions {
   readonly proposedOnce: (entry: Entry<unknown>) => string | undefined
 }
 
-/** At most so many members. */
+/** The maximum number of members. */
 export const MEMBERS = 4
 const PAIRS = 6
 /** The disk of a member that does not exist. */

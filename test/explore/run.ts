@@ -1,7 +1,7 @@
 /**
- * Goes through the spaces, each in all its ways: `node dist/test/explore/run.js [space …] [--small]
- * [--states n] [--depth n] [--crashes n --breaks n --stalls n --asks n --elections n]`. With a budget of your own
- * only that one is gone through. The exit code is 1 if anything was violated.
+ * Explores each space with each of its budgets: `node dist/test/explore/run.js [space …] [--small]
+ * [--states n] [--depth n] [--crashes n --breaks n --stalls n --asks n --elections n]`. A budget on the command line
+ * replaces those of the space. The exit code is 1 after a violation.
  */
 import { parseArgs } from 'node:util'
 import { NO_LIMITS, explore } from './explore.js'

@@ -18,7 +18,7 @@ export interface Outcome {
   readonly states: number
   readonly transitions: number
   readonly depth: number
-  /** States in which nothing more happens by itself. */
+  /** The number of states without a pending action. */
   readonly ends: number
   /** True if all reachable states were visited. */
   readonly isWhole: boolean
@@ -86,7 +86,7 @@ export class Search {
     const pending = this.#world.pending(row)
     try {
       if (pending.length === 0) this.#ends += 1
-      // A start is where nothing has happened yet.
+      // An initial state has no parent.
       const isStart = (this.#parents[index] ?? -1) < 0
       if (!isStart && (pending.length === 0 || this.#limits.isPatient === true)) this.#check(row)
     } catch (error) {
@@ -139,7 +139,7 @@ export class Rows {
     return this.#data.slice(index * WIDTH, (index + 1) * WIDTH)
   }
 
-  /** False if it is there already. */
+  /** Returns false if the set already contains the row. */
   add(row: Row): boolean {
     if (this.count * 2 >= this.#buckets.length) this.#rehash()
     const bucket = this.#find(row)
@@ -151,7 +151,7 @@ export class Rows {
     return true
   }
 
-  /** The bucket in which it is, or would be. */
+  /** Returns the row's bucket, or the free bucket for it. */
   #find(row: Row): number {
     const mask = this.#buckets.length - 1
     let bucket = hashOf(row) & mask

@@ -17,7 +17,7 @@ export interface Space {
   readonly about: string
   /** The space is explored once with each budget. */
   readonly budgets: readonly Partial<Budget>[]
-  /** The same for a run of a few seconds. */
+  /** A budget for a run of a few seconds. */
   readonly small: Partial<Budget>
   /** True if liveness is checked from every state, not only from the final ones. */
   readonly isPatient?: true
@@ -49,7 +49,7 @@ function act(world: World, row: Row, ...actions: Action[]): Row {
   return next
 }
 
-/** The first member leads, and the others that are given follow it. */
+/** Makes `leader` lead and `followers` follow it. */
 function elect(world: World, start: Row, leader: number, followers: readonly number[]): Row {
   const before = world.withBudget(start, { ...NOTHING, elections: 1 })
   let row = act(world, before, { kind: 'lead', member: leader })
@@ -84,7 +84,7 @@ function differentLogs(world: World): Row {
   return world.begin(images, log.slice(0, 2), NOTHING)
 }
 
-/** The last logged something alone, and the others went on without it in the next epoch. */
+/** The last member alone has logged a txn. The others have continued without it in the next epoch. */
 function parted(world: World): Row {
   const log = logOf('1:1', '2:1')
   const epochs = { accepted: 2, current: 2 }
@@ -113,7 +113,7 @@ function beginWithWrongLog(world: World): Row {
   return world.begin(images, log, NOTHING)
 }
 
-/** All links are up, and the first votes are on their way; one may be away for good. */
+/** All links are up, and the first votes are in flight. The member `away` is down permanently. */
 function looking(world: World, away: number | undefined, start = beginLooking(world)): Row {
   let row = world.withBudget(start, { ...NOTHING, crashes: 1 })
   if (away !== undefined) row = act(world, row, { kind: 'leave', member: away, kept: 0 })
@@ -193,7 +193,7 @@ function changing(
   return { world, starts: [established(world, row, 0, [1, 2])] }
 }
 
-/** The second has promised an epoch that nobody else has heard of. The others have removed it, and have a leader. */
+/** Member 2 has accepted an epoch that the others do not know. They have removed it, and have a leader. */
 function removedWhileAway(world: World): Row {
   const change = { voterIds: [1, 3], removed: 2 }
   const removal = { zxid: makeZxid(2, 1), txn: 'voters 1,3', registration: change }
@@ -207,8 +207,8 @@ function removedWhileAway(world: World): Row {
 }
 
 /**
- * The first has removed the last, and nobody has heard of it. The third leads the others in the next epoch, and has removed
- * the first. The second has adopted that epoch, and has heard no more.
+ * Member 1 alone has logged the removal of member 4. Member 3 leads the others in the next epoch, and has removed
+ * member 1. Member 2 has adopted that epoch, but has not received the removal.
  */
 function twoLists(world: World): Row {
   const { voterIds } = world.options
@@ -244,7 +244,7 @@ export const SPACES: readonly Space[] = [
       const log = logOf('1:1')
       const voters = [1, 2].map((id) => memberImage(id, AT_FIRST, log))
       const row = world.begin([...voters, emptyImage(3, 'b')], log, NOTHING)
-      // The wiped one has not been heard of yet.
+      // The wiped member has not contacted the leader yet.
       return { world, starts: [settleWithout(world, elect(world, row, 0, [1]), 2)] }
     },
   },
@@ -285,7 +285,8 @@ export const SPACES: readonly Space[] = [
   },
   {
     name: 'lost-ack',
-    about: 'a link breaks after what came over it was logged, and is dialled anew with equal logs',
+    about:
+      'a link breaks after its proposals were logged, and the members reconnect with equal logs',
     budgets: [
       { elections: 1, breaks: 1, asks: 2 },
       { elections: 0, stalls: 1, asks: 2 },
@@ -363,7 +364,8 @@ export const SPACES: readonly Space[] = [
   },
   {
     name: 'promised-voter',
-    about: 'one that has promised a newer epoch was removed while it was away, and is added again',
+    about:
+      'a voter that has accepted a newer epoch is removed while it is away, and is added again',
     budgets: [{ elections: 1, asks: 1 }, { breaks: 1 }],
     small: { asks: 1 },
     begin: (library) => {
@@ -396,7 +398,7 @@ export const SPACES: readonly Space[] = [
   {
     name: 'wrong-log',
     about:
-      'one whose log is wrong and one whose log is right elect a leader, while the third is away',
+      'a member with a wrong log and one with a correct log elect a leader, while the third is away',
     budgets: [{ crashes: 1 }, { breaks: 1 }, { stalls: 1 }],
     isPatient: true,
     small: { breaks: 1 },
@@ -407,7 +409,7 @@ export const SPACES: readonly Space[] = [
   },
   {
     name: 'late-member',
-    about: 'one that comes, with real elections, when the two others have a leader',
+    about: 'a member joins by a real election when the two others already have a leader',
     budgets: [{}],
     small: {},
     begin: (library) => {
@@ -420,7 +422,7 @@ export const SPACES: readonly Space[] = [
   },
   {
     name: 'elections-of-three',
-    about: 'real elections of three, as far as a bound of their depth allows',
+    about: 'real elections of three members, up to a maximum depth',
     budgets: [{}],
     depth: 22,
     small: {},

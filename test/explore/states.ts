@@ -18,7 +18,7 @@ export interface Step {
 interface MemberState {
   readonly id: number
   readonly facts: Facts
-  /** How it was first reached: from another one, or from a disk. */
+  /** How this state was first reached: from another state, or from a disk. */
   readonly from: { readonly state: number; readonly input: number } | { readonly image: Image }
   /** A member that is in this state; gone once it is given another input. */
   live: Machine | undefined
@@ -38,7 +38,7 @@ export class States {
 
   constructor(kind: MachineKind) {
     this.#kind = kind
-    // 0 is a member that is down: never looked at.
+    // State 0 stands for a member that is down. It is never read.
     this.#states.put('down', () => ({}) as MemberState)
   }
 

@@ -1,4 +1,4 @@
-/** Describes events in words, for people who read the way to a violation. */
+/** Describes events in words, for the trace of a violation. */
 import { formatZxid } from '../../lib/protocol/zxid.js'
 import type { Facts } from './machine.js'
 import type { Action } from './action.js'

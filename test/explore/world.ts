@@ -262,7 +262,7 @@ export class World extends Moves {
       }
     })
     const { committed } = this.states.facts(next)
-    // A snapshot from the leader has brought it further.
+    // A snapshot from the leader has advanced the member's state.
     if (committed > delivered)
       orders.push({ execute: (row) => this.checks.jump(at(row, PAST), committed) })
     return orders

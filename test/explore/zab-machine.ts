@@ -68,7 +68,7 @@ class ZabMachine implements Machine {
   #outputs: Output[] = []
   /** Link over which a snapshot is on its way. */
   #receiving: number | undefined
-  /** The change that it is to make, while it leads. */
+  /** The change of the voters that this member retries while it leads. */
   #change: ReconfigureOperation | undefined
 
   constructor(library: Library, id: number, image: Image, voterIds: readonly number[]) {
@@ -196,7 +196,7 @@ class ZabMachine implements Machine {
     role.snapshotReceived((message as SnapshotMessage).end)
   }
 
-  /** Proposals and grants bring new effects, which come after those that asked for them. */
+  /** Proposals and grants cause further effects, which are handled after the current ones. */
   #finish(): readonly Output[] {
     this.#drain()
     this.#tryChange()

@@ -3,7 +3,7 @@ import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
 import type { Random } from '../../lib/base/random.js'
 
-/** One chunk of so many has a wrong bit. */
+/** One in this many chunks gets a flipped bit. */
 const CHUNKS_PER_FLIP = 60
 
 export class FlippingLine {

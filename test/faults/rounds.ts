@@ -72,7 +72,7 @@ class Program {
     })
     this.#child.stdout?.on('data', (chunk: Buffer) => (this.#output += chunk.toString()))
     this.#child.stderr?.on('data', (chunk: Buffer) => (this.#output += chunk.toString()))
-    // An order may meet a process that has just ended.
+    // A command may be sent to a process that has just exited.
     this.#child.on('error', () => undefined)
     this.#child.on('exit', () => (this.#isEnded = true))
     this.#child.on('message', (said: Said) => {
@@ -124,7 +124,7 @@ class Program {
     if (how === 'kill') this.#child.kill('SIGKILL')
     else this.order(how)
     const isOver = (): boolean => this.#isEnded
-    // A close waits for a majority, which may have gone first.
+    // `close` waits for a quorum, but the other members may have exited already.
     await eventually(`a program ends by ${how}: ${this.#output}`, isOver, JOIN_MS_MAX)
   }
 
@@ -163,7 +163,7 @@ export class Rounds {
     this.#directory = join(ground.disk, 'data-0')
     mkdirSync(this.#directory)
     if (process.getuid?.() === 0) {
-      // As a volume that a group may write to, for user ids that change.
+      // Imitates a group-writable volume that changing user ids share.
       chownSync(this.#directory, 0, USERS.group)
       chmodSync(this.#directory, 0o2775)
     }
@@ -191,7 +191,7 @@ export class Rounds {
     await Promise.all(this.#lines.map((line) => line.close()))
   }
 
-  /** @throws if a write that was resolved is missing or there twice, or an ensemble does not open. */
+  /** @throws if a resolved write is missing or duplicated, or an ensemble does not open. */
   async run(): Promise<void> {
     const form = this.#random.chance(0.25) ? this.#listed : this.#shared
     if (form === this.#listed && this.#lines.length === 0) await this.#openLines()
@@ -351,7 +351,7 @@ export class Rounds {
     for (const name of readdirSync(directory)) chownSync(join(directory, name), 0, USERS.group)
   }
 
-  /** Somebody opens a database with a tool of SQLite, which moves the write-ahead log into it when it closes. */
+  /** Opens a database like a SQLite tool, which checkpoints the write-ahead log on close. */
   #lookInto(isVacuumed: boolean): void {
     const path = join(this.#directory, `${this.#random.range(1, SIZE)}.db`)
     if (!existsSync(path)) return
@@ -363,7 +363,7 @@ export class Rounds {
   }
 
   async #openLines(): Promise<void> {
-    // One port for each member, and one for each line to it from another.
+    // One port for each member, and one for each proxy between two members.
     this.#ports = await freePorts(SIZE + SIZE * SIZE)
     for (const from of MEMBERS) {
       for (const to of MEMBERS) {

@@ -1,4 +1,4 @@
-/** `npm run faults -- --rounds 200 --seed 7`: the rounds of rounds.ts, as many as wanted. Ends with 1 if anything was lost. */
+/** `npm run faults -- --rounds 200 --seed 7` runs the rounds of rounds.ts. The exit code is 1 if a write was lost. */
 import { parseArgs } from 'node:util'
 import { enterGround } from './ground.js'
 import { Rounds } from './rounds.js'

@@ -105,7 +105,7 @@ async function run(): Promise<void> {
   }
 }
 
-/** The main thread of a program that does everything in another one. */
+/** The main thread, when the program runs in a worker thread. */
 function host(): void {
   const worker = new Worker(new URL(import.meta.url), {
     argv: process.argv.slice(2),

@@ -56,7 +56,7 @@ async function refusal(promise: Promise<unknown>): Promise<string> {
   }
 }
 
-run('the four kinds of create, and what reads say of them', async (t) => {
+run('the four kinds of create succeed, and reads return their znodes', async (t) => {
   const zk = await client(t)
   const path = await folder(zk)
   const data = Buffer.from('é')
@@ -123,7 +123,7 @@ run('setting, deleting, checking versions', async (t) => {
   t.is(error.path, path)
 })
 
-run('who somebody is, and what an ACL lets him do', async (t) => {
+run('the server reports a client’s identities and enforces ACLs', async (t) => {
   const zk = await client(t, { auth: [{ scheme: 'digest', auth: 'ben:secret' }] })
   const path = await folder(zk)
   const acl = [{ perms: 31, scheme: 'auth', id: '' }]
@@ -188,7 +188,7 @@ run('a multi succeeds with a result each, or fails with an error each', async (t
   t.deepEqual((await zk.request({ kind: 'multi', operations: [] })).body.results, [])
 })
 
-run('watches of every kind tell before the answer that shows the change', async (t) => {
+run('every kind of watch fires before the reply that shows the change', async (t) => {
   const events: Notification[] = []
   const zk = await client(t, { onEvent: (event) => events.push(event) })
   const path = await folder(zk)
@@ -222,7 +222,7 @@ run('watches of every kind tell before the answer that shows the change', async 
   t.deepEqual(told(), [`NodeDataChanged ${path}`])
 })
 
-run('requests are answered in their order, however many are on their way', async (t) => {
+run('pipelined requests are answered in order', async (t) => {
   const zk = await client(t)
   const path = await folder(zk)
   const order: number[] = []
@@ -239,33 +239,29 @@ run('requests are answered in their order, however many are on their way', async
   )
 })
 
-run(
-  'a session goes on over a new connection, and its ephemerals with it, until it is closed',
-  async (t) => {
-    const first = await client(t)
-    const path = await folder(first)
-    await first.request({ kind: 'create', path: `${path}/e`, data: undefined, acl: OPEN, flags: 1 })
-    const pending = first.request({ kind: 'getData', path, watch: false })
-    first.drop()
-    t.is(await refusal(pending), 'CONNECTION_LOSS')
-    t.is(await refusal(first.request({ kind: 'whoAmI' })), 'CONNECTION_LOSS')
+run('a session and its ephemerals survive a reconnect, until the session is closed', async (t) => {
+  const first = await client(t)
+  const path = await folder(first)
+  await first.request({ kind: 'create', path: `${path}/e`, data: undefined, acl: OPEN, flags: 1 })
+  const pending = first.request({ kind: 'getData', path, watch: false })
+  first.drop()
+  t.is(await refusal(pending), 'CONNECTION_LOSS')
+  t.is(await refusal(first.request({ kind: 'whoAmI' })), 'CONNECTION_LOSS')
 
-    const second = await reconnect(first)
-    t.is(second.session.id, first.session.id)
-    t.true(second.session.lastZxid >= first.session.lastZxid)
-    const { stat } = (await second.request({ kind: 'exists', path: `${path}/e`, watch: false }))
-      .body
-    t.is(stat.ephemeralOwner, first.session.id)
-    await second.close()
-    t.is(await refusal(reconnect(second)), 'SESSION_EXPIRED')
-    const observer = await client(t)
-    const gone = observer.request({ kind: 'exists', path: `${path}/e`, watch: false })
-    t.is(await refusal(gone), 'NO_NODE')
-  },
-)
+  const second = await reconnect(first)
+  t.is(second.session.id, first.session.id)
+  t.true(second.session.lastZxid >= first.session.lastZxid)
+  const { stat } = (await second.request({ kind: 'exists', path: `${path}/e`, watch: false })).body
+  t.is(stat.ephemeralOwner, first.session.id)
+  await second.close()
+  t.is(await refusal(reconnect(second)), 'SESSION_EXPIRED')
+  const observer = await client(t)
+  const gone = observer.request({ kind: 'exists', path: `${path}/e`, watch: false })
+  t.is(await refusal(gone), 'NO_NODE')
+})
 
 run(
-  'a wrong password is an expired session, a client ahead of the server is sent away',
+  'a wrong password is answered as an expired session, and a client ahead of the server is disconnected',
   async (t) => {
     const zk = await client(t)
     const place = { host: '127.0.0.1', port: server!.port, timeoutMs: 5000 }
@@ -282,7 +278,7 @@ run(
   },
 )
 
-run('pings keep a session, and the connection of a client that does nothing', async (t) => {
+run('pings keep the session and the connection of an idle client alive', async (t) => {
   const zk = await client(t, { timeoutMs: 5000 })
   t.is(zk.session.timeoutMs, 5000)
   await new Promise((resolve) => setTimeout(resolve, 7500))

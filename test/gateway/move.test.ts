@@ -101,7 +101,7 @@ test('clients wait during a short time without a leader, and are disconnected af
   t.is(gateway.refusals()['NOT_SERVING'], 1)
 })
 
-test('each kind of end of a session is reported to the client, and only once', async (t) => {
+test('a client is notified exactly once when its session ends, for any reason', async (t) => {
   for (const [why, reason] of [
     ['expired', 'SESSION_EXPIRED'],
     ['moved', 'SESSION_MOVED'],

@@ -41,7 +41,7 @@ function answered(nonce: string, answer: string): ReturnType<DigestMd5Login['nex
 }
 
 for (const { language, nonce, answer, end } of RECORDED) {
-  test(`the answer of the ${language} client proves its user, and is proved in turn`, (t) => {
+  test(`the recorded response of the ${language} client authenticates its user, and gets the expected server token`, (t) => {
     t.deepEqual(answered(nonce, answer), { kind: 'proved', user: 'bob', token: Buffer.from(end) })
   })
 }

@@ -4,7 +4,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { rootPath } from '../system/support.js'
 
-/** Every file that is loaded with `entry`, by following its imports as Node does; those at run time too. */
+/** Returns every file that `entry` imports, directly or not. `withDynamic` includes dynamic imports. */
 function loadedWith(entry: string, withDynamic: boolean): string[] {
   const loaded = new Set<string>()
   const waiting = [entry]

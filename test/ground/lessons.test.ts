@@ -32,7 +32,7 @@ function namedIn(tests: string): { readonly file: string; readonly titles: reado
   })
 }
 
-/** What is wrong with a row; empty if it holds. */
+/** Returns the errors of a row; empty if it is valid. */
 function faultsOf({ tests }: Row, textOf: (file: string) => string | undefined): string[] {
   const named = namedIn(tests)
   if (named.length === 0) return ['no test is named']
@@ -59,14 +59,14 @@ test('every lesson names a test that exists', (t) => {
   for (const row of rows) t.deepEqual(faultsOf(row, textOf), [], row.lesson)
 })
 
-test('what is not tested says why', (t) => {
+test('every lesson without a test gives a reason', (t) => {
   const [, page = ''] = readFileSync(join(root, 'docs/lessons.md'), 'utf8').split(WITHOUT_TESTS)
   const rows = rowsOf(page)
   t.true(rows.length > 0)
   for (const { lesson, tests } of rows) t.regex(tests, /^no /, lesson)
 })
 
-test('a file or a title that does not exist, or a row without a test, is found', (t) => {
+test('the check reports a missing file, a missing title and a row without a test', (t) => {
   const texts: Readonly<Record<string, string>> = { 'a.ts': "test('one')", 'b.txt': '' }
   const faults = (tests: string): string[] => faultsOf({ lesson: '', tests }, (file) => texts[file])
   t.deepEqual(faults('`a.ts` “one”, `b.txt`'), [])

@@ -318,7 +318,7 @@ for (const [folder, arrows] of Object.entries(ARROWS)) {
 }
 
 for (const folder of PURE) {
-  test(`${folder} has no clock, no dice, no async and no Node`, (t) => {
+  test(`${folder} may not use clocks, randomness, async or Node`, (t) => {
     for (const { name, rule } of IMPURITIES) {
       t.true(rulesOf(`lib/${folder}/impure-${name}.ts`).includes(rule), `${name}: ${rule}`)
     }
@@ -331,7 +331,7 @@ for (const { name, file, rule } of OTHERS) {
   })
 }
 
-test('what is allowed is not reported', (t) => {
+test('the linter does not report allowed code', (t) => {
   for (const file of Object.keys(ALLOWED)) t.deepEqual(rulesOf(file), [], file)
 })
 

@@ -1,5 +1,5 @@
 // Tidiness that no linter checks: the documentation names only files that exist, and the library
-// holds nothing unfinished or excused.
+// has no unfinished work and no suppressed checks.
 import test from 'ava'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -55,7 +55,7 @@ test('a path that does not exist is found, in backticks and in links', (t) => {
   t.deepEqual(missingPaths('docs/page.md', text), ['lib/gone.ts', 'docs/gone.md'])
 })
 
-test('the library holds no unfinished work and no excuse from a check', (t) => {
+test('the library has no unfinished work and no suppressed checks', (t) => {
   for (const file of sourcesOf('lib')) {
     const lines = readFileSync(join(root, file), 'utf8').split('\n')
     t.deepEqual(
@@ -66,9 +66,9 @@ test('the library holds no unfinished work and no excuse from a check', (t) => {
   }
 })
 
-test('every file of the library says first what it is', (t) => {
+test('every file of the library begins with a header comment', (t) => {
   const silent = sourcesOf('lib').filter((file) => {
-    // A command's first line says who runs it.
+    // A command's first line is its shebang.
     const text = readFileSync(join(root, file), 'utf8').replace(/^#!.*\n/, '')
     return !text.startsWith('/**') && !text.startsWith('//')
   })
@@ -88,7 +88,7 @@ test('code, tests and documentation are written in plain English', (t) => {
   t.deepEqual(files.flatMap(riddles), [])
 })
 
-test('excuses are recognised', (t) => {
+test('the check recognises markers of unfinished work and suppression comments', (t) => {
   for (const line of ['// TODO', '// oxlint-disable-next-line no-console', '// @ts-ignore']) {
     t.regex(line, EXCUSES)
   }

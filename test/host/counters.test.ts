@@ -3,7 +3,7 @@ import test from 'ava'
 import type { Member } from '../../lib/protocol/member.js'
 import { Scene, VIEW } from './scene.js'
 
-test('transactions are reported exactly while there is a subscriber', async (t) => {
+test('transactions are reported only while there is a subscriber', async (t) => {
   const scene = await Scene.begin(t, [1])
   await scene.until(() => scene.counters['establishments'] === 1)
   await scene.write(1)

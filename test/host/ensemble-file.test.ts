@@ -97,7 +97,7 @@ test('a copied or moved directory ignores the socket path in its file', (t) => {
   }
 })
 
-test('the newest size counts in any order of the writes, and processes still start with the former ones', (t) => {
+test('the newest size wins in any order of writes, and a process can still start with a former size', (t) => {
   const dir = directory(t)
   agreeOn(dir, 1)
   t.false(isResized(dir))
@@ -119,7 +119,7 @@ test('the newest size counts in any order of the writes, and processes still sta
   t.like(written(`${dir}.moved`), { size: 3, formerSizes: [1, 2], resizedAt: 20 })
 })
 
-test('a size that was decided counts although its file could not be written, and is recorded later', (t) => {
+test('a committed size applies even if its file could not be written, and is recorded later', (t) => {
   const dir = directory(t)
   const slots = new SharedSlots(dir, 1)
   t.teardown(() => slots.close())
@@ -135,7 +135,7 @@ test('a size that was decided counts although its file could not be written, and
   t.is(sizeOf(dir), 3)
 })
 
-test('a directory is shared until a listed member uses it, and only that of member 1 is shared again', (t) => {
+test('a listed member can take over an unused shared directory, and only member 1’s directory can be shared again', (t) => {
   const dir = directory(t)
   agreeOn(dir, 3)
   const lock = inhabit(t, dir)

@@ -262,7 +262,7 @@ for (const isWritten of [false, true]) {
 }
 
 for (const operation of ['open', 'read', 'write', 'maintain'] as const) {
-  test(`a disk that refuses to ${operation} three times in a row is tried on`, async (t) => {
+  test(`a replica recovers when its disk fails to ${operation} three times in a row`, async (t) => {
     const { member, session } = await startAlone(t)
     await write(session, 4)
     await hasSnapshot(member, session)
@@ -281,7 +281,7 @@ for (const operation of ['open', 'read', 'write', 'maintain'] as const) {
     t.true(member.attempts.length >= 3)
   })
 
-  test(`a disk that refuses to ${operation} for ever ends its replica`, async (t) => {
+  test(`a replica stops when its disk keeps failing to ${operation}`, async (t) => {
     const { member, session } = await startAlone(t)
     await write(session, 4)
     await hasSnapshot(member, session)

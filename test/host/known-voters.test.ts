@@ -7,7 +7,7 @@ function peer(replicaId: number, voterAddresses: Member['voterAddresses']): Memb
   return { replicaId, voterAddresses } as Member
 }
 
-test('the addresses of the options stay, and linked voters add further ones', (t) => {
+test('configured addresses are kept, and connected voters can add more', (t) => {
   const voters = new KnownVoters(new Map([[1, 'tcp://a:1']]))
   t.is(voters.told([peer(9, [[2, 'tcp://stranger:1']])]), undefined, 'it is no voter')
   t.is(voters.told([peer(1, [[1, 'tcp://a:1']])]), undefined, 'it is known')

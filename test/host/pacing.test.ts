@@ -16,7 +16,7 @@ class Leader {
   now = 0
   zxid = 0
 
-  /** Ends the start of a burst. Then the voters have acknowledged in the order of their links. */
+  /** Writes until a burst is detected. Then the voters acknowledge in the order of their links. */
   constructor(voters: number, observers = 0) {
     this.pacing.voters = voters
     this.batches = Array.from({ length: voters - 1 + observers }, () => new PeerBatch())
@@ -84,7 +84,7 @@ test('another voter replaces a chosen one that stalls or is gone, and an observe
   t.deepEqual(leader.write(), ['proposal,proposal', '', ''])
 })
 
-test('many txns do not wait', (t) => {
+test('a large batch of txns is sent without delay', (t) => {
   t.deepEqual(new Leader(3).write(100), [ALL, ALL])
 })
 

@@ -56,11 +56,11 @@ onLinux('a stopped process is not dead', async (t) => {
   t.false(isGone(identity))
 })
 
-onLinux('a process that got the pid of a dead one is not taken for it', (t) => {
+onLinux('a process that reuses a pid is not mistaken for the dead one', (t) => {
   t.true(isGone({ ...own!, startTime: own!.startTime - 1 }))
 })
 
-onLinux('of a process in another pid namespace, or of another boot, nothing is known', (t) => {
+onLinux('the state of a process in another pid namespace or from another boot is unknown', (t) => {
   const dead = { ...own!, startTime: own!.startTime - 1 }
   t.false(isGone({ ...dead, pidNamespace: 'pid:[1] time:[1]' }))
   t.false(isGone({ ...dead, bootId: 'another boot' }))

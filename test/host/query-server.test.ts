@@ -23,7 +23,7 @@ async function ask(look: string, ...questions: object[]): Promise<Socket> {
   return socket
 }
 
-test('a client that sends many queries and reads late gets each answer when it reads, so the answers use no memory', async (t) => {
+test('queries of a slow client are answered only as it reads, so answers do not pile up in memory', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir })
   t.teardown(() => zk.close({ timeout: 0 }))

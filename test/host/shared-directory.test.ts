@@ -38,7 +38,7 @@ onLinux('a directory is claimed once in a process, by any of its paths', (t) => 
   closeSync(descriptor)
 })
 
-onLinux('the files of a slot are where the directory was moved to', (t) => {
+onLinux('the files of a slot are still found after the directory is moved', (t) => {
   const dir = directory(t)
   const slots = new SharedSlots(dir, 1)
   const slot = slots.slot(1)

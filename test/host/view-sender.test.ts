@@ -58,7 +58,7 @@ test('a thread that never catches up still gets the replica’s status, one repo
   t.deepEqual(kinds, ['status', 'lease'])
 })
 
-test('the counts of both threads may overflow', (t) => {
+test('batches are still sent after the shared batch counter overflows', (t) => {
   const taken = makeTally()
   Atomics.store(taken, 0, 2 ** 31 - 1)
   let batches = 0
