@@ -14,7 +14,7 @@ import { MORE_SETTINGS, NEW_SETTINGS, OLD_SETTINGS, SETTINGS } from './programs.
 import { BUNDLERS, RUNNERS, testFor } from './tools.js'
 
 const base = realpathSync(mkdtempSync(join(tmpdir(), 'vivarium-matrix-')))
-/** Process groups: a package manager starts others. */
+/** The running process groups. A package manager starts child processes. */
 const running = new Set<number>()
 process.once('exit', () => {
   for (const group of running) process.kill(-group, 'SIGKILL')
@@ -110,7 +110,7 @@ async function lendPrebuilt(): Promise<void> {
   await said(rootPath('node_modules/better-sqlite3'), 'tar', '-czf', path, ADDON)
 }
 
-/** Both programs join. */
+/** Checks that the ES module and the CommonJS program both join. */
 async function loaded(dir: string): Promise<string> {
   lendAddon(dir)
   const answers = await Promise.all(

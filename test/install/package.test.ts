@@ -1,4 +1,4 @@
-/** The package as it is published, in a project of its own: loaded and compiled as far as that needs no network. */
+/** Installs the packed package in a new project, then loads it and compiles against it, without a network. */
 import { execFile } from 'node:child_process'
 import {
   cpSync,
@@ -27,7 +27,7 @@ const run = promisify(execFile)
 const project = mkdtempSync(join(tmpdir(), 'vivarium-package-'))
 const own = join(project, 'node_modules/vivarium')
 const manifest = JSON.parse(readFileSync(rootPath('package.json'), 'utf8'))
-/** Its other dependencies are lent to a project. */
+/** The unbundled dependencies, which a test project takes from this checkout. */
 const LENT = Object.keys(manifest.dependencies).filter((name) => {
   return !manifest.bundleDependencies.includes(name)
 })
@@ -90,7 +90,7 @@ async function said(...args: readonly string[]): Promise<string> {
   return stdout.trim()
 }
 
-test('the package brings what node-ipc needs in known versions, with its licences, and no tests', (t) => {
+test('the package bundles node-ipc and its dependencies in locked versions, with licences, and has no tests', (t) => {
   const lock = JSON.parse(readFileSync(rootPath('package-lock.json'), 'utf8'))
   for (const name of ['node-ipc', 'event-pubsub', 'js-message', 'js-queue', 'strong-type']) {
     const folder = join(own, 'node_modules', name)
@@ -124,7 +124,7 @@ test('TypeScript finds its types with each setting for modules', async (t) => {
   }
 })
 
-test('a file that uses the whole API compiles by default and with all that is strict', async (t) => {
+test('a file that uses the whole API compiles with default and with strict options', async (t) => {
   const files = ['whole-api.mts', 'misused.mts']
   for (const options of EXTREMES) {
     const flags = options.split(' ').filter(Boolean)
@@ -173,7 +173,7 @@ test('an addon that was never built (installed without scripts) is named, with a
   t.regex(await attempt(dir), /^INSTALLATION .*npm rebuild better-sqlite3/s)
 })
 
-test('tools that know no `exports` find a file and types for each entry point', (t) => {
+test('tools without support for `exports` find a file and types for each entry point', (t) => {
   const entries = Object.keys(manifest.exports).filter((entry) => !entry.endsWith('.json'))
   const { '*': types } = manifest.typesVersions
   for (const entry of entries) {
@@ -184,7 +184,7 @@ test('tools that know no `exports` find a file and types for each entry point', 
 })
 
 for (const format of ['esm', 'cjs'] as const) {
-  test(`in a bundle (${format}) it says that it must be left out`, async (t) => {
+  test(`in a bundle (${format}), join fails with the advice to mark the package as external`, async (t) => {
     const outfile = join(project, `bundle-${format}/main.${format === 'esm' ? 'mjs' : 'cjs'}`)
     const entryPoints = [join(project, 'module.mjs')]
     await build({ entryPoints, outfile, format, bundle: true, platform: 'node', logLevel: 'error' })

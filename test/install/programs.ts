@@ -134,19 +134,19 @@ import { join } from 'vivarium'
 const zk = await join({ dir: './data' })
 // @ts-expect-error no such option
 await join({ dir: './data', sizes: 3 })
-// @ts-expect-error a replica of its own, or that of another thread
+// @ts-expect-error dir and port exclude each other
 await join({ dir: './data', port: zk.replica.attach() })
 // @ts-expect-error a number is no data
 await zk.create('/a', 7)
 // @ts-expect-error no such event
 zk.on('error', () => undefined)
-// @ts-expect-error null where there is nothing
+// @ts-expect-error exists may return null
 const version: number = (await zk.exists('/a')).version
 // @ts-expect-error frozen
 zk.existsSync('/a')!.version = version
 `
 
-/** The first steps in a broken installation. */
+/** Calls `join` in a broken installation, and prints the error. */
 export const ATTEMPT: string = `
   import { join } from 'vivarium'
   process.on('unhandledRejection', () => process.exit(99))
@@ -184,7 +184,7 @@ export const NEW_SETTINGS: readonly Setting[] = [
   [ONE, '--module', 'commonjs', '--moduleResolution', 'bundler'],
 ]
 
-/** For `WHOLE_API` and `MISUSED`: the defaults, and all that is strict. */
+/** For `WHOLE_API` and `MISUSED`: the default options, and all strict ones. */
 export const EXTREMES: readonly string[] = [
   '',
   '--strict --exactOptionalPropertyTypes --noUncheckedIndexedAccess --noPropertyAccessFromIndexSignature --skipLibCheck false --module nodenext',

@@ -1,4 +1,4 @@
-/** Test runners and bundlers, as their manuals say, for `npm run install-matrix`. */
+/** Test runners and bundlers for `npm run install-matrix`, configured as their manuals say. */
 
 const IMPORTS = `
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -39,7 +39,7 @@ interface Runner {
 
 const JEST = ['node_modules/jest/bin/jest.js', '--rootDir=jest', '--transform={}']
 const VITEST = ['node_modules/vitest/vitest.mjs', 'run', '--root=vitest']
-/** jsdom stands for a browser, for which packages have other files. */
+/** By default, jsdom selects the browser exports of packages. */
 const JSDOM = ['--env=jsdom', '--testEnvironmentOptions={"customExportConditions":["node"]}']
 const COMMONJS = '--testMatch=**/*.test.cjs'
 const MODULES = '--testMatch=**/*.test.mjs'

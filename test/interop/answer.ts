@@ -3,7 +3,7 @@ import { OP } from './ask.js'
 import type { AclEntry, Ask } from './ask.js'
 import { Reader } from './jute.js'
 
-/** As the protocol has it; zxids and session ids are 64 bits. */
+/** The Stat as on the wire; zxids and session ids are 64 bits. */
 export interface WireStat {
   readonly czxid: bigint
   readonly mzxid: bigint

@@ -41,7 +41,7 @@ export function zkCliPath(): string | undefined {
 /**
  * One standalone ZooKeeper that does not wait for its disk. Ends with `stop`, and at the latest with this process.
  *
- * @param lines  More of its zoo.cfg; of two with one key the last counts.
+ * @param lines  Extra lines of zoo.cfg. If a key occurs twice, the last value wins.
  */
 export async function startZooKeeper(lines: readonly string[] = []): Promise<Server> {
   let failure: unknown
@@ -111,7 +111,7 @@ function spawnJava(directory: string, port: number, lines: readonly string[]): C
   )
 }
 
-/** Java is told of the file by a property of its own. */
+/** Java takes the path of the JAAS file from a system property. */
 function loginArguments(lines: readonly string[]): string[] {
   const key = 'vivarium.loginFile='
   const line = lines.find((each) => each.startsWith(key))
@@ -132,7 +132,7 @@ const JAVA_ARGUMENTS: readonly string[] = [
   JAR,
 ]
 
-/** A zoo.cfg that either server understands; sessions end soon where a client asks for it, or never. */
+/** A zoo.cfg for both servers. It allows very short and very long session timeouts. */
 export function configurationText(
   directory: string,
   port: number,

@@ -85,7 +85,7 @@ export type Ask =
   /** A frame of any type whose body is just these bytes, in hexadecimal. */
   | { readonly op: 'raw'; readonly type: number; readonly body: string }
 
-/** Paths that a client watches when it comes back. */
+/** The watches that a client sets again when it reconnects. */
 export interface WatchLists {
   readonly data: readonly string[]
   readonly exist: readonly string[]

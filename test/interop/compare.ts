@@ -6,7 +6,7 @@ import type { Transcript } from './play.js'
 
 export interface Difference {
   readonly client: number
-  /** The step at which it shows, or the one before. */
+  /** The step at which the difference appears, or the one before. */
   readonly step: number
   readonly text: string
 }

@@ -35,7 +35,7 @@ interface Sent {
 }
 
 export class Connection {
-  /** Everything that came, in its order. */
+  /** Everything received, in order. */
   readonly received: Received[] = []
   /** Newest zxid of a reply. */
   lastZxid: bigint = 0n
@@ -97,7 +97,7 @@ export class Connection {
     return this.isClosed
   }
 
-  /** Bytes as they are. */
+  /** Sends raw bytes. */
   write(bytes: Uint8Array): void {
     this.#socket.write(bytes)
   }

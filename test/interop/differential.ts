@@ -24,7 +24,7 @@ import { startThree, startVivarium } from './vivarium.js'
 
 type Start = (lines?: readonly string[]) => Promise<Server>
 
-/** Does a script to two new servers and compares. @param lines  More of their zoo.cfg. */
+/** Runs a script against two new servers and compares the answers. @param lines  Extra lines of zoo.cfg. */
 export async function differ(
   steps: readonly Step[],
   starts: readonly [Start, Start] = [startZooKeeper, startVivarium],

@@ -78,7 +78,7 @@ function pathsOnly(line: Line): Line {
   return { ...line, body: { ...line.body, results: cut } }
 }
 
-/** What `auth` stands for: the digests that the session had, in the order of a hash table. */
+/** Sorts the digest entries that `auth` expands to, because ZooKeeper returns them in hash order. */
 function digestsSorted(line: Line): Line {
   const acl: unknown = isReply(line) && line.ask.op === 'getAcl' ? line.body?.['acl'] : undefined
   if (!isReply(line) || !Array.isArray(acl)) return line

@@ -35,9 +35,9 @@ interface Mover {
   readonly session: string
   /** Sets the one-shot watches: on data, on what does not exist yet, on children. */
   watch(): Promise<void>
-  /** Resolves when the connection that was killed is gone and there is another. */
+  /** Resolves when the client has reconnected after the kill. */
   moved(): Promise<void>
-  /** One write, until it succeeds. */
+  /** Retries one write until it succeeds. */
   write(): Promise<void>
   /** Watch events since `watch`. */
   readonly events: readonly string[]
@@ -93,7 +93,7 @@ async function oneRound(
   return { victim, gaps: [measured] }
 }
 
-/** The znodes as they were before the first round, and the watches on them. */
+/** Resets the znodes to their initial state, and sets the watches. */
 async function prepare(mover: Mover, witness: NodeClient): Promise<void> {
   const { path } = mover
   for (const name of ['data', 'children']) await insist(() => witness.create(`${path}/${name}`))
@@ -110,7 +110,7 @@ async function measure(mover: Mover, start: number): Promise<Gap> {
   return { client: mover.name, connectedMs, writtenMs: performance.now() - start }
 }
 
-/** Which server has the session's connection, by what the servers say. */
+/** Asks the servers which of them has the session's connection. */
 export async function serverOf(ensemble: VivariumEnsemble, session: string): Promise<number> {
   const sid = `sid=0x${session.replace(/^0+/, '')},`
   for (const [index, port] of ensemble.ports.entries()) {

@@ -7,7 +7,7 @@ import type { AclEntry, Ask, CreateAsk, WatchLists } from './ask.js'
 import type { Client, Step } from './script.js'
 
 const CLIENTS = 5
-/** Clients from here on set persistent watches, the last one recursive ones, the others one-shot ones. */
+/** Clients from this number on set persistent watches (the last client recursive ones). Earlier clients set one-shot watches. */
 const FIRST_PERSISTENT = 3
 
 /** @param operations How many requests the script makes at least. */
@@ -180,7 +180,7 @@ class Generator {
     }
     if (die < 20) {
       const ttl = random.pick([600_000, 10 ** 9, 2 ** 40 - 1, 2 ** 40, 0, -1])
-      // See divergence opcode-and-flags: −1 with flags that need none ends a ZooKeeper 3.8.
+      // See divergence opcode-and-flags: a TTL of −1 with non-TTL flags crashes ZooKeeper 3.8.
       const flags = mayMismatch && random.chance(0.1) && ttl !== -1 ? 0 : random.pick([5, 6])
       return { op: 'createTtl', ...body, flags, ttl }
     }

@@ -1,4 +1,4 @@
-/** The npm client node-zookeeper-client, unmodified, at our gateway; and at ZooKeeper, which proves the tests. */
+/** Runs the unmodified node-zookeeper-client against our gateway, and against ZooKeeper to validate the tests. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Client } from 'node-zookeeper-client'
@@ -190,24 +190,27 @@ each('a client that was cut off comes back to its session', async (t, port) => {
   t.is((await other.exists(`${path}/e`))?.ephemeralOwner.toString('hex'), session)
 })
 
-each('a session that was away too long is gone, and is told so', async (t, port) => {
-  const proxy = await Proxy.start(port)
-  t.teardown(() => proxy.stop())
-  const client = await connect(t, proxy.port, 5000)
-  const other = await connect(t, port)
-  const path = await ownPath(client, 'expiry')
-  await client.create(`${path}/e`, '', MODE.EPHEMERAL)
-  await other.exists(`${path}/e`, true)
-  const start = performance.now()
-  proxy.cut()
-  await other.event(`NODE_DELETED ${path}/e`)
-  const gone = performance.now() - start
-  // Its last ping was at most a third of its timeout earlier. The timeout of `event` is the upper limit.
-  t.true(gone > 2500, `gone after ${gone} ms`)
-  proxy.open()
-  await client.until('it is told', () => client.states.includes('EXPIRED'))
-  t.pass()
-})
+each(
+  'a client that reconnects after its timeout learns that its session has expired',
+  async (t, port) => {
+    const proxy = await Proxy.start(port)
+    t.teardown(() => proxy.stop())
+    const client = await connect(t, proxy.port, 5000)
+    const other = await connect(t, port)
+    const path = await ownPath(client, 'expiry')
+    await client.create(`${path}/e`, '', MODE.EPHEMERAL)
+    await other.exists(`${path}/e`, true)
+    const start = performance.now()
+    proxy.cut()
+    await other.event(`NODE_DELETED ${path}/e`)
+    const gone = performance.now() - start
+    // Its last ping was at most a third of its timeout earlier. The timeout of `event` is the upper limit.
+    t.true(gone > 2500, `gone after ${gone} ms`)
+    proxy.open()
+    await client.until('it is told', () => client.states.includes('EXPIRED'))
+    t.pass()
+  },
+)
 
 each('helpers over many requests work: mkdirp, listSubTreeBFS', async (t, port) => {
   const client = await connect(t, port)

@@ -126,7 +126,7 @@ export function digestAcl(id: string): readonly ZkAcl[] {
   return [new zookeeper.ACL(zookeeper.Permission.ALL, new zookeeper.Id('digest', id))]
 }
 
-/** The first value behind the error; rejects with the error. */
+/** Resolves with the callback's first result, or rejects with its error. */
 function promise<T>(start: (done: Callback<[T, ...unknown[]]>) => void): Promise<T> {
   return new Promise((resolve, reject) => {
     start((error, value) => {

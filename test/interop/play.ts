@@ -37,7 +37,7 @@ interface Actor {
 export const BEFORE = 'before '
 export const AFTER = 'after '
 
-/** @param isSpread Clients may be at different replicas: each syncs before its step, so that it has what others did. */
+/** @param isSpread Clients may be at different replicas, so each syncs before its step to see the others' writes. */
 export async function play(
   server: Server,
   steps: readonly Step[],
@@ -142,7 +142,7 @@ class Player {
     await this.#setWatches(connection, step.watches, former.lastZxid, `${number}`)
   }
 
-  /** A replica may have no leader for a moment, and sends the client away, to the next. */
+  /** A replica without a leader refuses the connection, so the client tries the next one. */
   async #takeUp(options: ConnectOptions): Promise<readonly [Connection, Connected | undefined]> {
     const end = performance.now() + PATIENCE_MS
     for (;;) {

@@ -7,7 +7,7 @@ import type { Step } from './script.js'
 
 export interface Scenario {
   readonly title: string
-  /** More of the zoo.cfg of both servers. */
+  /** Extra lines of zoo.cfg for both servers. */
   readonly lines?: readonly string[]
   readonly steps: readonly Step[]
 }
@@ -20,7 +20,7 @@ const LOOKS: readonly Ask[] = [1, 2, 3].map((type) => ({ op: 'checkWatches', pat
 
 export const SCENARIOS: readonly Scenario[] = [
   {
-    title: 'a hard quota on the number of znodes is kept, also by a multi',
+    title: 'a hard quota on the number of znodes is enforced, also in a multi',
     steps: script([
       create('/a'),
       ...quota('/a', 'count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=3'),
@@ -37,7 +37,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ]),
   },
   {
-    title: 'a hard quota on bytes is kept, before versions are looked at',
+    title: 'a hard quota on bytes is enforced before the version check',
     steps: script([
       create('/a', '12345'),
       ...quota('/a', 'count=-1,bytes=-1=;byteHardLimit=20;countHardLimit=-1'),
@@ -65,7 +65,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ]),
   },
   {
-    title: 'nothing is done for a client that has not proved what is demanded',
+    title: 'a client without the required authentication is refused',
     lines: ['enforce.auth.enabled=true', 'enforce.auth.schemes=digest'],
     steps: [
       { kind: 'open', client: 0 },
@@ -88,7 +88,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ]),
   },
   {
-    title: 'what is no valid request is refused',
+    title: 'invalid requests are refused',
     steps: [
       { kind: 'open', client: 0 },
       ...INVALID().flatMap((ask): Step[] => [
@@ -100,8 +100,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   {
-    title:
-      'operation codes that no client may send, and credentials that nobody has, end the connection',
+    title: 'invalid opcodes and invalid credentials close the connection',
     steps: [
       { kind: 'open', client: 0 },
       ...ENDING().flatMap((ask): Step[] => [
@@ -113,7 +112,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   {
-    title: 'a client that comes back is told what it missed',
+    title: 'a client that reconnects gets the watch events that it missed',
     steps: [
       { kind: 'open', client: 0 },
       { kind: 'open', client: 1 },
@@ -147,7 +146,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   {
-    title: 'a watch is found, removed, and gone, by its kind',
+    title: 'watches are checked and removed by type',
     steps: script([
       create('/a'),
       ...LOOKS,
@@ -169,7 +168,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ]),
   },
   {
-    title: 'who may not read a znode hears nothing of it',
+    title: 'a client gets no watch events for a znode that it may not read',
     steps: [
       { kind: 'open', client: 0 },
       { kind: 'open', client: 1 },
@@ -197,7 +196,7 @@ export const SCENARIOS: readonly Scenario[] = [
     ],
   },
   {
-    title: 'a session that is taken up while it has a connection loses that one',
+    title: 'resuming a session closes its previous connection',
     steps: [
       { kind: 'open', client: 0 },
       { kind: 'open', client: 1 },
@@ -211,7 +210,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
 ]
 
-/** One client, one request after the other, and all of it at the end. */
+/** One client sends the requests one by one. Then the whole tree is dumped. */
 function script(asks: readonly Ask[]): Step[] {
   const steps: Step[] = [
     { kind: 'open', client: 0 },

@@ -8,7 +8,7 @@ import type { Ask, WatchLists } from './ask.js'
 export type Client = number
 
 export type Step =
-  /** A new session; nothing if the client has a connection. */
+  /** Opens a session, unless the client has a connection. */
   | { readonly kind: 'open'; readonly client: Client }
   /** Sent at once, each answered before the next step. */
   | { readonly kind: 'send'; readonly client: Client; readonly asks: readonly Ask[] }
@@ -30,12 +30,12 @@ export type Step =
   | {
       readonly kind: 'attach'
       readonly client: Client
-      /** With another password than the session's: the server must not know the session. */
+      /** Sends a wrong password, so the server must treat the session as unknown. */
       readonly wrong?: boolean
       /** The watches that the client sets again, and whether it claims to have seen all txns or none. */
       readonly watches?: WatchLists & { readonly seen: 'all' | 'nothing'; readonly two: boolean }
     }
-  /** Everything that the super user sees, from the root on. */
+  /** Reads the whole tree as the super user. */
   | { readonly kind: 'dump' }
 
 /** One line of text per step. */

@@ -1,4 +1,4 @@
-/** Makes a script that shows a difference shorter, as long as it shows one. */
+/** Shrinks a script for as long as it still shows a difference. */
 import type { Comparison } from './compare.js'
 import type { Step } from './script.js'
 

@@ -1,4 +1,4 @@
-/** The servers that a test of a client runs against: ours, and ZooKeeper, which proves the test. */
+/** The servers that client tests run against: ours, and ZooKeeper to validate the tests. */
 import type { TestFn } from 'ava'
 import { startZooKeeper, zooKeeperMissing } from './apache-zookeeper.js'
 import type { Server } from './apache-zookeeper.js'

@@ -13,7 +13,7 @@ const COMMAND = rootPath('dist/module/cli.js')
 /** This limit only detects hangs. */
 const START_TIMEOUT_MS = 60_000
 
-/** A replica alone, by a zoo.cfg that is ZooKeeper's too. @param lines  More of it. */
+/** Starts a single replica with the same zoo.cfg as ZooKeeper. @param lines  Extra lines of zoo.cfg. */
 export async function startVivarium(lines: readonly string[] = []): Promise<Server> {
   const directory = mkdtempSync(join(tmpdir(), 'vivarium-interop-'))
   const port = await freePorts(1)
@@ -65,7 +65,7 @@ export class VivariumEnsemble {
     await this.#processes[index]?.kill()
   }
 
-  /** Starts it again with what it had, and resolves when it serves. */
+  /** Restarts the process with its data, and resolves when it serves. */
   async restart(index: number): Promise<void> {
     this.#start(index)
     await this.#processes[index]?.serving()

@@ -118,7 +118,7 @@ run(`zkCli.sh prints at vivarium what it prints at ZooKeeper${SKIPPED}`, async (
   t.deepEqual(unordered(ours.lines), unordered(theirs.lines))
 })
 
-run(`zkCli.sh is told of the same watch events${SKIPPED}`, async (t) => {
+run(`zkCli.sh gets the same watch events as at ZooKeeper${SKIPPED}`, async (t) => {
   const [ours, theirs] = await both(t, WATCHES)
   t.true(theirs.events.length > 10, 'it was told something')
   t.deepEqual(ours.events, theirs.events)
@@ -146,15 +146,18 @@ run(`zkCli.sh logs in with a password of a JAAS file as at ZooKeeper${SKIPPED}`,
   t.deepEqual(ours.events, theirs.events)
 })
 
-run(`zkCli.sh sees what another session of it left, and no ephemeral${SKIPPED}`, async (t) => {
-  const server = await startVivarium()
-  t.teardown(() => server.stop())
-  const address = `127.0.0.1:${server.port}`
-  await runZkCli(address, ['create /kept x', 'create -e /gone x', 'ls /'])
-  const { lines } = await runZkCli(address, ['ls /', 'get /kept'])
-  t.true(lines.includes('[kept, zookeeper]'), lines.join('\n'))
-  t.true(lines.includes('x'))
-})
+run(
+  `zkCli.sh sees the persistent znodes of an earlier session, but not its ephemerals${SKIPPED}`,
+  async (t) => {
+    const server = await startVivarium()
+    t.teardown(() => server.stop())
+    const address = `127.0.0.1:${server.port}`
+    await runZkCli(address, ['create /kept x', 'create -e /gone x', 'ls /'])
+    const { lines } = await runZkCli(address, ['ls /', 'get /kept'])
+    t.true(lines.includes('[kept, zookeeper]'), lines.join('\n'))
+    t.true(lines.includes('x'))
+  },
+)
 
 /** A session's ephemerals and identities have no order. */
 function unordered(lines: readonly string[]): string[] {

@@ -45,7 +45,7 @@ export class ZkCli {
   readonly #gone: Promise<NodeJS.Signals | null>
 
   constructor(servers: string, flags: string = '') {
-    // One file for both outputs, so that what is said stays in its order.
+    // stdout and stderr share one file, so that lines stay in order.
     this.#path = join(this.#directory, 'output')
     const file = openSync(this.#path, 'a')
     this.#child = spawn(zkCliPath() ?? 'zkCli.sh', ['-server', servers], {
@@ -103,7 +103,7 @@ function readOutput(text: string): CliOutput {
   const events: string[] = []
   for (const line of text.split('\n')) {
     const event = /^WatchedEvent state:(\S+) type:(\S+) path:(.*)$/.exec(line)
-    // Whether it still prints that it has closed is a race with its own end.
+    // zkCli.sh may exit before it prints that it has closed.
     if (event?.[1] === 'Closed') continue
     if (event !== null) events.push(`${event[1]} ${event[2]} ${event[3]}`)
     else if (!NOISE.test(line)) lines.push(line.trim())

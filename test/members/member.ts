@@ -52,7 +52,7 @@ class Writer {
     this.#tell()
   }
 
-  /** By the time that has passed: timers are late, and after a stop the missed writes follow. */
+  /** Paces writes by elapsed time, so it catches up after late timers and pauses. */
   #write(): void {
     const now = performance.now()
     const due = this.#due + (rate * (now - this.#dueAt)) / 1000

@@ -15,12 +15,12 @@ const SIZES = [3, 5, 3, 1]
 /** The pause between two kills is between once and twice this time. */
 const KILL_MS = 2000
 const KILL_SPREAD_MS = 3000
-/** The time for which each size stays. */
+/** How long the ensemble stays at each size. */
 const STAY_MS = 3000
 const PATIENCE_MS = 300_000
 /** The maximum age of a member's report. */
 const TOLD_LATE_MS = 200
-/** With fewer voters than this, each death of a voter stops everybody until it is back. */
+/** With fewer voters than this, the ensemble loses its quorum when one dies. */
 const VOTERS_TO_GO_ON = 3
 
 /** An order without its number. */
@@ -217,7 +217,7 @@ export class Rounds {
           ? { size, timeout: 5000 }
           : this.#change(voters, voters.length < size)
         if (change !== undefined) await this.#random.pick(serving).ask({ kind: 'change', change })
-        // It is known a little later.
+        // The members report the change a little later.
         await pause(100)
         return false
       },

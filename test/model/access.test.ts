@@ -10,7 +10,7 @@ const ANN = { scheme: 'digest', id: 'ann:hash' }
 const BOB = { scheme: 'digest', id: 'bob:hash' }
 const ADDRESS = { scheme: 'ip', id: '10.0.0.1' }
 
-test('a list is kept without duplicates, with auth as who asks, and refused if it means nothing', (t) => {
+test('an ACL is deduplicated, `auth` expands to the requester’s identities, and an invalid ACL is refused', (t) => {
   const anyone = { perms: 31, scheme: 'world', id: 'anyone' }
   t.deepEqual(fixed([anyone, anyone]), [anyone])
   const auth = { perms: 3, scheme: 'auth', id: '' }
@@ -25,7 +25,7 @@ test('a list is kept without duplicates, with auth as who asks, and refused if i
   t.is(fixed([{ perms: 1, scheme: 'super', id: 'a:b' }]), undefined)
 })
 
-test('an entry allows the operations of its bits to its identity, and everything to super', (t) => {
+test('an ACL entry grants its permissions to its identity, and the super user has all permissions', (t) => {
   const acl = only(ANN, PERMS.READ | PERMS.WRITE)
   t.true(isAllowed(acl, PERMS.READ, [BOB, ANN]))
   t.false(isAllowed(acl, PERMS.READ, [BOB]))
@@ -33,7 +33,7 @@ test('an entry allows the operations of its bits to its identity, and everything
   t.true(isAllowed(acl, PERMS.ADMIN, [{ scheme: 'super', id: '' }]))
 })
 
-test('permission comes after existence and before version, emptiness and what is there already', (t) => {
+test('NO_AUTH comes before BAD_VERSION, NODE_EXISTS and the NO_NODE of a delete', (t) => {
   const scene = new Scene()
   const asks = (request: Request, ...auth: (typeof ANN)[]): string => {
     return codeOf(scene.ask(request, scene.session, auth))
@@ -53,7 +53,7 @@ test('permission comes after existence and before version, emptiness and what is
   t.is(asks({ kind: 'multi', operations: [check('/a', 7)] }, ANN), 'BAD_VERSION')
 })
 
-test('a list is set by who has ADMIN, against its own version, and changes nothing else', (t) => {
+test('setACL needs ADMIN, checks the ACL version, and changes nothing else', (t) => {
   const scene = new Scene()
   scene.create('/a')
   const before = scene.stat('/a')
@@ -70,7 +70,7 @@ test('a list is set by who has ADMIN, against its own version, and changes nothi
   t.is(codeOf(scene.ask({ kind: 'setAcl', path: '/b', acl, version: -1 })), 'NO_NODE')
 })
 
-test('lists, their versions and retentions are in the digest', (t) => {
+test('the digest covers ACLs, ACL versions and retentions', (t) => {
   const digestOf = (...requests: readonly Request[]): number => {
     const scene = new Scene()
     for (const request of requests) scene.ask(request)
@@ -83,7 +83,7 @@ test('lists, their versions and retentions are in the digest', (t) => {
   t.is(digestOf({ ...create('/a'), acl: [{ perms: 31, scheme: 'world', id: 'anyone' }] }), plain)
 })
 
-test('the system znodes are there from the start, cannot be deleted, and nobody has counted them', (t) => {
+test('the system znodes exist from the start, cannot be deleted, and do not count as created children', (t) => {
   const scene = new Scene()
   t.deepEqual(scene.names('/zookeeper'), ['config', 'quota'])
   t.is(scene.stat('/').cversion, -1)
@@ -96,7 +96,7 @@ test('the system znodes are there from the start, cannot be deleted, and nobody 
   t.is(scene.model.znode('/')?.created, 1)
 })
 
-test('a container goes when its last child has gone, a znode with a time to live when it is over', (t) => {
+test('a container is deleted after its last child, and a TTL znode after its TTL', (t) => {
   const scene = new Scene()
   scene.ask({ ...create('/c'), retention: -1 })
   scene.ask({ ...create('/t'), retention: 1000 })
@@ -113,7 +113,7 @@ test('a container goes when its last child has gone, a znode with a time to live
   t.is(scene.model.exists('/t'), undefined)
 })
 
-test('who attaches a session counts from 1, and what became of earlier requests is dropped', (t) => {
+test('attaching a session restarts its cxids at 1 and drops earlier outcomes', (t) => {
   const scene = new Scene()
   const session = scene.openRemote()
   t.regex(scene.attach(scene.session) ?? '', /process/)
@@ -145,7 +145,7 @@ test('a remote session outlives the incarnation that it was opened through', (t)
   t.true(scene.model.openSessions.has(session))
 })
 
-test('a watcher that may not read is told nothing, and its one-shot watch is used up', (t) => {
+test('a watcher without READ gets no event, and its one-shot watch is used up', (t) => {
   const scene = new Scene()
   scene.ask({ ...create('/a'), acl: only(ANN, 31) })
   const watchers = [[], [ANN]].map((auth) => {
@@ -167,7 +167,7 @@ test('a watcher that may not read is told nothing, and its one-shot watch is use
   }
 })
 
-test('a hard limit refuses what would go over it, before the version is compared, and shows what is used', (t) => {
+test('a hard quota is enforced before the version check, and its usage is readable', (t) => {
   const scene = new Scene()
   scene.create('/a', '123')
   for (const path of ['/zookeeper/quota/a']) scene.create(path)

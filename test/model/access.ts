@@ -14,7 +14,7 @@ const ENTRY_BYTES = 8
 const NOBODY: readonly Identity[] = []
 const encoder = new TextEncoder()
 
-/** Whether that is the open list. */
+/** True for the open ACL. */
 export function isOpen(acl: readonly Acl[]): boolean {
   const [only, other] = acl
   if (only === undefined || other !== undefined) return false

@@ -45,7 +45,7 @@ export class Changes {
   add(zxid: Zxid, { kind, path, acl, parentAcl }: Step): void {
     const parent = parentPath(path)
     const place = this.#places
-    // Two places: the change of the znode itself is told before that of its parent.
+    // Two indexes: the znode's own event comes before its parent's.
     this.#places += 2
     const node: Placed = { place, event: { type: TYPES[kind], path, zxid }, acl }
     const children: Placed | undefined =

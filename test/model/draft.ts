@@ -57,7 +57,7 @@ export interface Done {
   readonly result: Result
 }
 
-/** Length of the paths of one session's ephemerals: they all stand in the one txn that ends it. */
+/** The maximum total length of a session's ephemeral paths. They must all fit in the txn that closes it. */
 export const EPHEMERAL_LENGTH_MAX: number = 4 * 2 ** 20
 
 const SEQUENCE_DIGITS = 10
@@ -202,7 +202,7 @@ export class Draft {
     }
   }
 
-  /** A znode on which the requester may do that. */
+  /** Looks up a znode and checks the requester's permission. */
   #permitted(path: string, perms: number): Znode | FailureCode {
     if (!isValidPath(path)) return 'BAD_ARGUMENTS'
     const znode = this.#get(path)

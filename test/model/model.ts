@@ -43,7 +43,7 @@ export interface Executed {
   readonly closed: readonly string[]
 }
 
-/** A container that never had a child stays for so long. */
+/** The lifetime of a container that never had a child. */
 const NEVER_USED_MS = 300_000
 
 const NOTHING: Executed = { outcome: { kind: 'ok', results: [] }, effects: [], closed: [] }
@@ -231,7 +231,7 @@ export class Model implements Base {
   }
 
   /**
-   * A replica's incarnation becomes known. It ends the sessions of the one before, if that was of the same database.
+   * Registers a replica's incarnation. That ends the sessions of the previous one, if it had the same database.
    *
    * @returns those sessions.
    */

@@ -33,7 +33,7 @@ export function isQuotaText(path: string, data: Uint8Array | undefined): boolean
   return path.lastIndexOf('/') > PLACE.length && keysOf(data) !== undefined
 }
 
-/** Whether any quota above `path` forbids so many znodes and bytes more. */
+/** True if the additional znodes and bytes would exceed a quota above `path`. */
 export function isOverQuota(
   path: string,
   count: number,
@@ -78,7 +78,7 @@ function usageOf(root: string, znodes: Znodes): Usage {
   return { count, bytes }
 }
 
-/** `key=number` pairs between commas and semicolons; a `=` too many at the end of one means nothing. */
+/** Parses `key=number` pairs separated by commas or semicolons. A trailing `=` is ignored. */
 function keysOf(data: Uint8Array | undefined): ReadonlyMap<string, number> | undefined {
   if (data === undefined || data.length === 0) return new Map()
   if (data.length > TEXT_MAX) return undefined

@@ -136,7 +136,7 @@ test('a sequence number counts all children ever created, failed ones excepted',
   t.is(pathOf('/q/n-'), '/q/n-0000000004')
 })
 
-test('a parent that is made again counts from 0', (t) => {
+test('a recreated parent restarts its sequence numbers at 0', (t) => {
   const scene = new Scene()
   scene.create('/q')
   scene.ask(sequential('/q/n-'))
@@ -146,7 +146,7 @@ test('a parent that is made again counts from 0', (t) => {
   t.is(scene.stat('/q').cversion, 1)
 })
 
-test('a multi sees what its earlier operations did, and each result shows that moment', (t) => {
+test('each operation of a multi sees the earlier ones, and its result shows the state right after it', (t) => {
   const scene = new Scene()
   const { outcome } = scene.multi(create('/a'), create('/a/b'), set('/a', 'x', 0), check('/a', 1))
   if (outcome.kind !== 'ok') return t.fail()
@@ -185,7 +185,7 @@ test('an empty multi succeeds', (t) => {
   t.deepEqual(new Scene().multi().outcome, { kind: 'ok', results: [] })
 })
 
-test('a session takes exactly its own ephemerals with it, in one txn', (t) => {
+test('closing a session deletes exactly its own ephemerals, in one txn', (t) => {
   const scene = new Scene()
   const other = scene.open()
   scene.create('/p')
@@ -200,7 +200,7 @@ test('a session takes exactly its own ephemerals with it, in one txn', (t) => {
   t.deepEqual(scene.model.closeSession(scene.zxid + 1, other).closed, ['/p/theirs'])
 })
 
-test('an ephemeral that anybody deletes is no longer its session’s', (t) => {
+test('a deleted ephemeral no longer belongs to its session, whoever deleted it', (t) => {
   const scene = new Scene()
   const other = scene.open()
   scene.ask(ephemeral('/e'))
@@ -210,7 +210,7 @@ test('an ephemeral that anybody deletes is no longer its session’s', (t) => {
   t.deepEqual(scene.names('/'), ['e', 'zookeeper'])
 })
 
-test('a session owns so many bytes of paths and no more', (t) => {
+test('the total length of a session’s ephemeral paths is limited', (t) => {
   const scene = new Scene()
   const name = (index: number): string => `/${index}-`.padEnd(4000, 'x')
   const fits = Math.floor(EPHEMERAL_LENGTH_MAX / 4000)
@@ -220,7 +220,7 @@ test('a session owns so many bytes of paths and no more', (t) => {
   t.is(codeOf(scene.multi(remove(name(0)), ephemeral(name(fits + 1)))), 'OK')
 })
 
-test('a registration ends the sessions of the incarnation before, of the same database only', (t) => {
+test('a registration ends the sessions of the previous incarnation only if the database is the same', (t) => {
   const scene = new Scene()
   const register = (databaseId: string, incarnationKey: number): number[] => {
     const incarnation = { databaseId, incarnation: 1, incarnationKey }
@@ -270,7 +270,7 @@ test('the digest of equal histories is equal, and of others is not', (t) => {
   t.not(left.model.digest, right.model.digest)
 })
 
-test('what a session has settled leaves the digest again', (t) => {
+test('settled outcomes are removed from the digest', (t) => {
   const play = (settled: number): Scene => {
     const scene = new Scene()
     const { session } = scene

@@ -57,7 +57,7 @@ export class Scene {
     return refusal
   }
 
-  /** The leader's cleaner comes so many ms after the epoch. */
+  /** Runs the leader's cleaner at the time `EPOCH_MS + ms`. */
   clean(path: string, ms: number): string | undefined {
     return this.model.clean(this.zxid + 1, EPOCH_MS + ms, path)
   }

@@ -67,7 +67,7 @@ export class OpenSession {
     return plus(sessionHash(this.#identity, this.lastCxid), this.#keptHash)
   }
 
-  /** A request of it was decided; outcomes up to `settled` are not needed any longer. */
+  /** Records a decided request, and drops the outcomes up to `settled`. */
   answer(cxid: number, settled: number, zxid: Zxid, failure: Failure | undefined): void {
     while (this.#kept[0] !== undefined && this.#kept[0].cxid <= settled) {
       this.#keptHash = minus(this.#keptHash, this.#kept.shift()!.hash)

@@ -7,7 +7,7 @@ import type { Znode } from './znode.js'
 const EMPTY = new Uint8Array(0)
 const READ_ONLY: readonly Acl[] = [{ perms: 1, scheme: 'world', id: 'anyone' }]
 
-/** Parents first. Nobody has created them, so their parents have not counted them. */
+/** Parents first. No txn created them, so they do not count as created children. */
 export const SYSTEM_ZNODES: ReadonlyMap<string, Znode> = new Map([
   ['/', always('/', 1)],
   ['/zookeeper', always('/zookeeper', 2)],

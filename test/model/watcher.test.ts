@@ -37,7 +37,7 @@ test('a data watch fires once: on creation, data or deletion, not for children',
   t.deepEqual(heard, [['Created /a'], [], ['DataChanged /a'], ['Deleted /a']])
 })
 
-test('a child watch fires once: for a child that comes or goes, and for the end of the znode', (t) => {
+test('a child watch fires once: when a child is created or deleted, or the znode is deleted', (t) => {
   const scene = new Scene()
   scene.create('/a')
   const acts = [
@@ -56,7 +56,7 @@ test('a child watch fires once: for a child that comes or goes, and for the end 
   t.deepEqual(heard, [['ChildrenChanged /a'], [], [], ['ChildrenChanged /a'], ['Deleted /a'], []])
 })
 
-test('a persistent watch hears of all of it, again and again, and of a deletion once', (t) => {
+test('a persistent watch fires for every change of data or children, and once for a deletion', (t) => {
   const scene = new Scene()
   const watcher = watch(scene, '/a', 'persistent')
   scene.create('/a')
@@ -77,7 +77,7 @@ test('a persistent watch hears of all of it, again and again, and of a deletion 
   ])
 })
 
-test('a recursive watch hears of everything below, never of children, and of /ab not under /a', (t) => {
+test('a recursive watch on /a fires for all descendants, not for /ab, and never with NodeChildrenChanged', (t) => {
   const scene = new Scene()
   const watcher = watch(scene, '/a', 'persistentRecursive')
   const root = watch(scene, '/', 'persistentRecursive')
@@ -91,7 +91,7 @@ test('a recursive watch hears of everything below, never of children, and of /ab
   t.deepEqual(hears(scene, root), [below[0], 'Created /ab', ...below.slice(1)])
 })
 
-test('a watcher hears of one change once, however often it watches', (t) => {
+test('a watcher gets each event once, however many of its watches match', (t) => {
   const scene = new Scene()
   scene.create('/a')
   const watcher = watch(scene, '/a', 'data', 'child', 'persistent', 'persistentRecursive')
@@ -121,14 +121,14 @@ test('the events of a multi come in its order, with one zxid; a one-shot watch g
   t.deepEqual(hears(scene, once), ['Deleted /a'])
 })
 
-test('a multi that fails is heard by nobody', (t) => {
+test('a failed multi causes no watch events', (t) => {
   const scene = new Scene()
   const watcher = watch(scene, '/', 'persistent', 'persistentRecursive')
   scene.multi(create('/a'), remove('/b'))
   t.deepEqual(hears(scene, watcher), [])
 })
 
-test('the end of a session is heard by who watches its ephemerals and their parents', (t) => {
+test('the end of a session fires the watches on its ephemerals and their parents', (t) => {
   const scene = new Scene()
   scene.create('/p')
   scene.multi(ephemeral('/p/b'), ephemeral('/p/a'))
@@ -139,7 +139,7 @@ test('the end of a session is heard by who watches its ephemerals and their pare
   t.deepEqual(hears(scene, recursive), ['Deleted /p/b', 'Deleted /p/a'])
 })
 
-test('over a snapshot one event per path and kind is left, at its position', (t) => {
+test('a snapshot yields one event per path and kind, with the snapshot’s zxid', (t) => {
   const scene = new Scene()
   scene.create('/a')
   scene.create('/b')
@@ -157,7 +157,7 @@ test('over a snapshot one event per path and kind is left, at its position', (t)
   t.deepEqual(hears(scene, watcher), [])
 })
 
-test('over a snapshot a znode with another czxid was deleted and created again', (t) => {
+test('after a snapshot, a znode with another czxid counts as deleted and recreated', (t) => {
   const scene = new Scene()
   scene.create('/a')
   const persistent = watch(scene, '/a', 'persistent')
@@ -173,7 +173,7 @@ test('over a snapshot a znode with another czxid was deleted and created again',
   t.deepEqual(told(recursive.jump(scene.zxid).pending), ['Deleted /a', 'Created /a'])
 })
 
-test('what a snapshot left is told once, deletions first, in the order in which it happened', (t) => {
+test('events after a snapshot come once each: deletions first, then the rest in txn order', (t) => {
   const fresh = () => {
     const scene = new Scene()
     scene.multi(create('/a'), create('/a/b'))

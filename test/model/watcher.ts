@@ -51,7 +51,7 @@ export class Watcher {
     return this.#watches.length === 0
   }
 
-  /** From the present position on. To watch again in the same way changes nothing. */
+  /** Adds a watch from the current position on. A duplicate has no effect. */
   watch(path: string, kind: WatchKind): void {
     if (this.#watches.some((known) => known.path === path && known.kind === kind)) return
     this.#watches.push({ path, kind })

@@ -89,7 +89,7 @@ export function statOf(znode: Znode): Stat {
     ctime: znode.ctime,
     mtime: znode.mtime,
     version: znode.version,
-    // As in ZooKeeper, where it is twice the creations less the children that there are.
+    // As in ZooKeeper: 2 × children ever created − current children.
     cversion: znode.created + znode.deleted - znode.always,
     aversion: znode.aversion,
     ephemeralOwner: znode.owner,

@@ -10,7 +10,7 @@ import {
 } from '../../lib/recipes/index.js'
 import { reasonOf, scene } from './support.js'
 
-test('an abort ends every waiting at once, also without a leader', async (t) => {
+test('an abort ends every waiting call at once, even without a leader', async (t) => {
   const { world, sessions } = await scene(t, { sessionTimeout: 60_000 })
   const [one, two] = sessions
   const counter = new Counter(one, '/count')

@@ -36,7 +36,7 @@ function inEach(
 }
 
 for (const [when, delayMs] of Object.entries({ 'at once': 0, 'a second later': 1000 })) {
-  test(`a process that joins its group again ${when} with a session of its own is one member`, async (t) => {
+  test(`a process that rejoins its group ${when} in a session that it opens itself is listed once`, async (t) => {
     const { world, sessions } = await scene(t)
     const [one, two] = sessions
     const pause = delayMs === 0 ? undefined : () => world.advance(delayMs)
@@ -57,7 +57,7 @@ for (const [when, delayMs] of Object.entries({ 'at once': 0, 'a second later': 1
   })
 }
 
-test('a program that joins again after a loss of its membership is one member', async (t) => {
+test('a program that rejoins after losing its membership is listed once', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
   const heeding = new GroupMembership(one, '/group')

@@ -301,7 +301,7 @@ test('a process that is blocked while it adds does not block others, and its num
   t.is(three.getDataSync(stopped, { encoding: 'utf8' }).data, '=6')
 })
 
-test('if the session ends while other processes may add its number, the error is OUTCOME_UNKNOWN', async (t) => {
+test('`add` rejects with OUTCOME_UNKNOWN if its session ends while its addition is queued', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
   const counter = new Counter(one, '/count')

@@ -44,7 +44,7 @@ test('the znode of an earlier session is not deleted, and a znode that another c
   t.is(node.token, undefined)
 })
 
-test('the second of two waits until the first is closed, and `close` during a create leaves no znode', async (t) => {
+test('a second object on the same path waits until the first is closed, and `close` during a create leaves no znode', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
   const first = new PersistentEphemeral(one.replica, '/here', '1', OPTIONS)

@@ -5,28 +5,28 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'children-not-counted',
     recipe: 'cache',
-    bug: 'a cache whose znodes are as they were known takes itself for complete',
+    bug: 'a cache ignores numChildren, so it misses new children',
     file: 'cache.js',
     edits: [['if (stat.numChildren !== (this.#children.get(path) ?? 0))', 'if (false)']],
   },
   {
     name: 'get-what-was-told',
     recipe: 'cache',
-    bug: 'a cache shows what it was told of last',
+    bug: 'a cache returns the entry from its last event instead of the current state',
     file: 'cache.js',
     edits: [['if (this.#isLive && this.#covers(path))', 'if (false)']],
   },
   {
     name: 'leaving-untold',
     recipe: 'group-membership',
-    bug: 'nobody is told of members that leave',
+    bug: 'no `leave` event fires when a member leaves',
     file: 'group-membership.js',
     edits: [["this.#listeners.emit('leave', was)", 'void was']],
   },
   {
     name: 'members-as-told',
     recipe: 'group-membership',
-    bug: 'a member whose entry has no data yet is none',
+    bug: 'a member whose znode is at version 0 is ignored',
     file: 'group-membership.js',
     edits: [['stat.ephemeralOwner === 0 ||', 'stat.version === 0 ||']],
   },
@@ -45,14 +45,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'not-ready',
     recipe: 'config-ready',
-    bug: 'what is not ready is shown',
+    bug: 'values are shown although the ready znode is missing',
     file: 'config-set.js',
     edits: [['if (this.#hasReady && !this.#isThere(this.#at(READY)))', 'if (false)']],
   },
   {
     name: 'ready-unseen',
     recipe: 'config-ready',
-    bug: 'who does not see that it is ready does not make sure of it',
+    bug: 'a writer that sees no ready znode does not check its absence in the multi',
     file: 'config-set.js',
     edits: [
       [
@@ -83,14 +83,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'old-state-passes',
     recipe: 'barrier',
-    bug: 'who waits looks at what this process has heard so far',
+    bug: '`wait` does not sync, so it reads stale state',
     file: 'barrier.js',
     edits: [['await this.#session.sync(this.path, options);', '']],
   },
   {
     name: 'one-missing',
     recipe: 'double-barrier',
-    bug: 'one less than the number is enough',
+    bug: 'a round begins with one member too few',
     file: 'double-barrier.js',
     edits: [
       ['numChildren ?? 0) < this.size', 'numChildren ?? 0) < this.size - 1'],
@@ -100,14 +100,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'out-at-once',
     recipe: 'double-barrier',
-    bug: 'who leaves waits for nobody',
+    bug: '`leave` does not wait for the other members',
     file: 'double-barrier.js',
     edits: [['if (there.every((name) => name === own.name))', 'if (there.length >= 0)']],
   },
   {
     name: 'next-round-early',
     recipe: 'double-barrier',
-    bug: 'a round begins while the one before is inside',
+    bug: 'a round begins before the members of the previous round have left',
     file: 'double-barrier.js',
     edits: [['if (round.members.some((name) => this.#isThere(name)))', 'if (false)']],
   },
@@ -121,21 +121,21 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'tally-blind',
     recipe: 'counter',
-    bug: 'a process that adds for all overwrites a concurrent change',
+    bug: 'a batch of additions overwrites a concurrent change',
     file: 'shared-number.js',
     edits: [['op.setData(path, String(value), version)', 'op.setData(path, String(value))']],
   },
   {
     name: 'given-before-deleted',
     recipe: 'queue-at-most-once',
-    bug: 'an item is given before it is known that it is deleted',
+    bug: '`take` returns an item before its deletion is confirmed',
     file: 'queue.js',
     edits: [['(await this.#delete(item))', '(this.#delete(item).catch(() => undefined), true)']],
   },
   {
     name: 'take-aborted',
     recipe: 'queue-at-most-once',
-    bug: 'a deletion is told of the signal, and what it took is lost',
+    bug: 'an abort during the deletion makes `take` lose the item',
     file: 'queue.js',
     edits: [
       [
@@ -147,14 +147,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'lock-outlives',
     recipe: 'queue-at-least-once',
-    bug: 'the lock of an item does not go with its session',
+    bug: 'the lock of an item is not ephemeral',
     file: 'queue.js',
     edits: [["op.create(lock, '', { ephemeral: true })", "op.create(lock, '')"]],
   },
   {
     name: 'item-before-lock',
     recipe: 'queue-at-least-once',
-    bug: 'an item that is done is removed without its lock',
+    bug: 'finishing an item leaves its lock behind',
     file: 'queue-item.js',
     edits: [
       ['session.multi([op.delete(item), op.delete(lock)])', 'session.multi([op.delete(item)])'],
@@ -163,14 +163,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'requeue-loses',
     recipe: 'queue-at-least-once',
-    bug: 'an item that goes to the end does not come there',
+    bug: 'a requeued item is deleted and not created again',
     file: 'queue-item.js',
     edits: [['op.delete(lock), anew]', 'op.delete(lock)]']],
   },
   {
     name: 'closed-and-alive',
     recipe: 'persistent-ephemeral',
-    bug: 'what is closed does not end its session',
+    bug: '`close` leaves the session open',
     file: 'persistent-ephemeral.js',
     edits: [
       [
@@ -193,21 +193,21 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
   {
     name: 'expiry-ends-it',
     recipe: 'persistent-ephemeral',
-    bug: 'no session follows one that expired',
+    bug: 'no new session is opened after an expiry',
     file: 'persistent-ephemeral.js',
     edits: [["codeOf(end) !== 'SESSION_EXPIRED'", 'session !== undefined']],
   },
   {
     name: 'followed-no-more',
     recipe: 'next-session',
-    bug: 'what is followed is not watched in the next session',
+    bug: 'watches are not set again in the next session',
     file: 'resuming-watch.js',
     edits: [['this.#watch(next);', '']],
   },
   {
     name: 'member-no-more',
     recipe: 'next-session',
-    bug: 'a member whose session has expired is no member again',
+    bug: 'a member does not rejoin after its session has expired',
     file: 'persistent-membership.js',
     edits: [['void this.#renew(session, own);', '']],
   },

@@ -17,14 +17,14 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'lease-ignored',
     recipe: 'lock',
-    bug: 'a lock is held as long as its znode is seen',
+    bug: 'a lock counts as held while its znode exists, even after the lease has lapsed',
     file: 'ownership.js',
     edits: [['this.#session.alive && this.#isThere', 'this.#isThere']],
   },
   {
     name: 'delete-then-let-go',
     recipe: 'lock',
-    bug: 'a release deletes the znode, and the handle is held until that is answered',
+    bug: '`held` stays true after a release until the deletion is answered',
     file: 'ownership.js',
     edits: [
       [
@@ -64,7 +64,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'create-aborted',
     recipe: 'lock',
-    bug: 'what a create makes after it was given up is not deleted',
+    bug: 'the znode of an aborted create is not deleted',
     file: 'entry.js',
     edits: [['leave(options.session, entry.path).catch(() => undefined);', '']],
   },
@@ -78,7 +78,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'turn-without-lease',
     recipe: 'lock',
-    bug: 'one whose turn comes while its lease has lapsed does not look again when it has one',
+    bug: 'a contender whose turn comes during a lapse of its lease does not check again afterwards',
     file: 'waiting.js',
     edits: [
       [
@@ -90,14 +90,14 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'lapse-unheard',
     recipe: 'leader-election',
-    bug: 'a leader hears of its session’s states only',
+    bug: 'a leader ignores the `lapse` event of its session',
     file: 'life.js',
     edits: [["session.on('lapse', callback)", 'void 0']],
   },
   {
     name: 'signal-after-resigning',
     recipe: 'leader-election',
-    bug: 'the signal of a leader that resigns is aborted when its znode is gone',
+    bug: 'the signal of a leader that resigns is aborted too late',
     file: 'leader-election.js',
     edits: [
       [
@@ -109,7 +109,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'everybody-first',
     recipe: 'leader-election',
-    bug: 'who comes in last leads',
+    bug: 'the newest candidate leads',
     file: 'waiting.js',
     edits: [
       [
@@ -145,14 +145,14 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'one-permit-more',
     recipe: 'semaphore',
-    bug: 'one more than the permits may have one',
+    bug: 'the semaphore grants one permit too many',
     file: 'semaphore.js',
     edits: [['index < permits', 'index <= permits']],
   },
   {
     name: 'permit-once',
     recipe: 'semaphore',
-    bug: 'who waits for a permit looks only once',
+    bug: 'a contender for a permit ignores its watch events',
     file: 'waiting.js',
     edits: [
       ['existsSync(path, { watch: this.#check })', 'existsSync(path, { watch: () => undefined })'],
@@ -161,7 +161,7 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'simple-abort-leaves-znode',
     recipe: 'simple-lock',
-    bug: 'what a create makes after it was given up is not deleted',
+    bug: 'the znode of an aborted create is not deleted',
     file: 'simple-lock.js',
     edits: [['leave(session, path).catch(() => undefined);', ';']],
   },
@@ -175,14 +175,14 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'job-not-told',
     recipe: 'singleton',
-    bug: 'the job is told of the caller’s signal only',
+    bug: 'the job’s signal is not aborted when leadership is lost',
     file: 'singleton.js',
     edits: [['[leadership.signal, signal]', '[signal]']],
   },
   {
     name: 'held-until-told',
     recipe: 'singleton',
-    bug: 'a job is held until its signal is aborted',
+    bug: '`held` of a lost job stays true until its signal is aborted',
     file: 'singleton.js',
     edits: [['return leadership.isLeader;\n', 'return !ending.signal.aborted;\n']],
   },

@@ -47,7 +47,7 @@ function grows(runs: readonly Ran[]): boolean {
   return runs.every(({ token }, index) => token > (runs[index - 1]?.token ?? 0))
 }
 
-test('each time has one run, also when the process that had the turn dies', async (t) => {
+test('each scheduled time has one run, even if the process that had the turn dies', async (t) => {
   const { world, sessions } = await scene(t)
   const runs = startAll(sessions, EVERY_MINUTE, { missed: 'skip' })
   await world.until(() => runs.length === 3, { timeout: 5 * MINUTE })
@@ -66,7 +66,7 @@ for (const [missed, expected] of [
   ['once', [10, 5]],
   ['skip', [15]],
 ] as const) {
-  test(`times at which all processes stood still: ${missed}`, async (t) => {
+  test(`runs missed while all processes were paused follow the policy: ${missed}`, async (t) => {
     const { world, sessions } = await scene(t)
     const runs = startAll(sessions, '*/5 * * * *', { missed })
     await world.until(() => runs.length === 1, { timeout: 6 * MINUTE })
@@ -78,7 +78,7 @@ for (const [missed, expected] of [
     t.deepEqual(gaps(runs), [...expected])
   })
 
-  test(`times at which the run before went on: ${missed}`, async (t) => {
+  test(`runs missed while the previous run was active follow the policy: ${missed}`, async (t) => {
     const { world, sessions } = await scene(t)
     const work = (): Promise<void> => world.advance(2.5 * MINUTE)
     const runs = startAll(sessions.slice(0, 1), EVERY_MINUTE, { missed }, work)

@@ -66,7 +66,7 @@ for (const { writer, reader } of PAIRS) {
   })
 
   test(`${title}: three replicas in a long path, killed, one of them damaged and put aside`, async (t) => {
-    // Sockets are elsewhere then.
+    // With a path this long, the sockets are in another directory.
     const folder = 'a-long-path'.repeat(10)
     const ensemble = await Ensemble.create(t, { form: 'shared', voters: 3, folder })
     for (const place of ensemble.places) ensemble.start(place, writer)

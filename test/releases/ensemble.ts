@@ -91,7 +91,7 @@ export class Ensemble {
     }
   }
 
-  /** Every process has joined, and writes. */
+  /** Waits until every process has joined and is writing. */
   async written(): Promise<void> {
     const members = [...this.#members.values()]
     const before = members.map(({ report }) => report?.writes ?? 0)
@@ -149,7 +149,7 @@ export class Ensemble {
     return { ...tally, failures: [...tally.failures, `digests differ: ${[...digests].join(', ')}`] }
   }
 
-  /** The greater, the more depends on that process. */
+  /** Ranks a process: the leader highest, then voters, then the rest. */
   #weightOf(place: number): number {
     const status = this.member(place).report?.status
     if (status === undefined) return 0

@@ -19,11 +19,11 @@ test('voters and observers on both builds continue to write, in any mix and unde
   for (const place of ensemble.places) ensemble.start(place, place === 5 ? TODAY : LAST)
   await ensemble.written()
   const leaders = new Set<Build>()
-  // Each step changes the build of one voter, and no set of voters on the last release comes twice: these are all.
+  // Each step changes the build of one voter. The steps cover every mix of builds once.
   for (const [index, place] of [1, 2, 1, 3, 1, 2, 1].entries()) {
     const build = otherThan(ensemble.member(place).build)
     await ensemble.member(place).end(index % 2 === 0 ? 'leave' : 'kill')
-    // The first one has lost its files each time, and with them its vote.
+    // Voter 1 loses its files each time, and with them its vote.
     if (place === 1) rmSync(ensemble.directoryOf(place), { recursive: true })
     const member = ensemble.start(place, build)
     await ensemble.written()
@@ -93,7 +93,7 @@ for (const from of [LAST, TODAY]) {
     await ensemble.member(1).end('kill')
 
     let moved = client
-    // A server without a leader sends it away.
+    // A server without a leader refuses the connection.
     await ensemble.until('it is served again', async () => {
       moved = await RawClient.open(nextPort)
       moved.session = await moved.greet({ sessionId, password })

@@ -9,7 +9,7 @@ function failuresOf(version: number, data: string, notes = NOTES): number {
   return compare(notes, [a, { path: '/b', version: 1, data: '1' }]).failures.length
 }
 
-test('what was resolved must be there, once', (t) => {
+test('the ledger detects lost, repeated and failed writes', (t) => {
   t.is(failuresOf(2, '2'), 0)
   t.is(failuresOf(3, '3'), 0, 'decided, and its process was killed before it heard of that')
   t.is(failuresOf(1, '1'), 1, 'the second write is lost')
@@ -18,6 +18,6 @@ test('what was resolved must be there, once', (t) => {
   t.true(compare(NOTES, []).failures.length > 1)
 })
 
-test('the longest gap is that of all processes together', (t) => {
+test('the longest gap is measured across the writes of all processes', (t) => {
   t.is(compare(NOTES, []).longestGapMs, 490)
 })

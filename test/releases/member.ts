@@ -6,7 +6,7 @@ import type { Scope } from '../system/support.js'
 import type { Build } from './builds.js'
 import type { Command, Report, Settings } from './program.js'
 
-/** A guard against hanging, not a measure: the machine may be busy with other tests. */
+/** This limit only detects hangs. The machine may be busy with other tests. */
 export const HANG_MS = 120_000
 
 /** How a process ends: in good order, or in the middle of its writes. */

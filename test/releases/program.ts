@@ -1,6 +1,6 @@
 /**
  * An application on any build of the library: it has a znode of each kind, writes without pause, and serves ZooKeeper's clients.
- * What was resolved it notes in a file before anything can kill it. `node program.js <settings as JSON>`
+ * It records each resolved write in a file, synchronously. `node program.js <settings as JSON>`
  */
 import { openSync, writeSync } from 'node:fs'
 import type * as Gateway from '../../lib/gateway/index.js'
@@ -41,7 +41,7 @@ export interface Counter {
 export type Command = 'rest' | 'leave' | 'change'
 
 const REPORT_MS = 100
-/** So many writes are on their way at once: some are undecided whenever a leader dies. */
+/** The number of writes in flight, so that some are undecided whenever a leader dies. */
 const BURST = 4
 const PAUSE_MS = 60
 /** Data of the maximum size. */

@@ -12,7 +12,7 @@ export const RELEASED: readonly Build[] = builds
 /** The last release; where there is none no test uses it. */
 export const LAST: Build = builds.at(-1) ?? TODAY
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 export function test(title: string, run: (t: ExecutionContext) => Promise<void>): void {
   if (missing !== undefined) return
   ava.serial(title, async (t) => {

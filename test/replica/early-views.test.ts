@@ -37,7 +37,7 @@ test('a fuzzy snapshot and the decided log make the same state in a View as in i
   t.true(view.isLoaded)
 })
 
-test('the snapshot on a disk makes no tree: the View that was given it lives on, and gets the leader’s', async (t) => {
+test('a View survives a stored snapshot that is not a valid tree, and gets the leader’s snapshot', async (t) => {
   const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0 }
   const story = await Story.begin(3, { bounds })
   const session = await story.open(story.theLeader)

@@ -1,4 +1,4 @@
-/** How an ensemble begins that was restored from a backup. */
+/** The first epochs of an ensemble that was restored from a backup. */
 import test from 'ava'
 import { EPOCH_MAX } from '../../lib/protocol/zxid.js'
 import { Restoration } from '../../lib/replica/restoration.js'

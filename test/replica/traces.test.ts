@@ -1,4 +1,4 @@
-/** Traces: the durations of events in a replica, which the Views get that ask for them. */
+/** Traces: the durations of events in a replica. A View gets them on request. */
 import test from 'ava'
 import { Random } from '../../lib/base/random.js'
 import type { RequestBody } from '../../lib/protocol/request.js'
