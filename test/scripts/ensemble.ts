@@ -230,7 +230,7 @@ export class Ensemble {
     this.finish()
   }
 
-  /** Moves everything that is not held. Members that have lost their link dial again when nothing else is left to do. */
+  /** Completes all messages and writes that are not held. When none are left, members without a link dial again. */
   settle(): void {
     for (let moves = 0; moves < MOVES_MAX; moves += 1) {
       const move = this.#nextMove()

@@ -23,7 +23,7 @@ type Command = (ensemble: Ensemble, words: Words) => void
 const COMMANDS: Readonly<Record<string, Command>> = {
   /** `replicas 3 [observers 1] [bound=number …]`: creates an ensemble, and starts no replica. */
   replicas,
-  /** The same, started, with a leader and one open session at each member; without the trace. */
+  /** Like `replicas`, but starts them, elects a leader and opens one session at each member. Records no trace. */
   formed: (ensemble, words) => {
     const { trace } = ensemble
     trace.isMuted = true
@@ -37,7 +37,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     trace.isMuted = false
     tellState(ensemble)
   },
-  /** Opens the database and runs the replica; it is linked at once with all that run and can be reached. */
+  /** Opens the database, starts the replica, and links it with all running members that it can reach. */
   start,
   restart: start,
   /** `adopt 1 2 by 3`: the process of 3 opens their databases, and hosts them, without Views, until it dies. */
@@ -66,9 +66,9 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   peers: (ensemble, words) => {
     onDisk(ensemble, words).peers = words.numbers('a voter')
   },
-  /** The database of a replica that is down is lost. */
+  /** Wipes the database of a stopped replica. */
   wipe: (ensemble, words) => onDisk(ensemble, words).wipe(),
-  /** The database of a replica that is down has a row with a wrong checksum: of its log, or `rot 1 meta` of its variables. */
+  /** Damages a log row of a stopped replica, so that its checksum fails. `rot 1 meta` damages its variables instead. */
   rot: (ensemble, words) => {
     onDisk(ensemble, words).disk.rot = words.accept('meta') ? 'meta' : 'log'
   },
@@ -105,7 +105,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     ensemble.apart.add(pairOf(a, b))
     ensemble.cut(a, b)
     if (!words.accept('unseen')) return
-    // That end does not hear of it until `release 1->2'`.
+    // The named replica does not notice the cut until `release 1->2'`.
     const deaf = words.number('a replica')
     for (const link of ensemble.links.filter((each) => each.joins(a, b))) {
       const lane = link.laneTo(deaf)
@@ -139,7 +139,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     ensemble.dial(a, b)
     ensemble.finish()
   },
-  /** `hold 1->2 [kind …]`, `hold disk 2`: `settle` moves nothing there, or no message of such a kind and none behind it. */
+  /** `hold 1->2 [kind …]`, `hold disk 2`: `settle` skips that direction or disk. With kinds, it stops at the first such message. */
   hold: (ensemble, words) => {
     if (words.accept('disk')) {
       for (const id of words.numbers('a replica')) ensemble.heldDisks.add(id)
@@ -229,7 +229,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     if (from === undefined) throw new Error(`replica ${id} knows no such session`)
     ensemble.ask(id, client.attach(session, from, known?.timeoutMs ?? SESSION_TIMEOUT_MS))
   },
-  /** Its View says that its sessions are alive. */
+  /** The member's View sends a heartbeat for its sessions. */
   heartbeat: (ensemble, words) => ensemble.heartbeat(words.number('a replica')),
   /**
    * `write 1 create /a [data] [ephemeral] [sequential]`, `write 1 set /a data [version 3]`, `write 1 delete /a`,

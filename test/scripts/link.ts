@@ -16,7 +16,7 @@ export class Lane {
   readonly from: number
   readonly to: number
   queue: Parcel[] = []
-  /** `to` has heard that the link is down: nothing arrives any more. */
+  /** True once `to` knows that the link is down. The lane then delivers nothing. */
   hasEnded = false
   /** True if the lane accepts no more messages. */
   isClosed = false

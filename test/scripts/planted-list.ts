@@ -23,7 +23,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'newleader-is-acked-after-the-fsync',
     {
       name: 'newleader-acked-at-once',
-      bug: 'a learner acknowledges NEWLEADER when it comes',
+      bug: 'a learner acknowledges NEWLEADER before its fsync',
       file: 'zab/following.js',
       edits: [
         [
@@ -150,7 +150,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'an-entry-of-an-old-epoch-is-committed-only-with-the-new-epoch',
     {
       name: 'decided-when-elected',
-      bug: 'a leader takes its whole log for decided as soon as it has a quorum’s promises',
+      bug: 'a leader commits its whole log as soon as a quorum has promised the epoch',
       file: 'zab/leading.js',
       edits: [
         [
@@ -200,7 +200,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-partly-received-snapshot-changes-nothing',
     {
       name: 'snapshot-complete-at-its-end',
-      bug: 'a snapshot counts as soon as its last slice is there, without the log and the epoch behind it',
+      bug: 'a learner installs a snapshot at its last slice, before it has the log and the epoch',
       file: 'replica/snapshot-receiver.js',
       edits: [
         [
@@ -295,7 +295,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'an-observer-influences-no-decision',
     {
       name: 'observers-promise',
-      bug: 'a new epoch is greater than what any learner has accepted, observers too',
+      bug: 'the accepted epochs of observers influence the new epoch',
       file: 'zab/learners.js',
       edits: [['this.all().filter((learner) => this.isBound(learner))', 'this.all()']],
     },
@@ -313,7 +313,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-removed-voter-gets-no-vote-back',
     {
       name: 'vote-after-removal',
-      bug: 'a leader gives a voter its vote back that was removed a moment ago',
+      bug: 'a leader restores the vote of a voter that was just removed',
       file: 'replica/proposer.js',
       edits: [['vote && !isRemoved', 'vote']],
     },
@@ -336,7 +336,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'wrong-options-of-a-new-database-define-no-majority',
     {
       name: 'own-first-list',
-      bug: 'a new database counts by the voters of its own options',
+      bug: 'a new database takes the list of voters from its own options',
       file: 'zab/following.js',
       edits: [['this.#withFirstVoters(message.registry)', 'message.registry']],
     },
@@ -354,7 +354,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'an-observer-influences-no-decision',
     {
       name: 'observers-lead',
-      bug: 'a looking voter follows a member that says that it leads, and is in no list',
+      bug: 'a looking voter follows a self-declared leader that is in no list of voters',
       file: 'zab/looking.js',
       edits: [['if (!this.#isElector(sender, message))\n            return;\n', '']],
     },
@@ -381,7 +381,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-fuzzy-snapshot-is-exact-after-log-replay',
     {
       name: 'replay-from-the-end',
-      bug: 'a snapshot is taken for the state at its end, and the log is replayed from there only',
+      bug: 'a replica replays the log from the end of a fuzzy snapshot instead of its start',
       file: 'replica/load.js',
       edits: [
         ['between(entries, tail.start, tail.end)', 'between(entries, tail.end - 1, tail.end)'],
@@ -392,7 +392,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'the-log-is-not-trimmed-during-a-snapshot-transfer',
     {
       name: 'log-trimmed-under-a-snapshot',
-      bug: 'a leader trims the log behind a snapshot that is on its way',
+      bug: 'a leader trims the log during a snapshot transfer',
       file: 'replica/snapshots.js',
       edits: [['this.#pinnedBySenders()', 'Infinity']],
     },
@@ -401,7 +401,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-lease-is-confirmed-by-a-quorum',
     {
       name: 'earlier-pings-confirm',
-      bug: 'a heartbeat is confirmed by answers to a ping that was sent before it came',
+      bug: 'a leader confirms a heartbeat with the answers to an earlier ping',
       file: 'replica/leases.js',
       edits: [['ping: pings + 1', 'ping: pings']],
     },
@@ -410,7 +410,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-paused-leader-expires-no-session-when-it-wakes',
     {
       name: 'own-pause-counts',
-      bug: 'a leader counts the time in which it did not run against the sessions',
+      bug: 'a leader counts its own pause towards the session timeouts',
       file: 'replica/leases.js',
       edits: [['lease.since += delayMs;', 'lease.since += 0 * delayMs;']],
     },
@@ -419,7 +419,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-restart-ends-the-sessions-of-the-previous-incarnation',
     {
       name: 'old-sessions-stay',
-      bug: 'the sessions of a replica’s last opening wait for their timeout, or for ever',
+      bug: 'a restart does not end the sessions of the previous incarnation',
       file: 'replica/proposer.js',
       edits: [
         [
@@ -469,7 +469,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-member-that-reaches-no-majority-is-no-candidate',
     {
       name: 'everybody-stands',
-      bug: 'a voter stands for election that reaches no majority',
+      bug: 'a voter that reaches no majority stands for election',
       file: 'zab/looking.js',
       edits: [
         [
@@ -501,7 +501,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'power-may-fail-at-every-step-of-a-synchronization',
     {
       name: 'diff-written-as-it-comes',
-      bug: 'a learner writes what it is sent with DIFF at once, and the epoch later',
+      bug: 'a learner writes the entries of a DIFF at once, and the epoch later',
       file: 'zab/following.js',
       edits: [
         [
@@ -579,7 +579,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     'a-resent-attach-request-takes-effect-once',
     {
       name: 'attachment-asked-once',
-      bug: 'a replica asks a new leader for new sessions again, and not for those that are to be attached',
+      bug: 'a replica resends session creations to a new leader, but not attach requests',
       file: 'replica/pending-requests.js',
       edits: [
         [
@@ -610,7 +610,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
   [
     'a-leader-changes-voters-only-after-a-quorum-adopted-its-epoch',
     {
-      // A leader whose epoch shows in no log may then change the voters: what Raft's first single-server changes allowed.
+      // A leader whose epoch is in no log can then change the voters, as in the bug of Raft's single-server changes.
       name: 'adopted-epochs-ignored',
       bug: 'a leader is followed by members that have adopted a newer epoch, if their logs are no longer than its own',
       file: 'zab/election.js',

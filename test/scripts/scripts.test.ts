@@ -13,11 +13,11 @@ for (const name of scriptNames()) {
   })
 }
 
-test('a script tells its guarantee before it begins', (t) => {
+test('every script begins with a comment that states its guarantee', (t) => {
   for (const name of scriptNames()) t.regex(readScript(name), /^# .{20,}\n/, name)
 })
 
-test('an expectation that does not hold makes a script red', (t) => {
+test('a script fails if an expectation does not hold', (t) => {
   const { complaints } = runScript(
     'formed 3\nexpect leader 1\nexpect not leader 3\nexpect leader 3\n',
   )
@@ -32,7 +32,7 @@ test('the same script gives the same trace', (t) => {
   t.is(runScript(script).text, runScript(script).text)
 })
 
-test('a command that makes no sense makes a script red', (t) => {
+test('a script fails on an invalid command', (t) => {
   t.is(runScript('formed 3\ncrash 4\n').complaints.length, 1)
   t.is(runScript('formed 3\nsettle down\n').complaints.length, 1)
   t.is(runScript('jump\n').complaints.length, 1)

@@ -120,7 +120,7 @@ export class StepRunner {
         process.identity = effect
         return
       case 'reload':
-        // Not the digests themselves: they tell a reader nothing.
+        // The digests are omitted, because their values do not help a reader.
         lines.push(`has to load again: ${effect.reason.replace(/: expected.*/, '')}`)
         return ensemble.later(() => ensemble.reload(id))
       case 'failed':
@@ -167,7 +167,7 @@ export class StepRunner {
   }
 }
 
-/** `2@4 following*`: replica 2, which has adopted epoch 4; the star says that a leader serves it, or that it serves. */
+/** `2@4 following*`: replica 2 has adopted epoch 4. The star marks an established leader, or a learner that it serves. */
 function nameOf(id: number, process: Process): string {
   const status = process.replica.status
   if (status === undefined) return `${id}`

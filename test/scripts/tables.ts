@@ -16,7 +16,7 @@ export function tellState(ensemble: Ensemble): void {
   }
 }
 
-/** Equal digests have one letter, in the order in which they are met. */
+/** Equal digests get the same letter. Letters are assigned in order of appearance. */
 function letterOf(letters: Map<string, string>, digest: string): string {
   const letter = letters.get(digest) ?? String.fromCharCode(65 + letters.size)
   letters.set(digest, letter)

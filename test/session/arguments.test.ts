@@ -81,7 +81,7 @@ for (const [name, call] of wrong) {
   })
 }
 
-test('an unknown option is named', async (t) => {
+test('the error for an unknown option names it', async (t) => {
   const { session } = await openScene()
   const { create } = session as unknown as Record<'create', (...args: unknown[]) => Promise<string>>
   await t.throwsAsync(create.call(session, '/a', '', { owner: 1 }), { message: /'owner'/ })

@@ -170,23 +170,26 @@ test.serial(
   },
 )
 
-test.serial('stores that are bound to the start of a request are there in the call', async (t) => {
-  const { session } = await openScene()
-  const store = new AsyncLocalStorage<string>()
-  const channels = diagnostics.tracingChannel('vivarium:request')
-  channels.start.bindStore(
-    store as never,
-    (context: unknown) => (context as RequestContext).operation,
-  )
-  t.teardown(() => channels.start.unbindStore(store as never))
-  const seen: (string | undefined)[] = []
-  const listener = (): void => void seen.push(store.getStore())
-  channels.end.subscribe(listener)
-  t.teardown(() => channels.end.unsubscribe(listener))
-  await session.create('/a')
-  t.deepEqual(seen, ['create'])
-  t.is(store.getStore(), undefined)
-})
+test.serial(
+  'an AsyncLocalStorage bound to the start channel is active during the call',
+  async (t) => {
+    const { session } = await openScene()
+    const store = new AsyncLocalStorage<string>()
+    const channels = diagnostics.tracingChannel('vivarium:request')
+    channels.start.bindStore(
+      store as never,
+      (context: unknown) => (context as RequestContext).operation,
+    )
+    t.teardown(() => channels.start.unbindStore(store as never))
+    const seen: (string | undefined)[] = []
+    const listener = (): void => void seen.push(store.getStore())
+    channels.end.subscribe(listener)
+    t.teardown(() => channels.end.unsubscribe(listener))
+    await session.create('/a')
+    t.deepEqual(seen, ['create'])
+    t.is(store.getStore(), undefined)
+  },
+)
 
 test.serial('an error in a subscriber affects no request', async (t) => {
   const thrown: unknown[] = []

@@ -6,7 +6,7 @@ import type { OpenScene } from './fake-replica.js'
 
 /** The number of the session's requests that come before its end. */
 for (const place of [0, 1, 2, 3]) {
-  test(`of three creates pipelined around an expiry behind ${place} of them, exactly those before it happen, and no ephemeral stays`, async (t) => {
+  test(`if a session expires after ${place} of three pipelined creates, only the earlier ones succeed, and no ephemeral remains`, async (t) => {
     // ZOOKEEPER-1208, 1496: an ephemeral that was created after the end of its session was never deleted.
     const { replica, session } = await openScene()
     replica.holdsRequests = true

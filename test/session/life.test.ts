@@ -100,7 +100,7 @@ test('a lapse that was not noticed is reported as `suspended` before a confirmat
   t.true(session.alive)
 })
 
-test('a session is not alive while the wall clock has gained on the monotonic one', async (t) => {
+test('a session is not alive after the wall clock has jumped ahead of the monotonic clock', async (t) => {
   const { clock, replica, session } = await openScene()
   clock.offset += MARGIN + 1
   t.false(session.alive)
@@ -169,7 +169,7 @@ test('when a session expires, its unsettled requests and all later calls reject 
   t.true((await handle.openSession()).id > session.id)
 })
 
-test('an ephemeral’s watch fires in the txn that expires its owner, and only then its session ends', async (t) => {
+test('on expiry, the watch on an ephemeral fires before its owner reports `expired`', async (t) => {
   const { replica, session, handle } = await openScene()
   const other = await handle.openSession()
   await session.create('/e', '', { ephemeral: true })
@@ -266,7 +266,7 @@ test.serial(
   },
 )
 
-test('the owner ends at the same time as its session, within the same timeout', async (t) => {
+test('closing a session calls its owner’s onClose with the close timeout', async (t) => {
   const { view, handle } = await openScene()
   const order: string[] = []
   const session = await view.openSession(undefined, {

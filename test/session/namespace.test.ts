@@ -40,7 +40,7 @@ test('arguments and results of a namespace have paths relative to its root', asy
   t.is(session.existsSync('/app/a'), null)
 })
 
-test('the root of a namespace is its path itself, and a sequential child of it lies in it', async (t) => {
+test('`/` in a namespace is its root znode, and a sequential child of `/` stays inside it', async (t) => {
   const { session, part } = await namespaced()
   await part.setData('/', 'root')
   t.is(session.getDataSync('/app').data.toString(), 'root')

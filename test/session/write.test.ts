@@ -5,7 +5,7 @@ import { op } from '../../lib/session/op.js'
 import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
 import { openScene, scene, turn } from './fake-replica.js'
 
-test('writes resolve with the path, the stat and nothing, as ZooKeeper’s do', async (t) => {
+test('create resolves with the path, setData with the stat, and delete with undefined, as in ZooKeeper', async (t) => {
   const { session } = await openScene()
   t.is(await session.create('/a', 'one'), '/a')
   t.is(await session.create('/a/n-', '', { sequential: true }), '/a/n-0000000000')

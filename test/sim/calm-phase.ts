@@ -69,7 +69,7 @@ function lookAround(experiment: Experiment): Before {
     messages: new Map(experiment.inspector.messages),
     elections: countOf(experiment, 'elections'),
     rollovers: countOf(experiment, 'rollovers'),
-    // A remote client may have been silent until just now: `silence` says when its session may end.
+    // Remote sessions are omitted, because a silent one may still expire. The `silence` checker covers them.
     sessions: new Set(experiment.clients.flatMap(({ liveSessions }) => liveSessions)),
     sizes: sizesOf(experiment),
   }
@@ -87,7 +87,7 @@ function calmSince(experiment: Experiment, before: Before, writes: number): Calm
   ])
   return {
     kind: 'calm',
-    // By the fastest clock that a machine may have.
+    // Counts ticks by the fastest possible clock.
     ticks: Math.ceil(((now - before.at) * (1 + options.drift)) / options.timing.tickMs) + 1,
     links: world.machines.length - 1,
     writes,

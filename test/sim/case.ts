@@ -38,7 +38,7 @@ export function optionsOf({ seed, options }: Case): SimOptions {
   return { ...(merge(drawOptions(seed), options) as SimOptions), seed }
 }
 
-/** Field by field, so that an option that is newer than the case is drawn. */
+/** Merges field by field, so that an option missing from the case keeps its drawn value. */
 function merge(drawn: unknown, kept: unknown): unknown {
   if (kept === null) return Infinity
   if (Array.isArray(kept) || !isRecord(kept) || !isRecord(drawn)) return kept

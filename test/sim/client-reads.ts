@@ -154,7 +154,7 @@ function shownOf(stat: Stat | null): Shown | undefined {
   return stat === null ? undefined : { stat }
 }
 
-/** Reads of a session that has ended tell nothing. */
+/** The workload does not read from a session that is closing or has ended. */
 export function canRead({ session, isClosing }: Open): boolean {
   return !isClosing && !isOver(session)
 }

@@ -61,7 +61,7 @@ export class Client implements Application {
     return pending
   }
 
-  /** Sessions that are connected, and so owned. */
+  /** The ids of the connected sessions. */
   get liveSessions(): SessionId[] {
     return this.sessions.filter(({ state }) => state === 'connected').map(({ id }) => id)
   }
@@ -102,7 +102,7 @@ export class Client implements Application {
     this.#ended = this.#ended.filter(({ session }) => !isOver(session))
   }
 
-  /** One write of a session that is connected; false if there is none. */
+  /** Makes one write in a connected session. Returns false if there is no such session. */
   writeOnce(): boolean {
     const open = [...this.#open.values()].find(({ session }) => session.state === 'connected')
     if (open === undefined) return false
@@ -214,7 +214,7 @@ export class Client implements Application {
     return [person.identity]
   }
 
-  /** Its pending requests are rejected in the same turn, but their owner hears of it a little later. */
+  /** Called when a session ends. The rejections of its pending requests reach the workload slightly later. */
   #onOver(open: Open): void {
     const { position } = this.host
     this.experiment.observe({ kind: 'ended', session: open.number, position })

@@ -15,7 +15,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'tree-kept-after-snap',
-    bug: 'a replica that got a snapshot goes on with the tree that it had',
+    bug: 'a replica keeps its old tree after it receives a snapshot',
     file: 'replica/loaded-replica.js',
     edits: [
       [
@@ -57,7 +57,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'heartbeats-not-counted',
-    bug: 'a leader confirms heartbeats and goes on counting from the session’s beginning',
+    bug: 'a leader confirms heartbeats without restarting the session’s timeout',
     file: 'replica/leases.js',
     edits: [
       [

@@ -15,7 +15,7 @@ export function listOn(disk: Disk, { firstVoterIds }: World): readonly number[] 
   return change?.voterIds ?? voterIds ?? firstVoterIds
 }
 
-/** Every list by which a leader may be elected now, or count its followers. */
+/** Every list of voters that an election or a leader's quorum may use now. */
 export function listsIn(world: World): readonly (readonly number[])[] {
   if (!world.options.canVotersChange) return [world.voterIds]
   const lists = world.machines.flatMap((machine) => {
@@ -35,7 +35,7 @@ export function hasPresentList(copy: Disk, world: World): boolean {
   return listsIn(world).every((each) => String(each) === list)
 }
 
-/** True if these machines have votes enough by that list. */
+/** True if these machines hold a majority of the votes in that list. */
 export function isMajority(machines: readonly Machine[], voterIds: readonly number[]): boolean {
   const votes = machines.filter(({ id, hasVote }) => hasVote && voterIds.includes(id))
   return votes.length >= majorityOf(voterIds.length)

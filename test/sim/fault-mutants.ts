@@ -18,7 +18,7 @@ export const FAULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'damage-votes',
     needs: ['rot'],
-    bug: 'a database whose damaged log was given up keeps its name and its vote',
+    bug: 'a database keeps its id and its vote after it discards a damaged log',
     file: 'testing/disk.js',
     edits: [
       ["this.meta = emptyMeta(rot === 'meta' ? '' : this.meta.clusterId, this.#random);", ''],

@@ -57,7 +57,7 @@ export interface Claimed {
   readonly disk: Durables
 }
 
-/** A database acknowledges the epoch of a leader, as one that it had not accepted before. */
+/** A database promises a leader an epoch that it had not accepted before. */
 export interface Promised {
   readonly kind: 'promised'
   readonly database: string

@@ -61,7 +61,7 @@ export class Inspector {
 
   /** A replica has taken an input; nothing of the effects has been executed yet. */
   stepped(process: Process, input: Input, effects: readonly Effect[]): void {
-    // Also while the disk is being loaded.
+    // Requests are observed even while the replica loads its disk.
     if (input.kind === 'view' && input.output.kind === 'requests') this.#onAsked(input.output)
     const { loaded } = process.replica
     this.#gauges.stepped(process, loaded, input, effects)
@@ -83,7 +83,7 @@ export class Inspector {
         const { id: replica, incarnationKey } = process
         const { entries } = write
         this.#observe({ kind: 'appended', replica, incarnationKey, entries })
-        // The list of voters may have changed, and not be decided.
+        // An undecided change of the voters may have made this replica a voter.
         const isObserver =
           !process.isVoter && process.replica.loaded?.zab.isConfiguredVoter === false
         if (isObserver) this.#observe({ kind: 'informed', replica, entries })

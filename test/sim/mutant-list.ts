@@ -207,7 +207,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ephemerals-stay',
-    bug: 'a session that is closed leaves the ephemerals behind that are proposed and not yet decided',
+    bug: 'closeSession misses ephemerals that are proposed but not yet decided',
     file: 'tree/overlay.js',
     edits: [['if (!listed.has(path) && this.get(path)?.owner === id)', 'if (false)']],
     also: {
@@ -270,7 +270,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'snapshot-without-sessions',
-    bug: 'a snapshot leaves the outcomes out that its sessions have not confirmed',
+    bug: 'a snapshot omits the outcomes that its sessions have not confirmed',
     file: 'tree/session-state.js',
     edits: [['outcomes: this.outcomes,', 'outcomes: [],']],
   },

@@ -42,7 +42,7 @@ export interface WorkloadOptions {
   readonly paths: readonly string[]
   /** Operations of one multi. */
   readonly multiMax: number
-  /** Share of the writes that are aborted after they have left. */
+  /** Share of the writes that are aborted after they were sent. */
   readonly abort: number
   /** The probability that several sessions open and close before a burst. */
   readonly storm: number
@@ -97,7 +97,7 @@ export interface SimOptions extends WorldOptions {
 }
 
 /**
- * How far rates of monotonic clocks may be off. Of a session's timeout a lease leaves out a tenth (lib/session/lease.ts), so
+ * The maximum drift of monotonic clocks. A lease is a tenth shorter than the session timeout (lib/session/lease.ts), so
  * a leader's clock may run 1 / 0.9 times as fast as an owner's: (1 + d) / (1 - d) < 1.11 as long as d < 0.052.
  */
 const DRIFTS = [0, 0.001, 0.05]

@@ -52,7 +52,7 @@ export class RemoteConnection implements RemoteClient {
     this.#onEnd = onEnd
   }
 
-  /** It can be used. */
+  /** True if the connection has its session and has not ended. */
   get isOpen(): boolean {
     return this.#session !== undefined && !this.isOver
   }

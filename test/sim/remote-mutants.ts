@@ -10,7 +10,7 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'no-fence',
-    bug: 'a leader goes on taking requests of a View whose session was attached since',
+    bug: 'a leader accepts requests from a View whose session has moved',
     file: 'tree/prepare.js',
     edits: [
       [
@@ -44,7 +44,7 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'attached-unheard',
-    bug: 'the timeout of a session that is attached is not counted anew',
+    bug: 'attaching a session does not restart its timeout',
     file: 'replica/proposer.js',
     edits: [
       ['this.#leases.touch(now, request.attach.session);', ';'],

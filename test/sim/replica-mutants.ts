@@ -4,7 +4,7 @@ import type { Mutant } from './mutant-list.js'
 export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'promise-twice',
-    bug: 'a learner acknowledges an epoch that it had accepted before as if it were new to it',
+    bug: 'a learner reports a repeated promise of an epoch as a new one',
     file: 'zab/following.js',
     edits: [['return this.#sendAckEpoch(false);', 'return this.#sendAckEpoch(true);']],
   },
@@ -88,7 +88,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'heartbeats-unheard',
-    bug: 'a leader lets sessions expire that report in time',
+    bug: 'a leader expires sessions despite timely heartbeats',
     file: 'replica/proposer.js',
     edits: [
       [

@@ -33,7 +33,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'pzxid-of-creations',
-    bug: 'the deletion of a child leaves the parent’s pzxid',
+    bug: 'deleting a child does not update the parent’s pzxid',
     file: 'tree/apply.js',
     edits: [
       [
@@ -55,7 +55,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'multi-index-off',
-    bug: 'the results of a multi that fails blame the operation before',
+    bug: 'a failed multi reports its error one operation too early',
     file: 'session/outcome.js',
     edits: [['    if (at < index)\n', '    if (at < index - 1)\n']],
   },
@@ -125,7 +125,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'reborn-unnoticed',
-    bug: 'after a snapshot a znode that was deleted and created again passes for one that changed',
+    bug: 'after a snapshot, a deleted and recreated znode is reported as changed',
     file: 'tree/difference.js',
     edits: [[' && old.czxid === now.czxid;', ';']],
   },

@@ -32,7 +32,7 @@ import { Totals } from './totals.js'
 /** One in this many seeds is run twice. */
 const TWICE_EVERY = 100
 const PROGRESS_MS = 10_000
-/** Real ms of one run of the shrinker; one that takes longer is no simpler. */
+/** The time limit of one run of the shrinker, in real ms. A slower run does not count as simpler. */
 const SHRINK_RUN_MS_MAX = 30_000
 
 const { values } = parseArgs({
@@ -120,7 +120,7 @@ async function runMinutes(minutes: number): Promise<void> {
   })
 }
 
-/** The seed after the next one that is to be run. */
+/** Finds the first wanted seed from `next` on, and returns that seed plus one. */
 function nextSeed(next: number): number {
   let seed = next
   while (!isWanted(drawOptions(seed))) seed += 1

@@ -39,7 +39,7 @@ const OPTIONS = {
 }
 const MS = 60_000
 
-test('what remains is the smallest world in which the same checker is red', async (t) => {
+test('the shrinker finds the smallest world in which the same checker fails', async (t) => {
   const runs = made(
     ({ size, throughWire }) => size >= 3 && throughWire,
     ({ size }) => size === 1,
@@ -53,7 +53,7 @@ test('what remains is the smallest world in which the same checker is red', asyn
   t.is(shrunk?.report.checker, 'planted')
 })
 
-test('of forty faults those two remain that it takes', async (t) => {
+test('the shrinker keeps only the two of forty faults that cause the failure', async (t) => {
   const needed = [3, 17]
   const runs = made(
     ({ skippedFaults }) => needed.every((fault) => !skippedFaults.includes(fault)),
@@ -67,7 +67,7 @@ test('of forty faults those two remain that it takes', async (t) => {
   t.deepEqual(kept, needed)
 })
 
-test('a simpler world counts also if the mistake shows there under another seed only', async (t) => {
+test('the shrinker accepts a simpler world that fails only with another seed', async (t) => {
   const runs = made(
     ({ seed, size }) => size === 5 || (size === 1 && seed === 4),
     () => false,
@@ -85,13 +85,13 @@ test('a green run is not shrunk', async (t) => {
   t.is(await Shrinker.shrink(runs, OPTIONS, MS, () => undefined), undefined)
 })
 
-test('a case that was written down is the same run again, also what never happens in it', (t) => {
+test('a saved case restores all its options, including infinite ones', (t) => {
   const options: SimOptions = { ...OPTIONS, faultMs: 1234, skippedFaults: [2, 5] }
   const written = JSON.parse(JSON.stringify(caseOf(options, 'a story')))
   t.deepEqual(optionsOf(written), options)
 })
 
-test('an option that is newer than a case is drawn from its seed', (t) => {
+test('an option that a saved case lacks is drawn from its seed', (t) => {
   const drawn = drawOptions(9)
   const old = { seed: 9, story: '', options: { size: 2, bounds: { counterMax: 77 } } }
   t.deepEqual(optionsOf(old), { ...drawn, size: 2, bounds: { ...drawn.bounds, counterMax: 77 } })

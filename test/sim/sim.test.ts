@@ -41,12 +41,12 @@ for (let first = 1; first <= SEEDS; first += AT_ONCE) {
   )
 }
 
-test.serial('those seeds have seen every rare state that so many must see', (t) => {
+test.serial('the seeds reach every rare state that is expected of this many runs', (t) => {
   t.is(totals.seeds, SEEDS)
   t.deepEqual(totals.unseen, [], 'test/sim/marks/table.ts says what each means')
 })
 
-test.serial('they have decided enough to mean anything', (t) => {
+test.serial('the seeds decide more than 200 writes each on average', (t) => {
   t.true((totals.counts.get('writes') ?? 0) > 200 * SEEDS)
 })
 

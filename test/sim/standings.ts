@@ -8,7 +8,7 @@ import type { Standing } from './inside.js'
 /** A znode with more time to live than this expires after the run, or rarely in its last phase. */
 const SOON_MS = 10_000
 
-/** Everything that is wrong in the final state; nothing if all is well. Lazy: mostly the first answer is enough. */
+/** Yields the problems of the final state. It is lazy, because most callers need only the first. */
 export function* unrestOf(experiment: Experiment): Generator<Standing> {
   const { world, clients, decided } = experiment
   const last = decided.last?.zxid ?? 0

@@ -11,7 +11,7 @@ import type { SimOptions } from './options.js'
 import { simulate } from './simulation.js'
 import type { Outcome } from './simulation.js'
 
-/** Outcome of the first run; if all was well and the second differs, that is its violation. */
+/** Returns the outcome of the first run. If it passes and the second run differs, the difference is the violation. */
 export async function simulateTwice(
   seed: number,
   options: SimOptions = drawOptions(seed),
@@ -26,7 +26,7 @@ export async function simulateTwice(
 
 export interface Run {
   readonly outcome: Pick<Outcome, 'hash' | 'events' | 'decided'>
-  /** Each line, short. */
+  /** The lines of the trace, in short form. */
   readonly lines: readonly string[]
 }
 

@@ -11,7 +11,7 @@ function claims(claim: Partial<Durables>): Observation {
   return { kind: 'claimed', replica: 1, message: 'ack', claim: { ...HAS, ...claim }, disk: HAS }
 }
 
-test('a message of any kind that claims something not on the disk is found', (t) => {
+test('the checker rejects any message that claims state which is not on disk', (t) => {
   isGreen(t, make, claims({}), claims({ lastZxid: 4, acceptedEpoch: 0, currentEpoch: 0 }))
   isRed(t, make, claims({ lastZxid: 6 }))
   isRed(t, make, claims({ acceptedEpoch: 4 }))

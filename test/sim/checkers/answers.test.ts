@@ -27,7 +27,7 @@ const read: Observation = {
   isInCallback: false,
 }
 
-test('an answer out of turn, or a second one, is found, of requests and reads alike', (t) => {
+test('the checker rejects an out-of-order or duplicate answer to a request or read', (t) => {
   const asked = [opened, asks(10), reading, asks(11)]
   isGreen(t, make, ...asked, settles(10), read, settles(11))
   isRed(t, make, ...asked, settles(11))
@@ -36,7 +36,7 @@ test('an answer out of turn, or a second one, is found, of requests and reads al
   isRed(t, make, ...asked, settles(10), settles(10))
 })
 
-test('an answer or an event after the end of a connection is found', (t) => {
+test('the checker rejects an answer or event after its connection has ended', (t) => {
   const ended: Observation = { kind: 'ended', session: 7, position: 9 }
   const gone: Observation = { kind: 'abandoned', session: 7 }
   isGreen(t, make, opened, asks(10), settles(10), ended)
@@ -51,7 +51,7 @@ test('an answer or an event after the end of a connection is found', (t) => {
   isRed(t, make, opened, watching, ended, heard)
 })
 
-test('sessions of a process are not its business', (t) => {
+test('the checker ignores sessions that are not remote', (t) => {
   const local: Observation = { kind: 'opened', number: 7, session: 1 }
   isGreen(t, make, local, settles(10), read)
 })

@@ -15,7 +15,7 @@ function wants(number: number, from: number, session = 1): Observation {
 const born = decided(opensRemote(1))
 const refused = (code: string): Observation => ({ kind: 'unattached', session: 1, code })
 
-test('of two who want a session from one View, the second to get it is found', (t) => {
+test('only one of two concurrent attach requests may succeed', (t) => {
   const both = [born, wants(7, 1), wants(8, 1), decided(attaches(2, 1, 7))]
   isGreen(t, make, ...both, refused('SESSION_MOVED'))
   isRed(t, make, ...both, decided(attaches(3, 1, 8)))
@@ -23,7 +23,7 @@ test('of two who want a session from one View, the second to get it is found', (
   isRed(t, make, ...both, wants(9, 1), decided(attaches(3, 1, 9)))
 })
 
-test('a session that nobody wants there, that was given already, or that is over, is found', (t) => {
+test('the checker rejects an unrequested or repeated attachment, and that of a closed session', (t) => {
   isRed(t, make, born, decided(attaches(2, 1, 7)))
   isRed(t, make, born, wants(7, 1, 4), decided(attaches(2, 1, 7)))
   const once = [born, wants(7, 1), decided(attaches(2, 1, 7))]
@@ -31,7 +31,7 @@ test('a session that nobody wants there, that was given already, or that is over
   isRed(t, make, born, wants(7, 1), decided(closes(2, 1)), decided(attaches(3, 1, 7)))
 })
 
-test('a refusal without a reason, and a View that has what nobody gave it, are found', (t) => {
+test('the checker rejects an unjustified refusal, and an attachment without a txn', (t) => {
   isRed(t, make, born, refused('SESSION_EXPIRED'))
   isRed(t, make, born, refused('SESSION_MOVED'))
   isRed(t, make, born, refused('OVERLOADED'))

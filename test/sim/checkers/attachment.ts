@@ -23,7 +23,7 @@ export class Attachment implements Checker {
   readonly #attachments = new Attachments()
   readonly #ended = new Set<SessionId>()
   readonly #moved = new Set<SessionId>()
-  /** The txns by which sessions came to their Views. */
+  /** The txns that attached sessions to their Views. */
   readonly #given = new Set<string>()
 
   observe(observation: Observation): void {

@@ -8,7 +8,7 @@ const filled = (size: number): Observation => {
   return { kind: 'filled', where: 'replica 1', what: 'a queue', size, max: 4 }
 }
 
-test('a queue that holds more than its bound is found', (t) => {
+test('the checker rejects a queue that exceeds its bound', (t) => {
   isGreen(t, make, filled(0), filled(4))
   isRed(t, make, filled(5))
 })

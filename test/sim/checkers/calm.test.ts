@@ -24,7 +24,7 @@ function calm(change: Partial<Calm>): Observation {
   }
 }
 
-test('an election, a lost session and a used-up epoch out of nothing are found', (t) => {
+test('the checker rejects an election, a lost session or a zxid rollover in an idle ensemble', (t) => {
   isGreen(t, make, calm({}))
   isRed(t, make, calm({ elections: 1 }))
   isRed(t, make, calm({ lostSessions: 1 }))
@@ -33,7 +33,7 @@ test('an election, a lost session and a used-up epoch out of nothing are found',
   isGreen(t, make, calm({ rollovers: 1, elections: 3, writes: 4 }))
 })
 
-test('messages that nobody needs are found, and more of those that are needed than are', (t) => {
+test('the checker rejects unexpected kinds of messages, and too many of an expected kind', (t) => {
   isGreen(t, make, calm({ writes: 4, messages: new Map([['proposal', 8]]) }))
   isRed(t, make, calm({ messages: new Map([['notification', 1]]) }))
   isRed(t, make, calm({ messages: new Map([['ping', 30]]) }))
@@ -41,7 +41,7 @@ test('messages that nobody needs are found, and more of those that are needed th
   isRed(t, make, calm({ writes: 4, messages: new Map([['commit', 30]]) }))
 })
 
-test('what grows in memory while nothing happens is found', (t) => {
+test('the checker rejects memory growth in an idle ensemble', (t) => {
   isGreen(t, make, calm({ sizes: [{ what: 'a queue', before: 3, after: 3 }] }))
   isRed(t, make, calm({ sizes: [{ what: 'a queue', before: 3, after: 4 }] }))
 })

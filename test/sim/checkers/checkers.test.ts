@@ -50,7 +50,7 @@ test('exactly once: a request that is applied twice, or settled twice, or never,
   )
 })
 
-test('exactly once: an answer without a txn, and a txn that was told not to be, are found', (t) => {
+test('exactly once: the checker rejects a success without a txn, and a txn for a refused request', (t) => {
   const created = entry(2, creates('/a', 'x'), { session: 1, cxid: 1 })
   const fresh = (): Run =>
     runOf((decided) => new ExactlyOnce(decided))
@@ -68,7 +68,7 @@ test('exactly once: an answer without a txn, and a txn that was told not to be, 
   )
 })
 
-test('sequence: a number that is given again, or goes back, is found', (t) => {
+test('sequence: the checker rejects a repeated or decreasing number', (t) => {
   const child = (zxid: number, name: string) => entry(zxid, creates(`/q/n-${name}`, ''))
   const fresh = (): Run =>
     runOf((decided) => new Sequence(decided)).decide(entry(1, creates('/q', '')))
@@ -82,7 +82,7 @@ test('sequence: a number that is given again, or goes back, is found', (t) => {
   isRed(t, () => fresh().decide(child(2, '0000000003'), child(3, '0000000002')))
 })
 
-test('session order: requests that overtake each other, or come after the end, are found', (t) => {
+test('session order: the checker rejects reordered requests, and requests after the session’s end', (t) => {
   const sync = (zxid: number, cxid: number) => entry(zxid, { kind: 'sync' }, { session: 1, cxid })
   const fresh = (): Run => runOf(() => new SessionOrder()).decide(opens(1))
   fresh().decide(sync(2, 1), sync(3, 2), closes(4, 1))
@@ -103,7 +103,7 @@ test('session order: requests that overtake each other, or come after the end, a
   fresh().see(asks(1, 1, 1), asks(2, 1, 2), settles(2, 'OUTCOME_UNKNOWN'), settles(1))
 })
 
-test('linearizable: a write that is ordered before one that was answered earlier is found', (t) => {
+test('linearizable: the checker rejects an order of writes that contradicts real time', (t) => {
   const sync = (zxid: number, session: number) =>
     entry(zxid, { kind: 'sync' }, { session, cxid: 1 })
   const fresh = (): Run =>
@@ -112,7 +112,7 @@ test('linearizable: a write that is ordered before one that was answered earlier
   isRed(t, () => fresh().see(asks(2, 2, 1), settles(2), asks(1, 1, 1), settles(1)))
 })
 
-test('ephemerals: one that outlives its session is found', (t) => {
+test('ephemerals: the checker rejects an ephemeral that outlives its session', (t) => {
   const fresh = (): Run =>
     runOf((decided) => new Ephemerals(decided)).decide(opens(1), entry(2, creates('/e', '', 1)))
   fresh().see({ kind: 'quiet', liveSessions: [1] })

@@ -13,7 +13,7 @@ function make(): Checker {
 
 const born = [decided(opens(1)), decided(entry(2, creates('/e', '', 1)))]
 
-test('a session that leaves an ephemeral behind, or takes what is not its own, is found', (t) => {
+test('closeSession must delete exactly the ephemerals of its session', (t) => {
   isGreen(t, make, ...born, decided(closes(3, 1, '/e')))
   isRed(t, make, ...born, decided(closes(3, 1)))
   isRed(t, make, ...born, decided(closes(3, 1, '/e', '/f')))
@@ -22,12 +22,12 @@ test('a session that leaves an ephemeral behind, or takes what is not its own, i
   isRed(t, make, ...born, deleted, decided(closes(4, 1, '/e')))
 })
 
-test('a session that ends twice, and an ephemeral made after its end, are found', (t) => {
+test('the checker rejects a second closeSession, and a new ephemeral of a closed session', (t) => {
   isRed(t, make, ...born, decided(closes(3, 1, '/e')), decided(closes(4, 1)))
   isRed(t, make, ...born, decided(closes(3, 1, '/e')), decided(entry(4, creates('/f', '', 1))))
 })
 
-test('a state whose sessions or ephemerals are not those of its position is found', (t) => {
+test('the sessions and ephemerals of a state must match the history at its zxid', (t) => {
   const of = [['/e', 1]] as const
   const state = (change: Partial<Census>): Observation => {
     const rest = { position: 2, sessions: [1], ephemerals: of, listed: of }

@@ -15,7 +15,7 @@ const state = (zxid: number, digest: number): Observation => {
   return { kind: 'state', where: 'here', zxid, digest }
 }
 
-test('a state that differs from the decided one, or that was never decided, is found', (t) => {
+test('the checker rejects a state with a wrong digest or an undecided zxid', (t) => {
   isGreen(t, make, state(1, 10))
   isRed(t, make, state(1, 11))
   isRed(t, make, state(2, 20))

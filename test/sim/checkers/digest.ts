@@ -1,4 +1,4 @@
-/** Every state, in a replica, a View or a snapshot, has at its position the digest that the decided txn carries. */
+/** The digest of every replica, View and snapshot equals that of the decided txn at its position. */
 import { formatZxid } from '../../../lib/protocol/zxid.js'
 import type { Decided } from '../decided.js'
 import { demand } from '../observation.js'

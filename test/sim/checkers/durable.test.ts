@@ -12,7 +12,7 @@ const takenBack = (lacking: number): Observation => {
   return { kind: 'takenBack', zxid: 1, lacking, majority: 2 }
 }
 
-test('a decided txn that a majority lacks, or comes to lack, is found', (t) => {
+test('the checker rejects a decided txn that a majority lacks or later loses', (t) => {
   isGreen(t, make, decided(0), decided(1), takenBack(1))
   isRed(t, make, decided(2))
   isRed(t, make, decided(1), takenBack(2))

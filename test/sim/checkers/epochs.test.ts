@@ -15,7 +15,7 @@ function has(memory: Pair, disk: Pair, incarnation = 1, database = 'd'): Observa
   return { kind: 'epochs', database, incarnation, memory: of, disk: on, lastLogged: 0 }
 }
 
-test('an epoch that goes back is found, in memory, on the disk, and over a crash', (t) => {
+test('an epoch must not decrease in memory, on disk or across a crash', (t) => {
   isGreen(t, make, has([1, 1], [1, 1]), has([2, 1], [1, 1]), has([2, 2], [2, 1]))
   isRed(t, make, has([2, 2], [1, 1]), has([1, 1], [1, 1]))
   isRed(t, make, has([2, 2], [2, 1]), has([2, 1], [2, 1]))
@@ -26,14 +26,14 @@ test('an epoch that goes back is found, in memory, on the disk, and over a crash
   isGreen(t, make, has([2, 1], [2, 1]), has([0, 0], [0, 0], 2, 'another'))
 })
 
-test('a memory that is behind its disk, and an epoch that was not accepted, are found', (t) => {
+test('the checker rejects an epoch that is older in memory than on disk, or was never accepted', (t) => {
   isRed(t, make, has([1, 1], [2, 1]))
   isRed(t, make, has([1, 2], [1, 1]))
   const logged = { ...has([1, 1], [1, 1]), lastLogged: makeZxid(2, 1) } as Observation
   isRed(t, make, logged)
 })
 
-test('a database that acknowledges an epoch to two leaders is found', (t) => {
+test('the checker rejects a database that promises one epoch to two leaders', (t) => {
   const promises = (epoch: number, leader: string, database = 'd'): Observation => {
     return { kind: 'promised', database, epoch, leader }
   }

@@ -15,7 +15,7 @@ function asks(attached: number, cxid: number, body: RequestBody): Observation {
 const moved = [decided(opensRemote(1)), decided(attaches(5, 1))]
 const first = { session: 1, cxid: 1 }
 
-test('a write that was asked for through an earlier attachment, and takes effect later, is found', (t) => {
+test('a write from a former View must not take effect after its session has moved', (t) => {
   const asked = [asks(1, 1, set('/a', '7:old')), asks(5, 1, set('/a', '8:new'))]
   const old = decided(entry(6, sets('/a', '7:old', 1), first))
   isGreen(t, make, ...asked, ...moved, decided(entry(6, sets('/a', '8:new', 1), first)))
@@ -24,7 +24,7 @@ test('a write that was asked for through an earlier attachment, and takes effect
   isGreen(t, make, ...asked, decided(opensRemote(1)), before, decided(attaches(5, 1)))
 })
 
-test('a request that the View which has the session did not ask for is found', (t) => {
+test('the checker rejects a txn that the session’s current View did not request', (t) => {
   const sync = decided(entry(6, { kind: 'sync' }, first))
   isGreen(t, make, asks(5, 1, { kind: 'sync' }), ...moved, sync)
   isRed(t, make, asks(1, 1, { kind: 'sync' }), ...moved, sync)

@@ -20,24 +20,24 @@ const leads: Observation = {
   holdsAllDecided: true,
 }
 
-test('what is delivered as it was proposed by the leader is in order', (t) => {
+test('the checker accepts txns that are delivered as the leader proposed them', (t) => {
   isGreen(t, make, logs(1, first, second), leads, logs(2, first, second))
   isGreen(t, make, leads, logs(1, first), logs(2, first), applied(2, 0, first), decided(first))
 })
 
-test('a txn that nobody proposed, or proposed otherwise, is found', (t) => {
+test('the checker rejects a txn that has no proposal or differs from it', (t) => {
   const other = entry(first.zxid, { kind: 'sync' })
   isRed(t, make, applied(2, 0, first))
   isRed(t, make, logs(1, first), logs(2, other))
   isRed(t, make, logs(1, first), applied(2, 0, other))
 })
 
-test('a txn that another than the leader of its epoch proposed is found', (t) => {
+test('only the leader of an epoch may propose its txns', (t) => {
   isRed(t, make, logs(1, first), logs(2, second))
   isRed(t, make, logs(2, first), leads, decided(first))
 })
 
-test('a txn that is delivered twice is found, unless the replica has loaded again', (t) => {
+test('a replica may deliver a txn again only after a reload', (t) => {
   const loads: Observation = { kind: 'loaded', replica: 2, position: 0 }
   isRed(t, make, logs(1, first), applied(2, 0, first), applied(2, 0, first))
   isGreen(t, make, logs(1, first), applied(2, 0, first), loads, applied(2, 0, first))

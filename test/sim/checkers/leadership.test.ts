@@ -8,7 +8,7 @@ const leads = (replica: number, epoch: number, incarnationKey = replica): Observ
 }
 const make = (): Leadership => new Leadership()
 
-test('a second leader of an epoch is found, also if it is another life of the same replica', (t) => {
+test('the checker rejects a second leader in one epoch, even another incarnation of the same replica', (t) => {
   isGreen(t, make, leads(1, 1), leads(2, 2), leads(2, 2), leads(1, 3))
   isRed(t, make, leads(1, 1), leads(2, 1))
   isRed(t, make, leads(1, 1), leads(1, 1, 77))

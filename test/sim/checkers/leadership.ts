@@ -1,4 +1,4 @@
-/** Leadership: in an epoch at most one leader is ever established, in one life of one replica. */
+/** Leadership: each epoch has at most one established leader. A restarted replica counts as another leader. */
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -6,7 +6,7 @@ import { isGreen, isRed } from './verdict.js'
 const make = (): Lease => new Lease()
 const believes = (alive: boolean): Observation => ({ kind: 'lease', session: 1, alive })
 
-test('a session that is alive for its owner and ended for everybody else is found', (t) => {
+test('the checker rejects an ended session that its owner still considers alive', (t) => {
   isGreen(t, make, believes(false))
   isRed(t, make, believes(true))
 })

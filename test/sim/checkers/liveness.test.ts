@@ -10,7 +10,7 @@ const rest = (...pending: (string | undefined)[]): Observation => {
   return { kind: 'rest', afterMs: 1000, standings }
 }
 
-test('a process that still waits is found, and named with the thing it waits for', (t) => {
+test('the checker names a stuck process and what it waits for', (t) => {
   isGreen(t, make, rest(), rest(undefined, undefined))
   isRed(t, make, rest(undefined, 'is behind'))
   const error = t.throws(() => make().observe(rest(undefined, 'is behind', 'has no vote')), {

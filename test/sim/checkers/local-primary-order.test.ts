@@ -12,14 +12,14 @@ const logs = (...counters: number[]): Observation => {
 }
 const delivered = (counter: number): Observation => decided(opens(makeZxid(1, counter)))
 
-test('a leader whose txns are delivered in another order, or with one left out, is found', (t) => {
+test('a leader’s txns must be delivered in order and without gaps', (t) => {
   isGreen(t, make, logs(1, 2), logs(1), delivered(1), logs(3), delivered(2))
   isRed(t, make, logs(1, 2, 3), delivered(2))
   isRed(t, make, logs(1, 2, 3), delivered(1), delivered(3))
   isRed(t, make, delivered(1))
 })
 
-test('a leader that leaves a number out, or gives them in another order, is found', (t) => {
+test('a leader must propose consecutive zxids', (t) => {
   isRed(t, make, logs(2))
   isRed(t, make, logs(1, 3))
 })

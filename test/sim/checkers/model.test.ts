@@ -21,7 +21,7 @@ function play(...bodies: readonly Answerable[]): { readonly run: Run; readonly l
   return { run: run.see(last.asked), last }
 }
 
-/** Whether the last txn, changed like this, is found. */
+/** True if the checker rejects the last txn after this change. */
 function isFound(
   bodies: readonly Answerable[],
   change: Partial<TxnBody>,
@@ -39,7 +39,7 @@ function isFound(
   }
 }
 
-test('a txn that differs from what was asked for is found, in any of its parts', (t) => {
+test('the checker rejects a txn that differs from its request in any field', (t) => {
   const created = [create('/a'), create('/a/b', true)]
   t.false(isFound(created, {}))
   t.true(isFound(created, { path: '/a/c' }))
@@ -52,7 +52,7 @@ test('a txn that differs from what was asked for is found, in any of its parts',
   t.true(isFound([create('/a'), { kind: 'sync' }], { kind: 'error', code: 'NO_NODE' }))
 })
 
-test('a multi that fails at another operation, or leaves one out, is found', (t) => {
+test('the checker rejects a multi that fails at the wrong operation or omits one', (t) => {
   const multi = (...paths: readonly string[]): Answerable[] => {
     return [
       create('/a'),
@@ -65,7 +65,7 @@ test('a multi that fails at another operation, or leaves one out, is found', (t)
   t.true(isFound(multi('/a', '/a'), { operations: [{ kind: 'check' }] }))
 })
 
-test('the end of a session that takes another list of ephemerals with it is found', (t) => {
+test('the checker rejects a closeSession that lists the wrong ephemerals', (t) => {
   const owned = [
     create('/p'),
     create('/e', true),
@@ -80,7 +80,7 @@ test('the end of a session that takes another list of ephemerals with it is foun
   t.throws(() => run.decide(closes(2, 9)), { instanceOf: Violation })
 })
 
-test('a txn that nobody asked for is found', (t) => {
+test('the checker rejects a txn without a request', (t) => {
   const { run, last } = play(create('/a'))
   const { entry } = last
   const origin = { session: 1, cxid: 9, settled: 0 }
@@ -90,7 +90,7 @@ test('a txn that nobody asked for is found', (t) => {
   })
 })
 
-test('an answer that differs from the model’s is found, to the last field of its stat', (t) => {
+test('an answer must match the model’s, including every field of its stat', (t) => {
   const answer = (bodies: readonly Answerable[], told: Partial<Settled>): Run => {
     const { run, last } = play(...bodies)
     run.decide(last.entry)
@@ -130,7 +130,7 @@ test('an answer that differs from the model’s is found, to the last field of i
   answer(failed, { code: 'OUTCOME_UNKNOWN' })
 })
 
-test('the results of a multi, and the place of its failure, are the model’s', (t) => {
+test('the results of a multi and the index of its failure must match the model’s', (t) => {
   const multi = { kind: 'multi', operations: [remove('/a'), remove('/b')] } as Answerable
   const results = [
     { kind: 'error', code: 'OK', errno: 0 },

@@ -196,7 +196,7 @@ function toldOf(body: Asked['body'], settled: Settled, { outcome }: Executed): u
   if (result?.kind === 'setData' || result?.kind === 'setAcl')
     return { code: 'OK', stat: result.stat }
   if (result?.kind !== 'create') return { code: 'OK' }
-  // A create tells the stat only if it was asked to.
+  // A create returns the stat only on request.
   const stat = settled.stat === undefined ? undefined : result.stat
   return { code: 'OK', path: result.path, stat }
 }

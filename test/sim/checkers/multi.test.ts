@@ -26,7 +26,7 @@ function shows(position: number, ...mzxids: (number | undefined)[]): Observation
   return { kind: 'glanced', where: 'a View', position, znodes }
 }
 
-test('a View that shows one half of a multi is found', (t) => {
+test('the checker rejects a View that shows half of a multi', (t) => {
   isGreen(t, make, decided(both), shows(1, undefined, undefined), shows(2, 2, 2))
   isRed(t, make, decided(both), shows(2, 2, undefined))
   isRed(t, make, decided(both), shows(1, undefined, 2))

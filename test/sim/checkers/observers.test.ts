@@ -15,7 +15,7 @@ const informed = (...zxids: number[]): Observation => {
   return { kind: 'informed', replica: 4, entries: zxids.map(opens) }
 }
 
-test('an observer that is told of what is not decided is found', (t) => {
+test('the checker rejects an undecided txn at an observer', (t) => {
   isGreen(t, make, informed(1, 2), informed(2))
   isRed(t, make, informed(1), informed(2, 3))
 })

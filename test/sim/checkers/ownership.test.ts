@@ -8,7 +8,7 @@ const handed = (isEarlierAlive: boolean): Observation => {
   return { kind: 'handed', path: '/lock', owner: 2, earlier: 1, isEarlierAlive }
 }
 
-test('a former owner that believes in its session when another owns the path is found', (t) => {
+test('a former owner must not consider its session alive once another session owns the path', (t) => {
   isGreen(t, make, handed(false))
   isRed(t, make, handed(true))
 })

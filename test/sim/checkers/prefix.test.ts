@@ -13,14 +13,14 @@ function make(): Prefix {
 
 const applies = (before: number, zxid: number): Observation => applied(1, before, opens(zxid))
 
-test('a replica that leaves a txn out, or applies another one, is found', (t) => {
+test('the checker rejects a replica that skips a txn or applies a wrong one', (t) => {
   isGreen(t, make, applies(0, 1), applies(1, 2), applies(2, 3))
   isRed(t, make, applies(1, 3))
   isRed(t, make, applied(1, 1, entry(2, { kind: 'sync' })))
   isRed(t, make, applies(7, 8))
 })
 
-test('a log that holds something else than what is decided, or more, is found', (t) => {
+test('the checker rejects a log that differs from the decided history or extends past it', (t) => {
   const log = (base: number, ...zxids: number[]): Observation => {
     return { kind: 'log', where: 'a log', base, entries: zxids.map(opens) }
   }

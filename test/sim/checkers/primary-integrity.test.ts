@@ -10,12 +10,12 @@ const leads = (epoch: number, holdsAllDecided = true): Observation => {
 }
 const make = (): PrimaryIntegrity => new PrimaryIntegrity()
 
-test('a leader that lacks what was delivered in an earlier epoch is found', (t) => {
+test('the checker rejects a leader that lacks a delivered txn of an earlier epoch', (t) => {
   isGreen(t, make, leads(1), decided(opens(makeZxid(1, 1))), leads(2))
   isRed(t, make, leads(1), decided(opens(makeZxid(1, 1))), leads(2, false))
 })
 
-test('a txn of an earlier epoch that is delivered only when a later leader is established is found', (t) => {
+test('a txn must not be delivered for the first time after a later leader is established', (t) => {
   isGreen(t, make, leads(1), leads(2), decided(opens(makeZxid(2, 1))))
   isRed(t, make, leads(1), leads(2), decided(opens(makeZxid(1, 1))))
 })

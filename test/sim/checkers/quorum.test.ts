@@ -5,7 +5,7 @@ import { isGreen, isRed } from './verdict.js'
 
 const led = (voters: number): Observation => ({ kind: 'led', epoch: 1, voters, majority: 2 })
 
-test('a leader that goes on with fewer voters than make a majority is found', (t) => {
+test('the checker rejects a leader that continues without a majority', (t) => {
   isGreen(t, () => new Quorum(), led(2), led(3))
   isRed(t, () => new Quorum(), led(1))
 })

@@ -1,4 +1,4 @@
-/** A read that shows another state than that of its position is found. */
+/** The checker rejects a read that does not show the state at its position. */
 import test from 'ava'
 import type { Model } from '../../model/model.js'
 import { Violation } from '../observation.js'
@@ -42,7 +42,7 @@ function isRed(...observations: readonly Observation[]): boolean {
   }
 }
 
-test('a Sync form shows exactly the state at which its View stands', (t) => {
+test('a Sync read shows exactly the state at its View’s position', (t) => {
   const { model } = play()
   t.false(isRed(read('getData', undefined, 1), read('getData', at(model, 3), 3)))
   t.true(isRed(read('getData', at(model, 3), 4)))
@@ -64,7 +64,7 @@ test('a list of children has all of them, in any order, and nothing else', (t) =
   t.true(isRed(read('getChildren', { stat, children: ['b', 'c'] }, 4)))
 })
 
-test('a View that goes back is found', (t) => {
+test('the checker rejects a View whose position decreases', (t) => {
   const { model } = play()
   t.true(isRed(read('getData', at(model, 3), 3), read('getData', at(model, 2), 2)))
 })
@@ -90,7 +90,7 @@ test('an asynchronous read is evaluated when the request before it is settled', 
   t.true(isRed(reading(2, 2), jumps, answered(3)))
 })
 
-test('a read is refused for no other reason than its session or a missing leader', (t) => {
+test('a read may be refused only because of its session or a missing leader', (t) => {
   t.false(isRed({ kind: 'refused', read: 9, code: 'CONNECTION_LOSS' }))
   t.true(isRed({ kind: 'refused', read: 9, code: 'BAD_VERSION' }))
 })

@@ -55,14 +55,14 @@ test('a read that overlaps a write shows the state before it or after it, and ne
   isRed(t, make, ...begun, ...behind, ...before, told(2, 'OK', 1), quiet)
 })
 
-test('a version that is given twice, and an error for no reason, are found', (t) => {
+test('the checker rejects a duplicate version and an unjustified error', (t) => {
   isRed(t, make, ...written, asks(3, set('/a', '3:')), told(3, 'OK', 1), quiet)
   isGreen(t, make, ...written, asks(3, create('/a')), told(3, 'NODE_EXISTS'), quiet)
   isRed(t, make, ...written, asks(3, create('/b')), told(3, 'NODE_EXISTS'), quiet)
   isRed(t, make, ...written, asks(3, set('/a', '3:')), told(3, 'NO_NODE'), quiet)
 })
 
-test('a write whose asker died happened if it was decided, and by then', (t) => {
+test('the write of a dead caller is visible once it is decided, and never if it is not', (t) => {
   const lost = [...created, asks(2, set('/a', '2:')), { kind: 'abandoned', session: 7 } as const]
   const done = decided(entry(2, sets('/a', '2:', 1), { session: 1, cxid: 2 }))
   isGreen(t, make, ...lost, ...reads(3, '/a', '/a'), quiet)
@@ -71,7 +71,7 @@ test('a write whose asker died happened if it was decided, and by then', (t) => 
   isRed(t, make, ...lost, ...reads(3, '/a', '2:', 1), quiet)
 })
 
-test('a write that was told to have found no session leaves nothing behind', (t) => {
+test('a write that fails with SESSION_EXPIRED has no effect', (t) => {
   const refused = [...created, asks(2, set('/a', '2:')), told(2, 'SESSION_EXPIRED')]
   isGreen(t, make, ...refused, ...reads(3, '/a', '/a'), quiet)
   isRed(t, make, ...refused, ...reads(3, '/a', '2:', 1), quiet)
@@ -97,7 +97,7 @@ test('a multi takes effect at all its paths or at none', (t) => {
   isRed(t, make, ...asked, told(2), quiet)
 })
 
-test('how much was looked at is counted', (t) => {
+test('the checker counts its registers, operations and searches', (t) => {
   const checker = make()
   for (const observation of [...written, ...reads(3, '/a', '2:', 1), quiet])
     checker.observe(observation)

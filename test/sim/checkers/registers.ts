@@ -60,7 +60,7 @@ export class Registers implements Checker {
   readonly #ended = new Map<SessionId, number>()
   readonly #owners = new Map<number, Extract<Observation, { readonly kind: 'opened' }>>()
   readonly #attachments = new Attachments()
-  /** By session, and the true time at which it asked. */
+  /** The syncs, keyed by session and the true time of the call. */
   readonly #syncs = new Map<string, Sync>()
   readonly #synced = new Set<number>()
   readonly #reading = new Map<number, { readonly sync: Sync; readonly reading: Reading }>()

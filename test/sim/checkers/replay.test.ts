@@ -31,26 +31,26 @@ function row(path: string, czxid: number, change: Partial<ZnodeRecord> = {}): Zn
 /** The znodes that exist before the first txn. */
 const always = [...SYSTEM_ZNODES.keys()].map((path) => row(path, 0))
 
-/** Taken while the txns 3 and 4 went on. */
+/** A fuzzy snapshot, taken while txns 3 and 4 were applied. */
 function snapshot(znodes: readonly ZnodeRecord[], change: Partial<SnapshotSeen> = {}): Observation {
   const where = 'a snapshot'
   const all = [...always, ...znodes]
   return { kind: 'snapshot', where, start: 2, end: 4, znodes: all, sessions: [1], log, ...change }
 }
 
-test('a snapshot that was taken while txns went on is made exact by the log', (t) => {
+test('log replay makes a fuzzy snapshot exact', (t) => {
   const young = row('/a', 2, { mzxid: 4, version: 1 })
   isGreen(t, make, ...history, snapshot([row('/a', 2)]))
   isGreen(t, make, ...history, snapshot([young, row('/b', 3, { owner: 1 })]))
 })
 
-test('a snapshot that lacks a znode, or has one too many, or an old one, is found', (t) => {
+test('the checker rejects a snapshot with a missing, extra or stale znode', (t) => {
   isRed(t, make, ...history, snapshot([]))
   isRed(t, make, ...history, snapshot([row('/a', 2), row('/c', 2)]))
   isRed(t, make, ...history, snapshot([row('/a', 1)]))
 })
 
-test('a snapshot whose log lacks a txn, or whose sessions are others, is found', (t) => {
+test('the checker rejects a snapshot with wrong sessions or a gap in its log', (t) => {
   isRed(t, make, ...history, snapshot([row('/a', 2)], { log: log.slice(4) }))
   isRed(t, make, ...history, snapshot([row('/a', 2)], { sessions: [] }))
 })

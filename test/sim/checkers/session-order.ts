@@ -19,7 +19,7 @@ export class SessionOrder implements Checker {
   /** The newest attachment of each session that has moved. */
   readonly #attached = new Map<SessionId, Zxid>()
   readonly #asked = new Map<number, Asked>()
-  /** By session and View, here and below. */
+  /** This map and the next are keyed by session and View. */
   readonly #lastSettled = new Map<string, number>()
   /** The unanswered requests, in order. */
   readonly #untold = new Map<string, Set<number>>()

@@ -48,7 +48,7 @@ const born: Timed = [
   [10, decided(opensRemote(1))],
 ]
 
-test('a remote session that ends before its timeout of silence has passed is found', (t) => {
+test('the checker rejects a remote session that expires before its timeout', (t) => {
   judge(t, isGreen, [...born, ...ends(1000)])
   judge(t, isRed, [...born, ...ends(900)])
   judge(t, isRed, [...born, [500, heard], ...ends(1100)])
@@ -56,7 +56,7 @@ test('a remote session that ends before its timeout of silence has passed is fou
   judge(t, isRed, [...born, [1000, heard], ...ends(1100)])
 })
 
-test('what a former leader is told counts for nothing', (t) => {
+test('a heartbeat to a former leader does not extend a session', (t) => {
   const next = 2 ** 32
   const established = { ...leader, epoch: 1 }
   const closing = closes(next + 9, 1)
@@ -74,7 +74,7 @@ test('the timeout counts from the moment at which a session is attached', (t) =>
   judge(t, isGreen, [...born, [600, decided(attaches(5, 1))], ...ends(1600)])
 })
 
-test('an end that was decided in silence may be proposed when the session is heard of again', (t) => {
+test('a leader that found a session expired may propose its end even after a new attachment', (t) => {
   const next = 2 ** 32
   const established = { ...leader, epoch: 1 }
   const rest: Timed = [
@@ -87,7 +87,7 @@ test('an end that was decided in silence may be proposed when the session is hea
   judge(t, isRed, [...born, [450, established], ...rest])
 })
 
-test('a remote session that ends with the process of its View is found, another is not', (t) => {
+test('a local session may end with the process of its View, but a remote one must not', (t) => {
   const registers = (session: number): Observation => {
     const incarnation = { databaseId: 'd', incarnation: 2, incarnationKey: 2 }
     const closed = [{ kind: 'closeSession' as const, session, paths: [] }]
@@ -98,7 +98,7 @@ test('a remote session that ends with the process of its View is found, another 
   judge(t, isGreen, [...born, [20, decided(opens(2))], [30, registers(2)]])
 })
 
-test('a session that its own client closes is not found', (t) => {
+test('a client may close its session before the timeout', (t) => {
   const closing = entry(9, { kind: 'closeSession', session: 1, paths: [] }, { session: 1, cxid: 1 })
   judge(t, isGreen, [...born, [20, proposed(closing)], [20, decided(closing)]])
 })

@@ -73,7 +73,7 @@ test('a child watch does not fire for data, a data watch not for children', (t) 
   t.true(isRed(watching('data', 3), heard('NodeChildrenChanged', 4)))
 })
 
-test('a persistent watch leaves nothing out, and a recursive one nothing below', (t) => {
+test('a persistent watch gets every event of its znode, and a recursive one also those of descendants', (t) => {
   const all = [
     heard('NodeDataChanged', 3),
     heard('NodeChildrenChanged', 4),
@@ -95,7 +95,7 @@ test('a persistent watch leaves nothing out, and a recursive one nothing below',
   t.true(isRed(watching('persistentRecursive', 2), ...below.toSpliced(1, 1), QUIET))
 })
 
-test('a watcher that was removed hears nothing more', (t) => {
+test('a watcher gets no events after its removal event', (t) => {
   const removed = { kind: 'unwatched', watcher: 7, session: 1, path: '/a', position: 3 } as const
   const first = heard('NodeDataChanged', 3)
   const told = heard('PersistentWatchRemoved', 3)
@@ -108,7 +108,7 @@ test('a watcher that was removed hears nothing more', (t) => {
   t.true(isRed(watching('persistent', 2), removed))
 })
 
-test('over a snapshot one event per path and kind is told, with its zxid', (t) => {
+test('a snapshot fires one event per path and kind, with the snapshot’s zxid', (t) => {
   const jumps = { kind: 'jumping', view: 1, from: 2, to: 5 } as const
   const told = [heard('NodeDataChanged', 5), heard('NodeChildrenChanged', 5)]
   const last = heard('NodeDataChanged', 6)
@@ -120,7 +120,7 @@ test('over a snapshot one event per path and kind is told, with its zxid', (t) =
   t.false(isRed(watching('data', 2), jumps, heard('NodeDataChanged', 5), QUIET))
 })
 
-test('an asynchronous read leaves its watch where it was evaluated, answered or not', (t) => {
+test('an asynchronous read sets its watch when it is evaluated, even before its answer', (t) => {
   const where = { view: 1, session: 1, what: 'getData', path: '/a', position: 1 } as const
   const reading = (afterCxid: number): Observation => {
     return { kind: 'reading', at: 0, read: 9, ...where, afterCxid, watcher: 7 }
@@ -134,7 +134,7 @@ test('an asynchronous read leaves its watch where it was evaluated, answered or 
   t.false(isRed(reading(0), { ...reads(6), read: 9 } as Observation, QUIET))
 })
 
-test('what is buffered may be taken late, but in its order and all of it', (t) => {
+test('buffered events may be consumed late, but must be complete and in order', (t) => {
   const late = (zxid: number): Observation => heard('NodeDataChanged', zxid, '/a', 6)
   const buffered = watching('persistentRecursive', 2, '/a', true)
   const below = [heard('NodeCreated', 4, '/a/b', 6), heard('NodeDeleted', 5, '/a/b', 6)]
@@ -144,7 +144,7 @@ test('what is buffered may be taken late, but in its order and all of it', (t) =
   t.false(isRed(buffered, late(3), { kind: 'dropped', watcher: 7 }, QUIET))
 })
 
-test('nobody is told anything after the end of the session, and everything before', (t) => {
+test('a watcher gets all events up to the end of its session, and none after it', (t) => {
   const ended = { kind: 'ended', session: 1, position: 3 } as const
   t.false(isRed(watching('persistent', 2), heard('NodeDataChanged', 3), ended, QUIET))
   t.true(isRed(watching('persistent', 2), ended))

@@ -4,7 +4,7 @@ import { Random } from '../../../lib/base/random.js'
 import { linearize } from './wgl.js'
 import type { Finding, Operation, Specification } from './wgl.js'
 
-/** A register that begins as 0. A write's answer says nothing; a compare-and-set tells whether it did. */
+/** A register that starts at 0. A write returns nothing; a compare-and-set returns whether it succeeded. */
 type Input =
   | { readonly kind: 'write'; readonly value: number }
   | { readonly kind: 'read'; readonly value: number }
@@ -43,7 +43,7 @@ function check(...operations: readonly Operation<Input>[]): Finding {
   return linearize(REGISTER, operations, 100_000)
 }
 
-test('one operation after another is linearizable exactly if each read shows the last write', (t) => {
+test('a sequential history is linearizable if and only if each read shows the last write', (t) => {
   t.is(check().verdict, 'linearizable')
   t.is(check(write(1, 2, 5), read(3, 4, 5)).verdict, 'linearizable')
   t.is(check(write(1, 2, 5), read(3, 4, 0)).verdict, 'illegal')
@@ -56,7 +56,7 @@ test('a read that overlaps a write may show the state before it or after it, but
   t.is(check(write(1, 10, 5), read(2, 5, 5), read(4, 6, 0)).verdict, 'linearizable')
 })
 
-test('two readers that see two concurrent writes in different orders are found', (t) => {
+test('the checker rejects readers that see two concurrent writes in different orders', (t) => {
   const writes = [write(1, 20, 1), write(2, 21, 2)]
   const isSeenBy = (first: number, second: number): Operation<Input>[] => {
     return [read(3, 4, first), read(5, 6, first), read(7, 8, second), read(9, 10, second)]
@@ -65,7 +65,7 @@ test('two readers that see two concurrent writes in different orders are found',
   t.is(check(...writes, read(3, 4, 1), read(5, 6, 2), read(7, 8, 1)).verdict, 'illegal')
 })
 
-test('what has no answer may have happened at any later time, or never', (t) => {
+test('an unanswered operation may take effect at any time after its call, or never', (t) => {
   const lost = write(1, Infinity, 5)
   t.is(check(lost, read(2, 3, 0)).verdict, 'linearizable')
   t.is(check(lost, read(2, 3, 0), read(4, 5, 5)).verdict, 'linearizable')
@@ -80,18 +80,18 @@ test('two compare-and-sets from one value cannot both succeed', (t) => {
   t.is(check(...both, write(3, 12, 0)).verdict, 'linearizable')
 })
 
-test('a search that is given up is neither a pass nor a fault', (t) => {
+test('a search that reaches its step limit returns `unknown`', (t) => {
   const many = Array.from({ length: 12 }, (_, index) => write(index, 100 + index, index))
   const { verdict } = linearize(REGISTER, [...many, read(200, 201, 99)], 50)
   t.is(verdict, 'unknown')
 })
 
-test('the longest legal beginning of an illegal history ends where it went wrong', (t) => {
+test('the checker reports the longest legal prefix of an illegal history', (t) => {
   const history = [write(1, 2, 5), read(3, 4, 5), read(5, 6, 7), write(7, 8, 9)]
   t.is(check(...history).longest, 2)
 })
 
-/** Every operation takes effect at one moment between its question and its answer: legal by construction. */
+/** Makes a legal history: every operation takes effect between its call and its answer. */
 function history(random: Random, count: number): Operation<Input>[] {
   const moments = Array.from({ length: count }, (_, index) => {
     const at = index * 10 + random.next()
@@ -115,7 +115,7 @@ function history(random: Random, count: number): Operation<Input>[] {
   })
 }
 
-test('random legal histories pass, in few steps; with one read turned into nonsense none does', (t) => {
+test('random legal histories pass in few steps, and fail if one read is corrupted', (t) => {
   for (let seed = 1; seed <= 60; seed += 1) {
     const random = new Random(seed)
     const legal = history(random, 150)
@@ -125,7 +125,7 @@ test('random legal histories pass, in few steps; with one read turned into nonse
       victim,
       read(
         legal[victim]?.askedAt ?? 0,
-        // One without an answer proves nothing.
+        // The read needs an answer, or the checker could ignore it.
         Math.min(legal[victim]?.answeredAt ?? 0, 10_000),
         99,
       ),
@@ -134,7 +134,7 @@ test('random legal histories pass, in few steps; with one read turned into nonse
   }
 })
 
-test('on short histories its verdict is that of trying every order', (t) => {
+test('the checker agrees with brute force on short histories', (t) => {
   let illegal = 0
   for (let seed = 1; seed <= 400; seed += 1) {
     const random = new Random(seed)
@@ -166,7 +166,7 @@ function isLegal(state: number, rest: readonly Operation<Input>[]): boolean {
   })
 }
 
-test('a guess that is right spares the search, and one that is wrong changes nothing', (t) => {
+test('a correct guess avoids the search, and a wrong one does not change the verdict', (t) => {
   const guessed = (operation: Operation<Input>, guessedAt: number): Operation<Input> => {
     return { ...operation, guessedAt }
   }

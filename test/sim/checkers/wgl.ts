@@ -44,7 +44,7 @@ interface Event<I> {
   /** The index of the operation, in the order of the calls. */
   readonly index: number
   readonly input: I
-  /** The answer to this question; `undefined` for an answer, and for a question that has none. */
+  /** The answer to this call; `undefined` if this event is an answer or an unanswered call. */
   readonly answer: Event<I> | undefined
   readonly isQuestion: boolean
   previous: Event<I> | undefined

@@ -1,4 +1,4 @@
-/** Members that are divided while a change of the voters is under way: some know the new list, and some do not. */
+/** Partitions the members during a change of the voters, so that only some know the new list. */
 import type { Ambush } from './ambush.js'
 import { partition } from './partitions.js'
 import type { Inject } from './context.js'

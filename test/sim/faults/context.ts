@@ -40,7 +40,7 @@ export class FaultContext {
     this.#isOver = isOver
   }
 
-  /** A follower that hears nothing for so long gives up. */
+  /** The silence after which a follower leaves its leader. */
   get silenceMs(): number {
     return this.world.options.timing.silenceMs
   }

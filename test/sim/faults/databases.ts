@@ -1,4 +1,4 @@
-/** Data that is lost, damaged, or old: only within the budget, and found when the database is opened next. */
+/** Loses, damages or rolls back databases, within the budget. The fault shows when the database is next opened. */
 import { Disk } from '../../../lib/testing/disk.js'
 import type { DiskDamage } from '../../../lib/testing/disk.js'
 import type { Machine } from '../../../lib/testing/machine.js'
@@ -75,7 +75,7 @@ export const wipe: Inject = (context) => {
   lose(context, machine, () => context.budget.mayLose(machine), change, 'is lost')
 }
 
-/** A bit has flipped in a row that counts, or the write-ahead log is gone. */
+/** Damages the variables, the log or the snapshot, or loses the write-ahead log. */
 export const rot: Inject = (context) => {
   const machine = context.machine()
   const { entries, snapshot } = machine.disk

@@ -13,7 +13,7 @@ export const slowDisk: Inject = (context) => {
   context.tell(`the disk of ${machine.id} is slow for ${ms} ms`)
 }
 
-/** One fsync takes long. In production the whole thread waits for it; here it may go on, which must be right too. */
+/** Stalls one fsync. In production that blocks the thread. Here the thread may continue, which must also be safe. */
 export const stallDisk: Inject = (context) => {
   const machine = context.machine()
   const ms = context.random.chance(0.7) ? context.random.integer(500) : context.random.integer(4000)

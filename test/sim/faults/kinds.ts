@@ -1,7 +1,7 @@
 /** The kinds of faults and their rates. Each run turns each kind on or off independently (swarm testing). */
 import type { Random } from '../../../lib/base/random.js'
 
-/** Means of ms between two faults of the kind, one of which a run draws. */
+/** For each kind, the possible mean intervals between faults, in ms. A run draws one. */
 const MEANS = {
   // Processes.
   crash: [400, 1000, 2500],
@@ -72,7 +72,7 @@ const ALONE: readonly (readonly FaultKind[])[] = [
 export function drawFaults(random: Random): FaultRates {
   const alone = random.pick(ALONE)
   const isAlone = random.chance(0.3)
-  // From calm, over one or two kinds, to nearly everything at once.
+  // Runs range from no faults to many kinds at once.
   const chance = random.pick([0, 0.08, 0.2, 0.3, 0.3, 0.4, 0.5])
   const chanceOf = (kind: FaultKind): number => (alone.includes(kind) ? 0.7 : 0)
   const drawn = FAULT_KINDS.map((kind) => {

@@ -6,7 +6,7 @@ import type { Inject, FaultContext } from './context.js'
 
 type Cut = readonly [from: number, to: number]
 
-/** Which of two members' directions are cut. */
+/** Returns the directions to cut between two members. */
 function directions(context: FaultContext, one: number, other: number, isOneWay: boolean): Cut[] {
   if (!isOneWay)
     return [
@@ -56,7 +56,7 @@ export const partition: Inject = (context) => {
   apply(context, isOneWay ? 'partition, one way' : 'partition', cuts)
 }
 
-/** Single pairs: two that do not hear each other may both hear a third. */
+/** Cuts single pairs, so two separated members may both reach a third. */
 export const cutPairs: Inject = (context) => {
   const isOneWay = mayBeOneWay(context)
   const cuts = pairsOf(context).flatMap(([one, other]): Cut[] => {

@@ -37,7 +37,7 @@ export const pauseView: Inject = (context) => {
     context.tell(`the View of ${machine.id} stands still for ${ms} ms`)
 }
 
-/** The whole process is stopped; its threads do not go on at the same moment. */
+/** Pauses the whole process. Its threads resume at different times. */
 export const pauseProcess: Inject = (context) => {
   const machine = context.machine()
   const ms = context.pauseMs()
@@ -49,7 +49,7 @@ export const pauseProcess: Inject = (context) => {
   if (paused.some(Boolean)) context.tell(`process ${machine.id} stands still for ${ms} ms`)
 }
 
-/** A View sleeps until its replica has trimmed its log past where the View stands, and must be caught up by a snapshot. */
+/** Pauses a View until the log is trimmed past its position, so that it needs a snapshot. */
 export const lagView: Inject = (context) => {
   const machine = context.machine()
   const { process } = machine

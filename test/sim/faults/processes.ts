@@ -60,7 +60,7 @@ export const powerCut: Inject = (context) => {
   for (const [index, machine] of machines.entries()) context.startAfter(machine, waits[index] ?? 0)
 }
 
-/** These wait for their Views. If the thread of one ended, its timers would not fire, and the process would never end. */
+/** Processes that wait for their Views to close. Ending a View's thread would stop its timers and hang the process. */
 const closingProcesses = new WeakSet<Process>()
 
 /**
@@ -90,7 +90,7 @@ function end({ world }: FaultContext, machine: Machine, process: Process, ms: nu
   })
 }
 
-/** The thread of a View ends, as a worker does that is terminated; later another attaches. */
+/** Ends the thread of a View, like a terminated worker. Another View attaches later. */
 export const endView: Inject = (context) => {
   const machine = context.machine()
   const ms = context.random.integer(500)

@@ -56,7 +56,7 @@ export class Marks {
 
   stepped(process: Process, input: Input, effects: readonly Effect[]): void {
     const { loaded } = process.replica
-    // While it loads again there is nothing to see.
+    // A replica has no state to inspect while it reloads.
     if (loaded === undefined) return
     const before = this.#standingOf(process)
     const { role } = loaded.zab
@@ -107,7 +107,7 @@ export class Marks {
     for (const watcher of this.#watchers) watcher.finished()
   }
 
-  /** Its first occurrence is reported in the trace. */
+  /** Counts a hit of the mark. The first one appears in the trace. */
   #hit(mark: MarkName): void {
     const times = this.counts.get(mark) ?? 0
     this.counts.set(mark, times + 1)

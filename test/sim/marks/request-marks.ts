@@ -149,7 +149,7 @@ export class RequestMarks extends Watcher {
     if (proposalsBefore > 0 && proposals === proposalsBefore) hit('resubmitted-in-vain')
   }
 
-  /** The living process of a session that has asked for something. */
+  /** Returns the process that sent the session's requests, if it is alive. */
   #ownerOf(session: SessionId): Process | undefined {
     const origin = this.#owners.get(session)
     return origin?.isAlive === true ? origin : undefined

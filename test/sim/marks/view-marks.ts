@@ -27,7 +27,7 @@ export class ViewMarks extends Watcher {
       case 'watching': {
         const { watcher, session, view, path, position } = observation
         this.#watchers.set(watcher, { session, view })
-        // A Sync form leaves its watch right after it has shown the state.
+        // A Sync read sets its watch right after it reads the state.
         const read = this.#lastRead
         const isOfRead = read?.view === view && read.path === path && read.position === position
         if (isOfRead && read.shown?.stat.mzxid === position) hit('watch-at-its-change')
