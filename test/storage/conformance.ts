@@ -140,7 +140,7 @@ export function testConformance(name: string, makeStorages: MakeStorages): void 
     t.deepEqual(zxidsOf(recovered), zxids(1, 1, 8))
   })
 
-  conforms('a snapshot without any znode is a snapshot', (t, next) => {
+  conforms('a snapshot without znodes is valid', (t, next) => {
     const storage = next()
     storage.open()
     storage.write([

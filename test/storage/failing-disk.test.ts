@@ -126,7 +126,7 @@ test('a failed read is not damage: the opening is refused, and a later one succe
   opensWhole(t, directory)
 })
 
-test('apparent damage does not count while the disk cannot return every byte', (t) => {
+test('a database is not declared damaged while reading it gives I/O errors', (t) => {
   const directory = leftBy(t, 'closed')
   const path = join(directory, '1.db')
   const at = 8 * PAGE_BYTES

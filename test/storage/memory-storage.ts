@@ -193,7 +193,7 @@ function trim(contents: Contents, upTo: Zxid): Contents {
   return { ...contents, base: upTo, entries: entries.filter(({ zxid }) => zxid > upTo) }
 }
 
-/** Returns the contents with other batches of an unfinished snapshot, or without that snapshot. */
+/** Returns the contents with the batches of an unfinished snapshot replaced, or with that snapshot removed. */
 function withOpen(
   contents: Contents,
   snapshot: number,

@@ -60,7 +60,7 @@ export interface Actions {
   state(number?: SessionNumber): { readonly state: SessionState; readonly alive: boolean }
   /** Blocks the main thread for this time. */
   block(ms: number): BlockReport
-  /** It does nothing else until there is a file of that name; it makes `<path>.begun` first. */
+  /** Creates `<path>.begun`, then blocks the main thread until `path` exists. */
   blockUntil(path: string): BlockReport
   startWriter(path: string): void
   stopWriter(): WriterReport

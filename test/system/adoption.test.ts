@@ -7,7 +7,7 @@ import { Remote, agreed, ensemble } from './remote.js'
 import { survival } from './survival-run.js'
 import { eventually, pause, temporaryDirectory } from './support.js'
 
-/** As many processes, one after the other, so that the first ones vote. */
+/** Joins the processes one after the other, so that the first ones become the voters. */
 async function joinProcesses(
   t: ExecutionContext,
   dir: string,

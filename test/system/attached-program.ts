@@ -33,7 +33,7 @@ function handlersOf(zk: Session): AttachedActions {
     },
     events: () => Promise.resolve(events),
     states: () => Promise.resolve(states),
-    /** Counts its writes where a thread that stands still can see them. */
+    /** Counts its writes in shared memory, so that a blocked thread can read the count. */
     writeUntil: async (path, counter, count) => {
       const written = new Int32Array(counter)
       while (Atomics.add(written, 0, 1) < count) await zk.setData(path, 'x')
@@ -59,7 +59,7 @@ function handlersOf(zk: Session): AttachedActions {
     },
     close: async () => {
       await zk.close()
-      // Nothing else holds this thread.
+      // Only this port keeps the thread alive.
       parentPort?.unref()
     },
   }

@@ -9,7 +9,7 @@ import { Attached, Blockade } from './attached.js'
 import { Remote } from './remote.js'
 import { codeOf, eventually, temporaryDirectory } from './support.js'
 
-/** Nothing here may be waited for by a timeout of a session. */
+/** A session timeout so long that no test can pass by waiting for an expiry. */
 const LONG = 3_600_000
 
 async function joined(t: ExecutionContext): Promise<Session> {
@@ -18,7 +18,7 @@ async function joined(t: ExecutionContext): Promise<Session> {
   return zk
 }
 
-/** Views and sessions are those of the main thread alone. */
+/** Waits until only the main thread has a View and a session. */
 async function alone({ replica }: Session): Promise<void> {
   await eventually('only the main thread is left', () => {
     return replica.metrics()['views'] === 1 && replica.status().sessions === 1
@@ -49,7 +49,7 @@ test.serial(
 
 for (const how of ['is terminated', 'dies of an error', 'closes its session'] as const) {
   test.serial(
-    `the ephemerals of a worker go when it ${how}, and nothing of it is left`,
+    `the ephemerals, View and session of a worker are removed when it ${how}`,
     async (t) => {
       const zk = await joined(t)
       const worker = await Attached.start(t, zk, { sessionTimeout: LONG })

@@ -8,12 +8,12 @@ export interface AttachedActions {
   create(path: string, data: string, ephemeral: boolean): Promise<string>
   /** Writes, and reads right after each write. */
   writeAndRead(path: string, count: number): Promise<string[]>
-  /** From here on `events` has the data that there is at each event. */
+  /** Sets a watch that records the znode's data at each event. `events` returns the records. */
   watch(path: string): Promise<void>
   events(): Promise<string[]>
   states(): Promise<string[]>
   writeUntil(path: string, counter: SharedArrayBuffer, count: number): Promise<void>
-  /** Whether the session was alive before, and at the first instruction after. `Blockade` says until when. */
+  /** Blocks until the `Blockade` ends. Returns whether the session was alive right before and right after. */
   block(control: SharedArrayBuffer): Promise<boolean[]>
   serve(): Promise<number>
   status(): Promise<{ ownSessions: number; watches: number; id: number }>
@@ -30,7 +30,7 @@ export interface AttachedCall {
 interface Reply {
   readonly number: number
   readonly value?: unknown
-  /** Of the error. */
+  /** The error code, if the call failed. */
   readonly code?: string
 }
 
@@ -69,7 +69,7 @@ export class Blockade {
 
 export class Attached {
   readonly worker: Worker
-  /** With the exit code. */
+  /** Resolves with the exit code. */
   readonly ended: Promise<number>
   readonly errors: unknown[] = []
   readonly #waiting = new Map<number, Waiting>()

@@ -16,7 +16,7 @@ async function machines(t: ExecutionContext, secret?: string): Promise<JoinOptio
   })
 }
 
-/** The voters that a process's own replica and the replicas that it hosts are. */
+/** Returns the ids of the voters that a process runs: its own replica and the adopted ones. */
 async function votesOf(remote: Remote): Promise<number[]> {
   const { id, voter, adopted } = await remote.call('status')
   return voter ? [id, ...adopted] : [...adopted]
@@ -52,12 +52,12 @@ test.serial(
 )
 
 test.serial(
-  'a killed member is hosted by the process beside it, until a new one comes',
+  'another process on the same machine hosts a killed member until a new process starts',
   async (t) => {
     const options = await machines(t, 'secret')
     const members = await Promise.all(options.map((each) => Remote.join(t, each)))
     const beside = await Promise.all(options.slice(0, 2).map((each) => Remote.join(t, each)))
-    // Two of three: without those beside them nothing is decided any more.
+    // Two of three voters die, so a quorum needs the other processes on their machines.
     await Promise.all(members.slice(0, 2).map((member) => member.kill()))
     await beside[0]!.call('create', '/after', '')
     for (const [index, process] of beside.entries()) {

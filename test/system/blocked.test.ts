@@ -5,13 +5,13 @@ import ava from 'ava'
 import { ensemble, sorted } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
-/** No process counts as dead because the machine stands still. */
+/** No process may count as dead because the machine stalls. */
 const PATIENT = { internals: { timing: { silenceMs: 30_000 } }, timeout: 60_000 }
 
-/** The longest time, ms, for which this process did not run although it wanted to. `end` returns it. */
+/** Measures the longest stall of this process, in ms. `end` returns it. */
 function watchTheMachine(): { readonly end: () => number } {
   let last = performance.now()
   let longest = 0

@@ -4,7 +4,7 @@ import { listed } from './listed.js'
 import { agreed, ensemble, Remote, sorted } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
 /** So small that a few hundred writes trim the log. */
@@ -19,7 +19,7 @@ test('a follower that was down while the log was trimmed catches up by a snapsho
   await down!.kill()
 
   await leader.call('setMany', '/a', 2000, 200)
-  // A replica reports now and then, so not at once.
+  // A replica reports its metrics periodically, so they lag.
   await eventually('the leader has trimmed its log behind a snapshot', async () => {
     return ((await leader.call('metrics'))['snapshotsTaken'] ?? 0) > 0
   })

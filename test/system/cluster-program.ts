@@ -5,14 +5,14 @@ import { join as joinPath } from 'node:path'
 import { join } from 'vivarium'
 
 const WORKERS = 3
-/** Only against hanging. */
+/** This timeout only guards against a hang. */
 const PATIENCE_MS = 30_000
 
 const [dir = ''] = process.argv.slice(2)
 /** One file for each worker that has written: a primary that is blocked can see them. */
 const notes = joinPath(dir, 'notes')
 
-/** Does nothing else until all workers have written. */
+/** Blocks until all workers have written. */
 function blockUntilWritten(): boolean {
   const still = new Int32Array(new SharedArrayBuffer(4))
   const end = performance.now() + PATIENCE_MS
@@ -42,7 +42,7 @@ async function work(): Promise<void> {
   }
 }
 
-/** Orders the next thing once all have said that the last is done. */
+/** Sends the next command once all workers have finished the previous one. */
 function lead(): void {
   mkdirSync(notes)
   const workers = Array.from({ length: WORKERS }, () => cluster.fork())

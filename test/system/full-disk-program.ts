@@ -22,13 +22,13 @@ export type Scenario = 'alone' | 'shared' | 'one of three'
 export interface Telling {
   /** The id of its session at first, and now. */
   readonly sessions: readonly [number, number]
-  /** Each that the session was in, in order. */
+  /** The states of the session, in order. */
   readonly states: readonly string[]
   readonly attempts: readonly number[]
   /** Data of each write that resolved, by its path. */
   readonly resolved: Readonly<Record<string, string>>
   readonly rejected: readonly string[]
-  /** It writes no more. */
+  /** True once the replica has stopped writing. */
   readonly isStopped: boolean
   /** Data of each znode that is there at the end, by its path. */
   readonly there: Readonly<Record<string, string>>
@@ -36,7 +36,7 @@ export interface Telling {
 
 const FULL_MS = 3000
 const FEW = 5
-/** A session must outlive a machine that stands still. */
+/** A session must survive a stall of the machine. */
 const SESSION_MS = 60_000
 const HANG_MS = 120_000
 const PADDING = ' '.repeat(3000)
@@ -51,7 +51,7 @@ async function runMember(options: JoinOptions): Promise<void> {
   const resolved: Record<string, string> = {}
   const rejected: string[] = []
   const there: Record<string, string> = {}
-  // The first order stops it, the second lets it look and end: then no other writes any more.
+  // The first message stops the writes. The second comes when all have stopped: read the znodes and exit.
   let orders = 0
   process.on('message', () => (orders += 1))
   zk.on('state', (state) => states.push(state))
@@ -125,7 +125,7 @@ class Member {
     return Object.keys(this.told?.resolved ?? {}).length
   }
 
-  /** The first is to stop, the second to end. */
+  /** The first call stops the member's writes, and the second ends its process. */
   order(): void {
     this.#child.send('')
   }
@@ -137,7 +137,7 @@ class Member {
   }
 }
 
-/** Each some more than so far. */
+/** Waits until each member has completed a few more writes. */
 async function haveWritten(members: readonly Member[]): Promise<void> {
   const before = members.map(({ written }) => written)
   const isDone = (): boolean => {
@@ -146,7 +146,7 @@ async function haveWritten(members: readonly Member[]): Promise<void> {
   await eventually('all write', isDone, HANG_MS)
 }
 
-/** Keeps it full, also when other processes free space. */
+/** Keeps the disk full, even if other processes free space. */
 async function fill(file: string): Promise<void> {
   const descriptor = openSync(file, 'a')
   const end = performance.now() + FULL_MS

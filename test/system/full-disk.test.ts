@@ -6,7 +6,7 @@ import type { ExecutionContext } from 'ava'
 import type { Scenario, Telling } from './full-disk-program.js'
 import { programPath, temporaryDirectory } from './support.js'
 
-/** A guard against hanging, not a measure. */
+/** This timeout only guards against a hang. */
 const HANG_MS = 240_000
 /** Mounts a small file system on its argument, in a namespace of its own. */
 const MOUNT = ['-Urm', '--propagation', 'private', 'sh', '-c']
@@ -40,7 +40,7 @@ for (const scenario of ['alone', 'shared', 'one of three'] as const) {
   )
 }
 
-/** The command, in a file system of its own at `directory`. */
+/** Wraps the command so that it runs with a private file system at `directory`. */
 function within(directory: string, command: readonly string[]): string[] {
   return [...MOUNT, SCRIPT, 'sh', directory, ...command]
 }

@@ -22,7 +22,7 @@ function say(line: string): void {
 /** The codes with which an overloaded, closing or closed replica may refuse a write. */
 const REFUSALS = new Set(['OVERLOADED', 'OUTCOME_UNKNOWN', 'SESSION_CLOSED'])
 
-/** Does not stop, and does not wait. */
+/** Writes forever, without waiting for responses. */
 function writeHeavily(zk: Session): void {
   const burst = (): void => {
     for (let index = 0; index < 200; index += 1) {
@@ -48,7 +48,7 @@ async function opened(): Promise<Session> {
 }
 
 const programs: Readonly<Record<string, () => Promise<void>>> = {
-  /** Closes, again and again, and ends by itself. */
+  /** Calls `close` several times. The process must then exit by itself. */
   close: async () => {
     const zk = await opened()
     const first = zk.close()
@@ -59,7 +59,7 @@ const programs: Readonly<Record<string, () => Promise<void>>> = {
     await sleep(20)
     say(`resources: ${resources()}`)
     say(zk.state)
-    // The same process may come again.
+    // The same process can join again.
     const again = await join({ dir, size: 1 })
     await again.close()
     say('closed')
@@ -131,7 +131,7 @@ const programs: Readonly<Record<string, () => Promise<void>>> = {
     say('open')
   },
 
-  /** A join that can never form, given up. */
+  /** Aborts a join whose ensemble can never form. */
   abort: async () => {
     const reason = new Error('given up')
     const giving = new AbortController()

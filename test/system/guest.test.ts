@@ -1,4 +1,4 @@
-/** A good guest: the library leaves the process to its owner, at its end above all (P10). */
+/** The library does not interfere with the application's process, especially with its exit (P10). */
 import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
@@ -49,7 +49,7 @@ test.serial('an import starts nothing: no thread, no socket, no addon, no listen
   t.is(ended.code, 0)
 })
 
-/** The same end again and again, at another moment each time, in the same directory. */
+/** Runs an exit scenario several times in the same directory, each time with different timing. */
 async function repeat(
   t: ExecutionContext,
   what: string,
@@ -73,12 +73,15 @@ for (const what of ['exit', 'exit-writing', 'exit-opening', 'exit-closing']) {
 }
 
 for (const what of ['uncaught', 'uncaught-writing']) {
-  test.serial(`an uncaught exception ends as it does without a replica: ${what}`, async (t) => {
-    await repeat(t, what, ({ code, stderr }) => {
-      t.is(code, 1)
-      t.regex(stderr, /Error: of the application/)
-    })
-  })
+  test.serial(
+    `an uncaught exception ends the process as it would without a replica: ${what}`,
+    async (t) => {
+      await repeat(t, what, ({ code, stderr }) => {
+        t.is(code, 1)
+        t.regex(stderr, /Error: of the application/)
+      })
+    },
+  )
 }
 
 test.serial(

@@ -21,7 +21,7 @@ function databaseFilesIn(dir: string): string[] {
   return readdirSync(dir).filter((name) => name.includes('.db'))
 }
 
-/** Differs after each change. */
+/** Returns a fingerprint of the directory that changes whenever a file does. */
 function stateOf(dir: string): string {
   const files = readdirSync(dir).map((name) => {
     const { size, mtimeMs } = statSync(path(dir, name))
@@ -89,7 +89,7 @@ test.serial(
       const states = await Promise.all(VOTERS.map((id) => recoverState(each, id)))
       return states.every(({ tree }) => tree.digest === digest)
     }
-    // When the mark is gone, only its removal has to reach the disk.
+    // The last step only syncs the removal of the marker, so the restore is already complete.
     t.true(await isComplete(copies.pop()!))
     let incomplete = 0
     for (const killed of copies) {
@@ -124,7 +124,7 @@ test.serial('a second attempt with fewer voters leaves nothing of the first', as
       cpSync(place, killed, { recursive: true })
   }
   await stepwise(copy, () => restore(file, place, { voterIds: VOTERS }))
-  // Also a member that knows the others by a list.
+  // A member that is configured with `peers` is refused too.
   const listen = `unix:${path(dir, 'socket')}`
   await t.throwsAsync(join({ dir: killed, id: 1, listen, peers: { 1: listen } }), REFUSAL)
   await restore(file, killed, { voterIds: [1] })

@@ -21,9 +21,9 @@ export interface LargeReport {
   readonly longestGapMs: number
   readonly databaseMib: number
   readonly recoverMs: number
-  /** Of the main thread alone, garbage collected, beyond an empty replica's. */
+  /** Memory of the main thread after garbage collection, minus that of an empty replica. */
   readonly viewBytesPerZnode: number
-  /** Of the whole process, both threads, as the system counts it after a recovery. */
+  /** Resident memory of the whole process (both threads) after a recovery. */
   readonly residentBytesPerZnode: number
   readonly digest: number
 }
@@ -90,7 +90,7 @@ async function writeDuringSnapshot(
   await eventually(
     'a snapshot is taken',
     async () => {
-      // Bytes of log are what asks for a snapshot.
+      // The size of the log triggers a snapshot.
       await remote.call('setMany', '/0', 200, 10_000)
       return (await taken()) > before
     },
@@ -100,7 +100,7 @@ async function writeDuringSnapshot(
   return { writesDuringSnapshot: writes, longestGapMs: Math.round(longestGapMs) }
 }
 
-/** The session of the killed process is closed by its successor's arrival, which has a digest of its own. */
+/** Checks the recovered tree. Its digest differs, because the restart closes the session of the killed process. */
 async function expectSame(
   back: Remote,
   znodes: number,

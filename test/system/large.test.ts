@@ -1,4 +1,4 @@
-/** A tenth of it; `node dist/test/system/large.js` measures 500,000 znodes. */
+/** Uses 50,000 znodes; `node dist/test/system/large.js` measures 500,000. */
 import test from 'ava'
 import { large } from './large-run.js'
 

@@ -1,4 +1,4 @@
-/** Members come and go in real processes' files and sockets. */
+/** Membership changes with real processes, files and sockets. */
 import { join as joinPath } from 'node:path'
 import test from 'ava'
 import { join } from '../../lib/index.js'
@@ -43,7 +43,7 @@ test('the ensemble of one directory becomes one of three members, and back, with
     [1, 2, 3].map((id) => [id, addressOf(id)]),
   )
   await third.create('/between', 'b')
-  // A member that was away knows its place, though its options do not.
+  // A restarted member remembers that it is a voter, although its options do not say so.
   await third.close()
   const back = await begin(own(3))
   await eventually('it votes', () => back.replica.status().role !== 'observing')
@@ -90,7 +90,7 @@ test('a member that was away during a change can start with the new list, and a 
   for (const remote of back) t.deepEqual((await remote.call('status')).voters, [1, 2, 3, 4])
 })
 
-test('a new database counts by the voters of the ensemble, not by those of its options', async (t) => {
+test('a new database takes the list of voters from the ensemble, not from its options', async (t) => {
   const root = temporaryDirectory(t)
   const [first] = await Promise.all([1, 2, 3].map((id) => Remote.join(t, listed(root, id))))
   const peers = Object.fromEntries([1, 2, 3, 4].map((id) => [id, `unix:${root}/${id}.sock`]))
@@ -152,7 +152,7 @@ test('three processes of one machine become three machines with two processes ea
   await write(together[2]!)
   await closeAll(together)
 
-  // From here on nothing stops.
+  // From here on the ensemble has no downtime.
   const peers = { 1: addressOf(1) }
   const begin = (id: number): Promise<Remote> =>
     Remote.join(t, {

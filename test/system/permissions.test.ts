@@ -14,13 +14,13 @@ const test = ava.serial
 
 const TEAM = 20_000
 
-/** A process of that user, who is in the team. */
+/** Returns the options that run a process as that user, with the group `TEAM`. */
 function as(user: number): RemoteOptions {
   const ids = ['--reuid', `${user}`, '--regid', `${user}`, '--groups', `${TEAM}`]
   return { wrapper: ['setpriv', ...ids] }
 }
 
-/** Only root can be other users, and they must be able to read this program. */
+/** Only root can switch to other users, and they must be able to read this program. */
 function canBeOthers(t: ExecutionContext): boolean {
   const [command = '', ...args] = as(20_001).wrapper ?? []
   const reads = spawnSync(command, [...args, 'cat', programPath('remote-program.js')])
@@ -89,7 +89,7 @@ test('a volume that a group may write to works for each user of the group, also 
   }
 })
 
-test('a missing permission is named with the owner, the mode and the needed right', async (t) => {
+test('a permission error names the owner, the mode and the required access', async (t) => {
   if (!canBeOthers(t)) return
   const base = temporaryDirectory(t)
   chmodSync(base, 0o755)
@@ -122,7 +122,7 @@ test('a missing permission is named with the owner, the mode and the needed righ
   t.is(await remote.close(), 0)
 })
 
-test('a read-only file system is called by its name', async (t) => {
+test('the error for a read-only file system says that it is read-only', async (t) => {
   const dir = temporaryDirectory(t)
   const mount = `mount --bind ${dir} ${dir} && mount -o remount,bind,ro ${dir}`
   const wrapper = ['unshare', '-Urm', 'sh', '-c', `${mount} && exec "$0" "$@"`]

@@ -145,7 +145,7 @@ test.serial(
   },
 )
 
-test('a backup has the voters of its moment, and the ensemble made of it the ones that it is given', async (t) => {
+test('a backup records the current voters, and a restore uses the voters that it is given', async (t) => {
   const ground = place(t)
   const [first] = await grown(t, ground)
   const file = joinPath(ground.dir, 'backup')
@@ -165,7 +165,7 @@ function damage(dir: string, id: number): void {
   database.close()
 }
 
-test('a damaged member that began alone is refilled by those that were added', async (t) => {
+test('a founding member with a damaged database is refilled by the members that were added later', async (t) => {
   const ground = place(t)
   const [first] = await grown(t, ground)
   await first!.close()
@@ -176,7 +176,7 @@ test('a damaged member that began alone is refilled by those that were added', a
   t.is(again.getDataSync('/kept', { encoding: 'utf8' }).data, 'it is')
 })
 
-test('the damaged database of a member that was left alone is refused and not changed', async (t) => {
+test('the damaged database of the last remaining voter is refused and not changed', async (t) => {
   const ground = place(t)
   const [first, second] = await grown(t, ground)
   await first!.close()

@@ -16,10 +16,10 @@ import { listed } from './listed.js'
 import { Remote, RemoteError, ensemble } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
-/** Code and words of the refusal; the process that was refused must end by itself. */
+/** Returns the code and message of the error from `join`. The refused process must exit by itself. */
 async function refusalOf(t: ExecutionContext, options: JoinOptions): Promise<string> {
   const remote = Remote.start(t)
   const error = await t.throwsAsync(remote.join(options), { instanceOf: RemoteError })
@@ -36,7 +36,7 @@ async function filled(t: ExecutionContext, size = 1): Promise<string> {
   return dir
 }
 
-/** Which slot one more process gets; it leaves at once. */
+/** Joins one more process, closes it, and returns the slot that it got. */
 async function slotOfNext(t: ExecutionContext, dir: string): Promise<number> {
   const next = await Remote.join(t, { dir })
   t.is(await next.close(), 0)

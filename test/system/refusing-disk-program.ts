@@ -49,7 +49,7 @@ async function runThread(port: MessagePort): Promise<void> {
 
 let isStopped = false
 
-/** One after the other, until it is stopped or the session has ended. How many were rejected. */
+/** Writes sequentially until it is stopped or the session ends. Returns the number of rejected writes. */
 async function write(zk: Session, written: () => void): Promise<number> {
   let rejected = 0
   while (!isStopped && (zk.state === 'connected' || zk.state === 'suspended')) {

@@ -10,7 +10,7 @@ import type { Reaction } from './refusing-disk-program.js'
 import { join } from '../../lib/index.js'
 import { sqliteIn } from '../storage/support.js'
 
-/** A guard against hanging, not a measure. */
+/** This timeout only guards against a hang. */
 const HANG_MS = 120_000
 
 function start(t: ExecutionContext, dir: string, size: number, reaction: Reaction): Child {
@@ -19,7 +19,7 @@ function start(t: ExecutionContext, dir: string, size: number, reaction: Reactio
   return Child.start(t, program, [dir, String(size), reaction])
 }
 
-/** Whether files of that process may grow: a disk that is full for it alone. False where no such limit can be set. */
+/** Sets the file size limit of one process; 0 simulates a full disk. Returns false if no limit can be set. */
 function allow(t: ExecutionContext, { process }: Child | Remote, bytes: 0 | 'unlimited'): boolean {
   const limit = ['--pid', String(process.pid), `--fsize=${bytes}:unlimited`]
   if (spawnSync('prlimit', limit).status === 0) return true
@@ -62,7 +62,7 @@ for (const [reaction, expected] of [
   ['closes', 0],
   ['exits', 3],
 ] as const) {
-  test(`nothing is left of a process that ${reaction} while its disk refuses`, async (t) => {
+  test(`a process that ${reaction} while its disk fails ends and releases its directory`, async (t) => {
     const dir = temporaryDirectory(t)
     const child = start(t, dir, 1, reaction)
     await child.said('ready', HANG_MS)

@@ -42,7 +42,7 @@ function adopt(session: Session): SessionNumber {
   return number
 }
 
-/** One write after the other, each waited for, and the longest time between two of them. */
+/** Writes sequentially, and records the longest gap between two writes. */
 async function write(path: string): Promise<void> {
   let last = performance.now()
   while (writer.isRunning) {
@@ -54,7 +54,7 @@ async function write(path: string): Promise<void> {
   }
 }
 
-/** Runs it, and looks at the session right before and right after. */
+/** Calls `run`, and reports whether the session was alive right before and right after. */
 function blocked(run: () => void): BlockReport {
   const session = sessionOf()
   const aliveBefore = session.alive
@@ -63,7 +63,7 @@ function blocked(run: () => void): BlockReport {
   return { aliveBefore, aliveAfter, stateAfter: session.state }
 }
 
-/** This thread stands still, and leaves the processor to others. */
+/** Blocks this thread without using the CPU. */
 function standStill(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 }

@@ -85,7 +85,7 @@ export class Remote {
     })
   }
 
-  /** Of its replica; 0 before it has joined. */
+  /** The id of its replica; 0 before it has joined. */
   get id(): number {
     return this.#id
   }
@@ -187,7 +187,7 @@ export async function sorted(remotes: readonly Remote[]): Promise<[Remote, ...Re
   }
 }
 
-/** Waits until all have applied the same, and gives it. */
+/** Waits until all replicas have the same zxid and digest, and returns both. */
 export async function agreed(
   remotes: readonly Remote[],
 ): Promise<{ readonly lastZxid: number; readonly digest: number }> {

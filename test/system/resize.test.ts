@@ -40,14 +40,14 @@ test.serial('1, 3, 5 and again 1 voters: writes and all sessions go on', async (
 })
 
 test.serial(
-  'a single process can ask for three voters, and later processes take theirs',
+  'a single process can grow the size to three, and later processes take over the new voters',
   async (t) => {
     const dir = temporaryDirectory(t)
     const first = await Remote.join(t, { dir })
     await first.call('create', '/kept', 'kept')
     await first.call('reconfigure', { size: 3 })
     t.deepEqual((await first.call('status')).adopted, [2, 3])
-    // One still has the former option.
+    // One process still starts with the former `size`.
     const others = [await Remote.join(t, { dir, size: 3 }), await Remote.join(t, { dir })]
     t.deepEqual(new Set(others.map(({ id }) => id)), new Set([2, 3]))
     await eventually('it is told', () => {
@@ -96,12 +96,15 @@ test.serial('other changes of a shared directory are refused', async (t) => {
   t.deepEqual((await first!.call('status')).voters, [1, 2, 3])
 })
 
-test.serial('a change of the size goes on when another one of its process ends', async (t) => {
-  const zk = await join({ dir: temporaryDirectory(t) })
-  t.teardown(() => zk.close())
-  const [grown] = await Promise.all([2, 1].map((size) => zk.replica.reconfigure({ size })))
-  t.is(grown?.length, 2)
-})
+test.serial(
+  'a resize completes even if a concurrent resize in the same process ends first',
+  async (t) => {
+    const zk = await join({ dir: temporaryDirectory(t) })
+    t.teardown(() => zk.close())
+    const [grown] = await Promise.all([2, 1].map((size) => zk.replica.reconfigure({ size })))
+    t.is(grown?.length, 2)
+  },
+)
 
 test.serial('a restored directory refuses a wrong size, and then opens with its own', async (t) => {
   const root = temporaryDirectory(t)

@@ -11,7 +11,7 @@ import { listed } from './listed.js'
 import { Remote, agreed, ensemble, sorted } from './remote.js'
 import { eventually, pause, temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
 function flipBit(path: string, offset: number): void {

@@ -10,7 +10,7 @@ import { Child, rootPath, temporaryDirectory } from './support.js'
 
 const run = promisify(execFile)
 
-/** The newest that still run on Node 20. */
+/** The newest versions that still run on Node 20. */
 const VITEST = '4.1.12'
 const JEST = '30.5.2'
 
@@ -94,7 +94,7 @@ async function check(
   env: Readonly<Record<string, string>> = {},
 ): Promise<void> {
   const path = join(dir, 'node_modules', runner)
-  // Of their own each test has five seconds.
+  // The runners' default timeout is five seconds per test.
   const patience = `--testTimeout=${MINUTES}`
   const child = Child.start(t, path, [...args, patience], { cwd: dir, env })
   const { code, stdout, stderr } = await child.end(2 * MINUTES)

@@ -8,7 +8,7 @@ import { listed } from './listed.js'
 import { Remote, RemoteError, agreed, ensemble, sorted } from './remote.js'
 import { eventually, pause, temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
 async function codeOf(promise: Promise<unknown>): Promise<string> {
@@ -33,7 +33,7 @@ test('sessions of one replica end independently, and all end with the first', as
   const [remote, , other] = await sorted(remotes)
   const second = await remote.call('openSession', 60_000)
   const third = await remote.call('openSession', 5000)
-  // One of so short a time may be over at any moment.
+  // A session with such a short timeout may expire at any moment.
   const brief = await remote.call('openSession', 1)
   t.deepEqual([second.timeout, third.timeout, brief.timeout], [60_000, 5000, 500])
   t.is(new Set([second.session, third.session, brief.session]).size, 3)
@@ -55,7 +55,7 @@ test('sessions of one replica end independently, and all end with the first', as
   t.is(await remote.release(), 0)
 })
 
-test('without a quorum a session is suspended, answers from memory and lets writes wait, until there is one again', async (t) => {
+test('until the quorum returns, a session is suspended, serves reads from memory and queues writes', async (t) => {
   const dir = temporaryDirectory(t)
   const remotes = await threeListed(t, dir)
   const [leader, first, second] = await sorted(remotes)

@@ -23,7 +23,7 @@ import { Remote, agreed } from './remote.js'
 import type { RemoteOptions } from './remote.js'
 import { temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
 /** Runs a command in a mount namespace of its own, after these mounts. They stand for a container. */
@@ -46,7 +46,7 @@ function made(...parts: readonly string[]): string {
   return path
 }
 
-/** Shows that all of them are one ensemble; then they end. */
+/** Checks that the processes form one ensemble, then ends them. */
 async function expectOne(t: ExecutionContext, remotes: readonly Remote[]): Promise<void> {
   await remotes[0]!.call('create', '/shared', '')
   await agreed(remotes)
@@ -98,7 +98,7 @@ test('a copy is a separate ensemble, also if the original runs', async (t) => {
   const copy = await open('copy')
   const original = await open('original')
   await original.create('/original', '')
-  // With its sockets.
+  // The copy includes the socket files.
   t.is(spawnSync('cp', ['-r', join(base, 'original'), join(base, 'live-copy')]).status, 0)
   const liveCopy = await open('live-copy')
   await liveCopy.create('/copy', '')
@@ -122,7 +122,7 @@ test('containers that share a volume form one ensemble, under any path, each wit
   await expectOne(t, remotes)
 })
 
-test('processes without /proc find each other and those with it', async (t) => {
+test('processes with and without /proc find each other', async (t) => {
   if (!canUnshare(t)) return
   const base = temporaryDirectory(t)
   const env = { TMPDIR: made(base, 'tmp') }
@@ -146,7 +146,7 @@ test('new processes join those of an earlier release in the temporary directory'
   )
   mkdirSync(sockets)
   writeFileSync(join(dir, 'ensemble.json'), JSON.stringify({ version: 1, size: 1, sockets }))
-  // Stands for such a process.
+  // This lock simulates a running process of the earlier release.
   const lock = new SlotLock(join(dir, '9.lock'))
   lock.acquire()
   t.teardown(() => lock.release())

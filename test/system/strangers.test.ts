@@ -16,7 +16,7 @@ import { Remote, RemoteError, agreed, ensemble, sorted } from './remote.js'
 import type { RemoteOptions } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
 
-/** One at a time: each is several processes. */
+/** The tests run serially, because each starts several processes. */
 const test = ava.serial
 
 /**

@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ExecutionContext } from 'ava'
 
-/** Only against hanging: on a busy machine a process takes seconds to start. */
+/** This timeout only guards against a hang: on a busy machine a process takes seconds to start. */
 const GUARD_MS: number = 45_000
 
-/** What registers a piece of cleaning up: a test, or a program that runs the same without AVA. */
+/** Registers teardown functions: a test, or a program that runs the same code without AVA. */
 export type Scope = Pick<ExecutionContext, 'teardown'>
 
 /** A directory of the test's own, removed when it ends. */
@@ -153,7 +153,7 @@ export class Child {
     return this.#isEnded
   }
 
-  /** Resolves once it has said that line. */
+  /** Resolves once the process has printed that line. */
   async said(line: string, timeoutMs: number = GUARD_MS): Promise<void> {
     await eventually(
       `a child says ${line}; it said ${this.#stdout} ${this.#stderr}`,
@@ -167,7 +167,7 @@ export class Child {
     )
   }
 
-  /** Its end, which must come by itself within that time. */
+  /** Waits for the process to exit by itself. Fails after `timeoutMs`. */
   async end(timeoutMs: number = GUARD_MS): Promise<Ended> {
     const pid = this.process.pid ?? 0
     await eventually(

@@ -9,7 +9,7 @@ import type { Scope } from './support.js'
 export interface Blow {
   /** Replicas that were killed. */
   readonly killed: readonly number[]
-  /** Longest time between two writes that the luckiest, and the unluckiest, of the others had to wait, ms. */
+  /** Each survivor measures its longest gap between two writes. These are the minimum and the maximum, in ms. */
   readonly shortestGapMs: number
   readonly longestGapMs: number
 }
@@ -21,7 +21,7 @@ export interface SurvivalReport {
   readonly digest: number
 }
 
-/** The processes whose end removes a vote, by the voter that each hosts. */
+/** Returns the process that hosts each voter, by voter id. */
 async function hostsOf(remotes: readonly Remote[], size: number): Promise<Map<number, Remote>> {
   const hosts = new Map<number, Remote>()
   await eventually('somebody hosts a quorum of the voters', async () => {
@@ -82,7 +82,7 @@ class Survival {
     await Promise.all(this.#remotes.map((remote) => remote.call('create', pathOf(remote), '')))
   }
 
-  /** Every write that was resolved is there, and all hold the same. */
+  /** Checks that no resolved write is lost and that all replicas are equal. */
   async finish(): Promise<SurvivalReport> {
     const { digest } = await agreed(this.#remotes)
     let writes = 0
@@ -104,9 +104,9 @@ function pathOf({ id }: Remote): string {
 export interface SurvivalOptions {
   readonly workers: number
   readonly size: number
-  /** How often the process that hosts a voter is killed by itself, each time another voter's. */
+  /** The number of rounds that kill a single process, each time the host of another voter. */
   readonly single: number
-  /** Then all that host voters, at the same moment. */
+  /** Whether a last round kills the hosts of all voters at once. */
   readonly whole: boolean
   readonly tell?: (blow: Blow) => void
 }

@@ -15,7 +15,7 @@ import type { Scope } from './support.js'
 const SIZE = 3
 /** Far less than the timeout of their sessions. */
 const DEATH_MS_MAX = 20_000
-/** However slow the machine is. */
+/** The minimum number of kills, however slow the machine is. */
 const KILLS_MIN = 6
 
 interface WorkerStatus {
@@ -72,7 +72,7 @@ class Worker {
     this.#child.kill('SIGSTOP')
   }
 
-  /** Only a kill of ours may end it. */
+  /** The process must not end unless the test kills it. */
   check(): void {
     if (this.end === undefined) return
     const { code, signal } = this.end
@@ -96,7 +96,7 @@ export interface TortureReport {
   readonly incarnations: number
   readonly epoch: number
   readonly digest: number
-  /** Of the processes that were alive at the end. */
+  /** The counters of the processes that were alive at the end. */
   readonly counters: Readonly<Record<string, number>>
 }
 
@@ -140,7 +140,7 @@ class Torture {
     this.#rounds += 1
     if (leader !== undefined && this.#rounds % 4 === 2) await this.#isolate(leader)
     else await this.#strike()
-    // Now and then the next blow falls on those that are not up yet.
+    // Sometimes the next kill hits processes that are still starting.
     if (this.#random.integer(3) > 0) {
       await this.until('all serve', ({ status }) => status !== undefined, 60_000)
     }
@@ -277,13 +277,13 @@ function expectSame(dumps: readonly Dump[]): void {
   if (new Set(contents).size !== 1) throw new Error('the replicas hold different things')
 }
 
-/** Every answer that was given is true of the state at the end, and nothing was applied twice. */
+/** Checks that the final state agrees with every response, and that no write was applied twice. */
 function compare(
   notes: readonly string[],
   { log, counters }: Dump,
 ): Pick<TortureReport, 'resolved' | 'created' | 'incarnations'> {
   const names = new Set(log)
-  // Without the sequence number a name is one write.
+  // A name without its sequence number identifies one write.
   const writes = new Set(log.map((name) => name.slice(0, name.lastIndexOf('-'))))
   if (writes.size !== log.length) throw new Error('a create was applied twice')
   const versions = new Map(counters.map(([name, version, data]) => [name, { version, data }]))

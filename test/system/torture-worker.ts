@@ -42,7 +42,7 @@ function track(write: Promise<void>): void {
   )
 }
 
-/** Applied twice, it would leave two znodes of one name but for their sequence numbers. */
+/** If this write were applied twice, two znodes would differ only in their sequence numbers. */
 async function create(zk: Session, number: number): Promise<void> {
   const path = await zk.create(`/log/${own}-${number}-`, String(number), { sequential: true })
   note('created', path)

@@ -7,7 +7,7 @@ import { listed } from './listed.js'
 import { Remote, agreed, sorted } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
 
-/** Of a member that is down: one bit of the last data in its log. */
+/** Flips one bit of the last data in the log of a stopped member. */
 function garbleLog(dir: string, id: number): void {
   const path = join(dir, String(id), `${id}`)
   const identity = { replicaId: id, voterIds: [1, 2, 3] }

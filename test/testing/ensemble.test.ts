@@ -65,7 +65,7 @@ test('observers do not count for a majority', async (t) => {
   await four.create('/a')
 })
 
-test('the replica behind a session is as in production', async (t) => {
+test('the replica of a session offers status, metrics, events and more sessions, as in production', async (t) => {
   const three = await world(t)
   const { replica } = await three.join(2)
   const status = replica.status()
@@ -301,7 +301,7 @@ test('a session also expires if its process cannot be reached', async (t) => {
   t.pass()
 })
 
-test('after a block, the first code of a main thread sees lost sessions, before any event is delivered', async (t) => {
+test('a main thread sees a lost session as soon as it is unblocked, before any event is delivered', async (t) => {
   const three = await world(t)
   const [one, two] = [await three.join(1), await three.join(2)]
   const states: SessionState[] = []
@@ -422,7 +422,7 @@ test('an invalid argument is refused with an error that names it', async (t) => 
   t.true(zk.alive)
 })
 
-test('if a condition does not hold in time, the error contains the seed; if it throws, the error is its own', async (t) => {
+test('`until` names the seed when it times out, and rethrows an error from its condition', async (t) => {
   const three = await world(t)
   const start = three.now
   const error = await errorOf(three.until(() => false, { timeout: 1000 }))

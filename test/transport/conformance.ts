@@ -101,7 +101,7 @@ export function conformance(name: string, prepare: () => Promise<Ensemble>): voi
 type Check = (title: string, body: (t: ExecutionContext, bench: Bench) => Promise<void>) => void
 
 function checkLinks(check: Check): void {
-  check('both ends see one link come up, with what the other is', async (t, bench) => {
+  check('both ends see one link come up, with the identity of the peer', async (t, bench) => {
     const one = await bench.start(1)
     const two = await bench.start(2)
     t.deepEqual((await one.host.linkTo(2)).peer, memberOf(2))
@@ -158,7 +158,7 @@ function checkLinks(check: Check): void {
     await exchange(one, again)
   })
 
-  check('what a member says of itself is asked anew for each link', async (t, bench) => {
+  check('a member’s identity is read again for each link', async (t, bench) => {
     let clusterId = ''
     const one = await bench.start(1)
     const two = await bench.start(2, { identity: () => memberOf(2, { clusterId }) })

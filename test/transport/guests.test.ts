@@ -85,34 +85,34 @@ scene('a guest that has left is not dialled again, and nothing stays open', asyn
   }
 })
 
-scene('the dial to a guest that gives up its handshake ends with it', async (given) => {
-  const { t, guest } = given
-  const before = await openResources()
-  const own = guest.open()
-  own.write(guest.hello())
-  const theirs = await guest.accept()
-  await theirs.message('hello')
-  own.socket.destroy()
-  await theirs.ended
-  t.deepEqual(await openResources(), before)
-})
-
 scene(
-  'a guest that cannot be dialled is dialled once for each time that it asks',
+  'the connection back to a guest is closed when the guest aborts its handshake',
   async (given) => {
-    const { t, host, guest } = given
+    const { t, guest } = given
     const before = await openResources()
-    const address = `${guest.member.address}-nobody`
     const own = guest.open()
-    own.write(guest.hello({ member: { ...guest.member, address } }))
-    await own.ended
+    own.write(guest.hello())
+    const theirs = await guest.accept()
+    await theirs.message('hello')
+    own.socket.destroy()
+    await theirs.ended
     t.deepEqual(await openResources(), before)
-    t.deepEqual(host.refusals, [])
   },
 )
 
+scene('an unreachable guest is dialled only once per hello', async (given) => {
+  const { t, host, guest } = given
+  const before = await openResources()
+  const address = `${guest.member.address}-nobody`
+  const own = guest.open()
+  own.write(guest.hello({ member: { ...guest.member, address } }))
+  await own.ended
+  t.deepEqual(await openResources(), before)
+  t.deepEqual(host.refusals, [])
+})
+
 scene(
-  'of two processes with the same guest id, the latest proved one has the link',
+  'of two processes with the same guest id, the last to authenticate gets the link',
   async (given) => {
     const { t, host, guest, rival } = given
     const old = await guest.pair()

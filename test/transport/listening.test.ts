@@ -144,7 +144,7 @@ inDirectory('a socket file left by a dead process is replaced', async (t, direct
   t.deepEqual(readdirSync(directory), [])
 })
 
-inDirectory('a path on which somebody answers is not taken', async (t, directory) => {
+inDirectory('a socket path with a live listener is not taken over', async (t, directory) => {
   const path = join(directory, '1.sock')
   const first = create(`unix:${path}`)
   const second = create(`unix:${path}`)

@@ -58,7 +58,7 @@ const LINES: readonly [string, LineOptions, number, number][] = [
 ]
 
 for (const [name, options, bytes, most] of LINES) {
-  test(`a line of ${name} is busy all the time, and what is urgent hardly waits`, (t) => {
+  test(`a line of ${name} is saturated, and urgent frames hardly wait`, (t) => {
     const { tookMs, urgentMs } = transfer(options, bytes)
     const leastMs = (bytes * 1000) / options.bytesPerSecond + options.roundTripMs / 2
     t.true(tookMs < most * leastMs, `${tookMs} ms where ${leastMs} are enough`)
@@ -78,7 +78,7 @@ test('a line that has become slow is noticed at once', (t) => {
   t.true(scene.sender.kernelBytes() < 100_000, `${scene.sender.kernelBytes()} bytes`)
 })
 
-test('after some round trips a line with a longer delay is used as well as before', (t) => {
+test('throughput recovers within some round trips after the latency of a line rises', (t) => {
   const options = { bytesPerSecond: 12_500_000, roundTripMs: 1 }
   const scene = new Scene(options)
   for (let sent = 0; sent < 60; sent++) scene.send(MB, 1)

@@ -92,7 +92,7 @@ test('a snapshot for a member on a slow line delays no other member', async (t) 
   t.is(story.epochs.length, 1)
 })
 
-test('a quorum that takes longer than any timeout to catch up over a slow line does so', async (t) => {
+test('a quorum catches up over a slow line even if that takes longer than every timeout', async (t) => {
   const story = await Story.begin(3)
   const [slow = 0, other = 0] = story.followers
   const { theLeader } = story

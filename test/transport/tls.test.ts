@@ -267,7 +267,7 @@ test('files that cannot be used are refused at the start, with their names', (t)
   t.is(checkTls(texts).cert, texts.cert)
 })
 
-test('changed files that cannot be read leave the former ones in use, until they can', async (t) => {
+test('the former certificate stays in use until the changed files are readable', async (t) => {
   const place = `${authority.dir}/changing.pem`
   const { cert, key } = issued.get(1)!
   copyFileSync(cert, place)
@@ -283,7 +283,7 @@ test('changed files that cannot be read leave the former ones in use, until they
   t.not(credentials.context, former)
 })
 
-test('the common name of a certificate does not make it that of a member', (t) => {
+test('the common name of a certificate does not authenticate a member', (t) => {
   const certificate = (file: string, names: string): PeerCertificate =>
     new X509Certificate(authority.text(authority.issue(file, names).cert)).toLegacyObject()
   t.is(checkName('one.example', certificate('any', 'DNS:one.example')), undefined)

@@ -77,7 +77,7 @@ const STORIES: readonly Story[] = [
     ],
   },
   {
-    name: 'an opening of a replica ends the sessions of the one before',
+    name: 'a new incarnation of a replica ends the sessions of the previous one',
     before: [create('/p'), create('/p/e', { ephemeral: true })],
     during: [
       ({ leader }) => void leader.register(1, 'database', 1, 11),

@@ -112,7 +112,7 @@ interface Scenario {
 
 const SCENARIOS: readonly Scenario[] = [
   {
-    name: 'a multi of which the walk has seen one parent before and one after (ZOOKEEPER-3127)',
+    name: 'a multi changes two parents after the walk has passed only one (ZOOKEEPER-3127)',
     before: [create('/a'), create('/b')],
     rows: 2,
     during: [multi(create('/a/1'), create('/b/1'), setData('/a', 'x'), setData('/b', 'x'))],
@@ -142,7 +142,7 @@ const SCENARIOS: readonly Scenario[] = [
     during: ['openAndCreate'],
   },
   {
-    name: 'a child created and deleted whose parent was deleted before the walk came to it (ZOOKEEPER-1573)',
+    name: 'a child is created and deleted, and its parent is deleted before the walk reaches it (ZOOKEEPER-1573)',
     before: [create('/a'), create('/p')],
     rows: 1,
     during: [
@@ -160,7 +160,7 @@ const SCENARIOS: readonly Scenario[] = [
     during: [remove('/p/c'), remove('/p'), create('/p'), create('/p/d'), create('/p/c')],
   },
   {
-    name: 'requests that fail and syncs take their place',
+    name: 'failed requests and syncs are replayed like other txns',
     before: [create('/a')],
     rows: 1,
     during: [remove('/x'), { kind: 'sync' }, multi(create('/b'), remove('/x')), 'open'],
@@ -230,7 +230,7 @@ test('before the end of a snapshot, its state refuses walks and strict txns', (t
   t.false(tree.isFuzzy)
 })
 
-test('a walk gives rows in slices of about the requested size, and tells its end', (t) => {
+test('a walk returns rows in slices of about the requested size, and reports when it is done', (t) => {
   const leader = new Leader()
   const session = leader.openSession()
   for (let index = 0; index < 50; index++) {

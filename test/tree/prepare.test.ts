@@ -380,7 +380,7 @@ test('closing a session deletes all of its many proposed ephemerals', (t) => {
   t.is(leader.tree.size, ALWAYS.length)
 })
 
-test('a request for a session can be repeated after that session has ended, and its second session is found', (t) => {
+test('a createSession that is repeated after its session ended opens a second session, which is found by its origin', (t) => {
   const leader = new Leader()
   const origin = { replica: 1, incarnationKey: 1, view: 1, number: 1 }
   const request = { kind: 'createSession', origin, timeoutMs: 1 } as const

@@ -40,7 +40,7 @@ function setData(data: Uint8Array, version: number) {
   return entryOf(makeZxid(1, version), { time: 1, origin: undefined, digest: 1, body })
 }
 
-test('decoded data keeps no other memory in use', (t) => {
+test('decoded data does not retain a large buffer', (t) => {
   const entries = [setData(new Uint8Array(100).fill(7), 1)]
   const [received] = decodeMessages(encodeMessages([{ kind: 'proposal', entries }]))
   t.true(received?.kind === 'proposal')

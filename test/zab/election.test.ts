@@ -98,7 +98,7 @@ test('databases without a vote elect a leader only if all voters are present and
   t.false(elects(FOR_2, one, [1, 2, 3]))
 })
 
-test('any two majorities share a member, and a majority has reached the position of a quorum', (t) => {
+test('any two majorities intersect, and `reachedByQuorum` returns the highest value that a majority has reached', (t) => {
   const random = new Random(1)
   for (let voters = 1; voters <= 9; voters++) {
     const quorum = majorityOf(voters)

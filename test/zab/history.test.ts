@@ -22,7 +22,7 @@ function historyOf(voters: readonly number[]): History<string> {
   return new History({ ...recovered, meta }, 0, new Journal<ZabWrite<string>>(), () => 1)
 }
 
-test('trimming the log never takes back the stored list of voters', (t) => {
+test('trimming the log never reverts the stored list of voters', (t) => {
   const history = historyOf([1, 2])
   const entries: Entry<string>[] = [
     { zxid: 1, txn: 'a' },
