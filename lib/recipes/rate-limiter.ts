@@ -141,12 +141,15 @@ export class RateLimiter {
     if (this.#useOne()) return true
     this.#trying += 1
     try {
-      // Concurrent calls share a batch. Those for which it is too small take the next one.
+      // Concurrent calls share a batch. If it is too small they take the next one, but not beyond their interval.
+      let end: number | undefined
       for (;;) {
         // An abort needs no undo: the permits that `#take` gets remain available to later calls.
         const taken = await abortable(this.#take(), signal, () => undefined)
         if (taken === 0 || this.#waiters.length > 0) return false
         if (this.#useOne(true)) return true
+        end ??= this.#end
+        if (this.#end !== end) return false
       }
     } finally {
       this.#trying -= 1

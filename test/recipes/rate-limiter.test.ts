@@ -128,3 +128,11 @@ test('concurrent calls of tryAcquire get permits as long as some are left', asyn
   t.is(results.filter(Boolean).length, LIMIT)
   t.is(sessions[0].existsSync('/rate')?.version, 10, 'the calls share their writes')
 })
+
+test('calls of tryAcquire do not queue for later intervals if writes are slow', async (t) => {
+  const { sessions } = await scene(t)
+  const limiter = new RateLimiter(sessions[0], '/rate', { limit: 10, interval: 1 })
+  const results = await Promise.all(Array.from({ length: 200 }, () => limiter.tryAcquire()))
+  const { length } = results.filter(Boolean)
+  t.true(length > 0 && length <= 11, `${length} permits`)
+})
