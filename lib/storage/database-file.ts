@@ -34,10 +34,10 @@ const HEADER_BYTES = 100
 /** `PRAGMA synchronous` as a number. */
 const SYNCHRONOUS_FULL = 2
 /**
- * The page size of a new database. With it, log entries of about 1 KB take a third less CPU time than with SQLite's
- * default of 4 KiB. Older databases keep that default.
+ * The page size of a new database. Each commit writes at least two pages. With 8 KiB, single writes are about 8 % slower,
+ * and pipelined writes of 1 KiB are that much faster.
  */
-export const PAGE_BYTES = 8192
+export const PAGE_BYTES = 4096
 /** The size to which a longer WAL is truncated. */
 const WAL_BYTES_KEPT = 4 * 1024 * 1024
 
