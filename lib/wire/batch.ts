@@ -47,6 +47,12 @@ export class BatchWriter {
     return this.#at - HEADER_BYTES
   }
 
+  /** Drops the messages of a batch that an exception has interrupted. */
+  reset(): void {
+    this.#at = HEADER_BYTES
+    this.#count = 0
+  }
+
   add(message: Packable): void {
     this.#count += 1
     const bytes = packTemporary(message)
@@ -81,7 +87,7 @@ export class BatchWriter {
     const begin = HEADER_BYTES - (this.#count <= 0xf ? 1 : this.#count <= 0xffff ? 3 : 5)
     this.#at = begin
     this.#arrayHeader(this.#count)
-    this.#count = 0
+    this.reset()
     const batch = this.#buffer.subarray(begin, end)
     if (this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
     return batch

@@ -45,7 +45,8 @@ export function readCommonTxn(
 export function readBodyCode(bytes: Uint8Array, begin: number): number | undefined {
   at = begin + 1
   if (readNumber(bytes) === undefined || readNumber(bytes) === undefined) return undefined
-  return readOrigin(bytes) === null ? undefined : bytes[at + 1]
+  if (bytes[begin] !== ARRAY_OF + 4 || readOrigin(bytes) === null) return undefined
+  return (bytes[at++]! & 0xf0) === ARRAY_OF ? readNumber(bytes) : undefined
 }
 
 /** Returns `undefined` if the txn has no origin, and `null` if the bytes are invalid. */

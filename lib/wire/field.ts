@@ -19,6 +19,7 @@ import type { Retention } from '../protocol/retention.js'
 import { EPOCH_MAX } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import { copyOf } from './slab.js'
+import type { Part } from './slab.js'
 import { WireError } from './wire-error.js'
 
 /** Maximum length of a path in UTF-16 units. The extra 10 leave room for a sequence number. */
@@ -180,13 +181,13 @@ export function wordOf<T>(words: readonly T[], value: unknown): T {
 }
 
 /** Data of a znode as a copy. A view would keep the whole frame in memory. */
-export function dataOf(value: unknown): Uint8Array | undefined {
+export function dataOf(value: unknown, copy: Part = copyOf): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined
   const bytes = bytesOf(value)
   if (bytes.length > REQUEST_BYTES_MAX) {
     throw new WireError(`expected at most ${REQUEST_BYTES_MAX} bytes, found ${bytes.length}`)
   }
-  return copyOf(bytes)
+  return copy(bytes, 0, bytes.length)
 }
 
 /** Bytes as a view of the frame. */

@@ -71,6 +71,7 @@ function write(message: Message): void {
 
 /** Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does not. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
+  writer.reset()
   for (const message of messages) write(message)
   return Buffer.from(writer.take())
 }
@@ -82,6 +83,7 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
   const frames: Uint8Array[] = []
   let first = 0
+  writer.reset()
   for (let end = 1; end <= messages.length; end++) {
     write(messages[end - 1]!)
     if (writer.length < FRAME_BYTES_WANTED && end < messages.length) continue

@@ -141,6 +141,7 @@ const VIEW_OUTPUT = union<ViewOutput>({
 
 /** Replica → View. */
 export function encodeViewInputs(inputs: readonly ViewInput[]): ArrayBuffer {
+  writer.reset()
   for (const input of inputs) {
     if (input.kind === 'txns') writer.addEntries(TXNS, input.entries)
     else writer.add(VIEW_INPUT.encode(input))

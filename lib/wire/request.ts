@@ -33,9 +33,14 @@ import {
 import { SESSION_ORIGIN } from './identity.js'
 import type { Packable } from './pack.js'
 import { addProperties, createFieldsOf, withProperties } from './properties.js'
+import { Slabs, viewOf } from './slab.js'
+import type { Part } from './slab.js'
 
 const SESSION_REQUEST = 1
 const CREATE_SESSION = 2
+
+const slabs = new Slabs()
+const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
 
 export const REQUEST: Codec<Request> = { encode: encodeRequest, decode: decodeRequest }
 
@@ -227,7 +232,7 @@ function decodeOperation(value: unknown): Operation {
       return {
         kind: 'setData',
         path: pathOf(fields[1]),
-        data: dataOf(fields[2]),
+        data: dataOf(fields[2], copyData),
         version: int32Of(fields[3]),
       }
     }
@@ -245,7 +250,7 @@ function decodeCreate(value: unknown): CreateOperation {
   const create: CreateOperation = {
     kind: 'create',
     path: pathOf(fields[1]),
-    data: dataOf(fields[2]),
+    data: dataOf(fields[2], copyData),
     ephemeral: booleanOf(fields[3]),
     sequential: booleanOf(fields[4]),
   }

@@ -7,28 +7,34 @@ export const SLAB_BYTES = 8192
 /** A byte string longer than this gets its own buffer. */
 const SHARED_BYTES_MAX = SLAB_BYTES / 4
 
-/** Makes a value of the bytes from `begin` to `end`. */
+/** Turns the bytes from `begin` to `end` into a value, such as a view or a copy of them. */
 export type Part<T = Uint8Array> = (bytes: Uint8Array, begin: number, end: number) => T
 
-let slab = new Uint8Array(SLAB_BYTES)
-let usedBytes = 0
+/** Only byte strings with a similar lifetime should share an instance. Otherwise those in use keep much garbage in memory. */
+export class Slabs {
+  #slab = new Uint8Array(SLAB_BYTES)
+  #usedBytes = 0
 
-/** Copies the bytes from `begin` to `end`, and calls `make` with the place of the copy. */
-export function copyAs<T>(bytes: Uint8Array, begin: number, end: number, make: Part<T>): T {
-  const length = end - begin
-  const source = length === bytes.length ? bytes : viewOf(bytes, begin, end)
-  if (length > SHARED_BYTES_MAX) return make(new Uint8Array(source), 0, length)
-  if (usedBytes + length > SLAB_BYTES) {
-    slab = new Uint8Array(SLAB_BYTES)
-    usedBytes = 0
+  /** Copies the bytes from `begin` to `end`, and calls `make` with the place of the copy. */
+  copy<T>(bytes: Uint8Array, begin: number, end: number, make: Part<T>): T {
+    const length = end - begin
+    const source = length === bytes.length ? bytes : viewOf(bytes, begin, end)
+    if (length > SHARED_BYTES_MAX) return make(new Uint8Array(source), 0, length)
+    if (this.#usedBytes + length > SLAB_BYTES) {
+      this.#slab = new Uint8Array(SLAB_BYTES)
+      this.#usedBytes = 0
+    }
+    this.#slab.set(source, this.#usedBytes)
+    this.#usedBytes += length
+    return make(this.#slab, this.#usedBytes - length, this.#usedBytes)
   }
-  slab.set(source, usedBytes)
-  usedBytes += length
-  return make(slab, usedBytes - length, usedBytes)
 }
 
+const treeSlabs = new Slabs()
+
+/** Copies bytes that a tree keeps. */
 export function copyOf(bytes: Uint8Array, begin = 0, end: number = bytes.length): Uint8Array {
-  return copyAs(bytes, begin, end, viewOf)
+  return treeSlabs.copy(bytes, begin, end, viewOf)
 }
 
 /** Like `subarray`, which is slower because it looks up the class of its result. */

@@ -37,18 +37,20 @@ import { INCARNATION, PROCESS, SESSION_ORIGIN, voterIdsOf } from './identity.js'
 import type { Packable } from './pack.js'
 import { addProperties, createFieldsOf, withProperties } from './properties.js'
 import { copyOf } from './slab.js'
+import type { Part } from './slab.js'
 
 export function fieldsOfTxn({ time, digest, origin, body }: Txn): Packable {
   return [time, digest, origin && [origin.session, origin.cxid, origin.settled], encodeBody(body)]
 }
 
-export function txnOf(value: unknown): Txn {
+/** @param copy Copies the data of each znode out of the decoded bytes. */
+export function txnOf(value: unknown, copy: Part): Txn {
   const fields = fieldsOf(value, 4)
   return {
     time: finiteOf(fields[0]),
     origin: optionalOf(fields[2], decodeOrigin),
     digest: digestOf(fields[1]),
-    body: decodeBody(fields[3]),
+    body: decodeBody(fields[3], copy),
   }
 }
 
@@ -129,11 +131,14 @@ function encodeCloseSession(body: CloseSessionTxn): Packable {
   return [CLOSE_SESSION, body.session, body.paths]
 }
 
-function decodeBody(value: unknown): TxnBody {
+function decodeBody(value: unknown, copy: Part): TxnBody {
   switch (codeOf(value)) {
     case MULTI: {
       const fields = fieldsOf(value, 2)
-      return { kind: 'multi', operations: listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation) }
+      return {
+        kind: 'multi',
+        operations: listOf(fields[1], MULTI_OPERATIONS_MAX, (each) => decodeOperation(each, copy)),
+      }
     }
     case ERROR:
       return decodeError(value)
@@ -166,18 +171,18 @@ function decodeBody(value: unknown): TxnBody {
     case REGISTER:
       return decodeRegister(value)
     default: {
-      const operation = decodeOperation(value)
+      const operation = decodeOperation(value, copy)
       if (operation.kind === 'check') throw unexpected('a txn', CHECK)
       return operation
     }
   }
 }
 
-function decodeOperation(value: unknown): OperationTxn {
+function decodeOperation(value: unknown, copy: Part): OperationTxn {
   const code = codeOf(value)
   switch (code) {
     case CREATE:
-      return decodeCreate(value)
+      return decodeCreate(value, copy)
     case DELETE:
       return { kind: 'delete', path: pathOf(fieldsOf(value, 2)[1]) }
     case SET_DATA: {
@@ -185,7 +190,7 @@ function decodeOperation(value: unknown): OperationTxn {
       return {
         kind: 'setData',
         path: pathOf(fields[1]),
-        data: dataOf(fields[2]),
+        data: dataOf(fields[2], copy),
         version: int32Of(fields[3]),
       }
     }
@@ -197,12 +202,12 @@ function decodeOperation(value: unknown): OperationTxn {
   }
 }
 
-function decodeCreate(value: unknown): CreateTxn {
+function decodeCreate(value: unknown, copy: Part): CreateTxn {
   const fields = createFieldsOf(value, 5)
   const create: CreateTxn = {
     kind: 'create',
     path: pathOf(fields[1]),
-    data: dataOf(fields[2]),
+    data: dataOf(fields[2], copy),
     owner: zxidOf(fields[3]),
     parentCreated: countOf(fields[4]),
   }

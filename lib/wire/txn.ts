@@ -8,9 +8,11 @@
 import type { Digest, Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
 import { readBodyCode, readCommonTxn } from './common-txn.js'
 import { packPooled, packTemporary, unpack } from './pack.js'
-import { SLAB_BYTES, copyAs, copyOf, viewOf } from './slab.js'
+import { SLAB_BYTES, Slabs, copyOf, viewOf } from './slab.js'
 import type { Part } from './slab.js'
 import { RECONFIGURE, REGISTER, fieldsOfTxn, txnOf } from './txn-fields.js'
+
+const slabs = new Slabs()
 
 /** Returns the txn's bytes. Do not change or transfer them. */
 export function encodeTxn(txn: Txn): Uint8Array {
@@ -20,7 +22,7 @@ export function encodeTxn(txn: Txn): Uint8Array {
 /** Encodes a txn that a leader has prepared. */
 export function storeTxn(txn: Txn): StoredTxn {
   const bytes = packTemporary(fieldsOfTxn(txn))
-  return copyAs(bytes, 0, bytes.length, storedTxn)
+  return slabs.copy(bytes, 0, bytes.length, storedTxn)
 }
 
 /**
@@ -30,16 +32,18 @@ export function storeTxn(txn: Txn): StoredTxn {
  */
 export function decodeTxn(bytes: Uint8Array, begin = 0, end: number = bytes.length): StoredTxn {
   decodePart(bytes, begin, end, noCopy)
-  return copyAs(bytes, begin, end, storedTxn)
+  return slabs.copy(bytes, begin, end, storedTxn)
 }
 
 /**
  * Decodes the txn in the bytes of `run` from `begin` to `end`.
  *
- * @param part Makes the data of a znode. By default the result shares no memory with `run`.
+ * @param part Takes the data of a znode out of `run`: as a copy (the default), or as a view.
  */
 export function decodePart(run: Uint8Array, begin: number, end: number, part: Part = copyOf): Txn {
-  return readCommonTxn(run, begin, end, part) ?? txnOf(unpack(viewOf(run, begin, end)))
+  const common = readCommonTxn(run, begin, end, part)
+  // Other txns get no views, because one znode of a multi would keep the whole txn in memory.
+  return common ?? txnOf(unpack(viewOf(run, begin, end)), part === viewOf ? copyOf : part)
 }
 
 function storedTxn(run: Uint8Array, begin: number, end: number): StoredTxn {

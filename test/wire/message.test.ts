@@ -99,6 +99,12 @@ test('a proposal has the bytes that msgpackr gives, with headers of every length
   }
 })
 
+test('a frame that cannot be encoded leaves nothing in the next frame', (t) => {
+  const ping = { kind: 'ping', epoch: 1, number: 1 } as const
+  t.throws(() => encodeFrames([ping, { kind: 'unknown' } as never]))
+  t.deepEqual(encodeFrames([ping]).flatMap(decodeMessages), [ping])
+})
+
 test('a frame holds any number of messages', (t) => {
   for (const count of [0, 15, 16, 65_535, 65_536]) {
     const sent = times(count, (zxid) => ({ kind: 'commit', zxid }) as const)

@@ -1,10 +1,12 @@
 /** The bytes of txns: their format does not change, and each txn is encoded only once. */
 import test from 'ava'
 import { Random } from '../../lib/base/random.js'
+import type { SessionRequest } from '../../lib/protocol/request.js'
 import { makeZxid } from '../../lib/protocol/zxid.js'
 import type { Txn, TxnBody } from '../../lib/tree/txn.js'
 import { entryOf } from '../../lib/wire/entry.js'
 import { pack } from '../../lib/wire/pack.js'
+import { REQUEST } from '../../lib/wire/request.js'
 import {
   packSnapshotTail,
   packZnodes,
@@ -213,5 +215,35 @@ test('a batch of znodes and the tail of a snapshot are decoded as they were enco
 test('decoding invalid bytes throws a WireError', (t) => {
   for (const hex of ['', 'c0', '90', '94', '9400000000', '940100c09104', 'ff', '81a16101']) {
     t.throws(() => decodeTxn(Buffer.from(hex, 'hex')), { instanceOf: WireError }, hex)
+  }
+})
+
+test('the data of znodes shares its buffers with no requests and no other copies', (t) => {
+  const create = { kind: 'create', path: '/a', owner: 0, parentCreated: 1 } as const
+  for (const isMulti of [false, true]) {
+    const kept = times(400, () => {
+      const { body } = REQUEST.decode([
+        1,
+        1,
+        1,
+        0,
+        [3, '/a', new Uint8Array(900), -1],
+      ]) as SessionRequest
+      const operation = { ...create, data: 'data' in body ? body.data : undefined }
+      const txn = isMulti
+        ? decodeTxn(encodeTxn(golden({ kind: 'multi', operations: [operation] })))
+        : storeTxn(golden(operation))
+      const decoded = txn.body.kind === 'multi' ? txn.body.operations[0]! : txn.body
+      return (decoded as typeof operation).data!.buffer
+    })
+    const bytes = [...new Set(kept)].reduce((sum, { byteLength }) => sum + byteLength, 0)
+    t.true(bytes < 1.25 * 400 * 900, `${bytes} bytes`)
+  }
+})
+
+test('a change of the voters is recognized in each encoding that MessagePack allows', (t) => {
+  for (const head of ['940d', '94cc0d', '94d00d', 'dc00040d']) {
+    const txn = decodeTxn(Buffer.from(`${HEAD}${head}9101c0c400`, 'hex'))
+    t.deepEqual(entryOf(SESSION, txn).registration, { voterIds: [1], removed: undefined })
   }
 })
