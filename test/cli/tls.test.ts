@@ -26,7 +26,7 @@ test('commands reach a server with TLS, and without a certificate they are refus
   t.is((await vivarium(['create', '/a', 'secure', ...client])).code, 0)
   t.is((await vivarium(['get', '/a', ...client])).stdout, 'secure\n')
   t.regex((await vivarium(['status', ...client])).stdout, /standalone/)
-  const nobody = ['--connect', address, '--tls-ca', authority.ca, '--timeout', '2000']
+  const nobody = ['--connect', address, '--tls-ca', authority.ca]
   t.is((await vivarium(['get', '/a', ...nobody])).code, 3)
 })
 

@@ -1,4 +1,5 @@
 /** A missing or silent peer delays no other member. */
+import dns from 'node:dns'
 import { createServer } from 'node:net'
 import type { Socket } from 'node:net'
 import test from 'ava'
@@ -28,11 +29,19 @@ function tarpit(t: ExecutionContext): Promise<number> {
   })
 }
 
+// Replaces the resolver, so that nothing leaves this machine. One name fails, and the other never gets an answer.
+const { lookup } = dns
+dns.lookup = ((name: string, ...rest: never[]): void => {
+  if (!name.endsWith('.invalid')) return Reflect.apply(lookup, dns, [name, ...rest])
+  const error = Object.assign(new Error(`${name} is unknown`), { code: 'ENOTFOUND' })
+  if (name === 'nobody.invalid') setImmediate<[Error]>(rest.at(-1)!, error)
+}) as typeof lookup
+
 // ZOOKEEPER-2164, 3756, 4736: connecting to one dead address delayed the connections to all others.
 const SILENCES: Readonly<Record<string, (t: ExecutionContext) => Promise<string>>> = {
   'accepts and never answers': async (t) => `tcp://127.0.0.1:${await tarpit(t)}`,
   'is not there': async () => `tcp://127.0.0.1:${await freePort()}`,
-  'has an address that packets vanish on': async () => 'tcp://192.0.2.1:7001',
+  'is still being dialed': async () => 'tcp://pending.invalid:7001',
   'has a name that nobody knows': async () => 'tcp://nobody.invalid:7001',
 }
 
