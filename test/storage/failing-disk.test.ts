@@ -74,7 +74,7 @@ for (const [end, file, at] of [
   ['closed', '1.db', 60],
   ['closed', '1.db', 70],
   ['closed', '1.db', PAGE_BYTES + PAGE_BYTES - 6],
-  ['closed', '1.db', 8 * PAGE_BYTES + 5000],
+  ['closed', '1.db', 8 * PAGE_BYTES + 2000],
   ['killed', '1.db-wal', 4],
   ['killed', '1.db-wal', 100_000],
 ] as const) {
@@ -130,7 +130,7 @@ test('a database is not declared damaged while reading it gives I/O errors', (t)
   const directory = leftBy(t, 'closed')
   const path = join(directory, '1.db')
   const at = 8 * PAGE_BYTES
-  flipByte(path, at + 5000)
+  flipByte(path, at + 2000)
   const before = readFileSync(path)
   const { readSync } = fs
   const refuse = (...args: unknown[]): unknown => {
@@ -156,7 +156,7 @@ test('a database is not declared damaged while reading it gives I/O errors', (t)
 test('a damaged database stays in place while the disk is full, and is replaced once there is room', (t) => {
   const directory = leftBy(t, 'closed')
   const path = join(directory, '1.db')
-  flipByte(path, 8 * PAGE_BYTES + 5000)
+  flipByte(path, 8 * PAGE_BYTES + 2000)
   const before = readFileSync(path)
   // The limit for the size of files, in KiB, has the effect of a full disk. Its signal is ignored,
   // so that the write fails.
