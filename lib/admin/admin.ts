@@ -101,7 +101,7 @@ export function admin(
     const [url = ''] = (request.url ?? '').split('?')
     const name = url.startsWith(`${prefix}/`) ? url.slice(prefix.length) : ''
     const full = fullPath(request)
-    // If the handler is mounted at the root beside paths of the application, `/` belongs to the application.
+    // Middleware that is mounted at the root does not serve the console, because `/` belongs to the application.
     const isOwnPlace = next === undefined || prefix !== '' || full !== url
     const answer = answerTo(name, request, isOwnPlace)
     if (answer === undefined && next !== undefined) return next()

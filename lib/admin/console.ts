@@ -119,7 +119,8 @@ export class Console {
   /** Returns the current session. If it has expired, also asks for the next session, which later calls return. */
   #current(): Session {
     const session = this.#session
-    if (session === undefined) throw badArguments('the console needs a session: admin(session)')
+    if (session === undefined)
+      throw badArguments('the console needs a session: pass the result of join() to admin()')
     if (session.state === 'expired' && !this.#isFollowing) {
       this.#isFollowing = true
       const follow = (next: Session | undefined): void => {

@@ -9,7 +9,7 @@ const INTERVAL_MS = 2000
 const SAMPLES_MAX = 150
 
 export interface MemberSample {
-  /** The txns per second that the member has acknowledged; `undefined` if this replica does not know them. */
+  /** The txns per second that the member has acknowledged; `undefined` if this replica does not know its acks. */
   readonly writesPerSecond: number | undefined
   /** The number of txns by which the member is behind the leader's log. */
   readonly lagTxns: number | undefined

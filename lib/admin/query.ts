@@ -14,7 +14,7 @@ export class Query {
     const unknown = [...this.#parameters.keys()].find((name) => !allowed.includes(name))
     if (unknown === undefined) return
     const known = allowed.length === 0 ? 'none' : allowed.join(', ')
-    throw badArguments(`unknown parameter ${JSON.stringify(unknown)}; there are: ${known}`)
+    throw badArguments(`unknown parameter ${JSON.stringify(unknown)}; allowed parameters: ${known}`)
   }
 
   text(name: string): string | undefined {

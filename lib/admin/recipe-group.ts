@@ -30,7 +30,7 @@ export class RecipeGroup {
   readonly #readers: number[] = []
   #writer = Infinity
 
-  /** @param shown The greatest length of each list of contenders. */
+  /** @param shown The maximum number of holders, and of waiters, that `contention` lists. */
   constructor({ kind, path }: Place, shown: number) {
     this.kind = kind
     this.path = path
@@ -83,7 +83,7 @@ export class RecipeGroup {
     return Math.max(1, this.#readers.filter((sequence) => sequence < this.#writer).length)
   }
 
-  /** For a queue, the holders are the locks and the waiters are the unlocked items. `items` includes locked items. */
+  /** Reports a queue's item locks as holders, and its unlocked items as waiters. `items` also has the locked items. */
   #queue(items: readonly Contender[], locks: readonly Contender[]): Contention {
     const locked = new Set(locks.map(({ name }) => name))
     const waiting = Math.max(0, this.#count - this.#lockCount)

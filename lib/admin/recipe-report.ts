@@ -19,7 +19,7 @@ export const RECIPE_PARAMETERS: readonly string[] = ['path', 'filter', 'kind', '
 const RECIPES_DEFAULT = 100
 const RECIPES_MAX = 500
 const CONTENDERS_IN_LIST = 10
-/** The number of contenders that are listed if the request contains the path of a recipe. */
+/** The maximum number of holders, and of waiters, to list when the request asks for one recipe (`path`). */
 const CONTENDERS_MAX = 1000
 const DATA_UNITS_MAX = 200
 
@@ -34,7 +34,7 @@ export interface ContenderReport {
   readonly token: number
   /** The time at which the znode was created, in ms since 1970. */
   readonly since: number
-  /** For a leader, the data of its znode, cut after 200 characters. */
+  /** For the leader of an election recipe: the data of its znode, truncated to 200 characters. */
   readonly data?: string
 }
 
@@ -44,7 +44,7 @@ export interface RecipeReport {
   readonly permits?: number
   readonly holding: number
   readonly waiting: number
-  /** The first holders. */
+  /** The current holders. A long list is truncated. */
   readonly holders: readonly ContenderReport[]
   /** The first waiters, in the order of their turns. */
   readonly waiters: readonly ContenderReport[]
@@ -170,7 +170,7 @@ function contenderReport({ sessions }: WholeState, contender: Contender): Conten
 }
 
 const SLICE_MS = 4
-/** The clock is read after this many items. */
+/** `inSlices` checks the elapsed time once per this many items. */
 const ITEMS = 256
 
 /**

@@ -17,10 +17,10 @@ export interface SessionReport {
   readonly timeoutMs: number
   /** The replica to which the session is connected. */
   readonly member: number
-  /** True for a client of a gateway, false for a process that is a replica. */
+  /** True if the session belongs to a client of a gateway, false if it belongs to a process that runs a replica. */
   readonly isRemote: boolean
   readonly ephemerals: number
-  /** The paths of the first ephemerals. */
+  /** The paths of the session's ephemerals. A long list is truncated. */
   readonly paths: readonly string[]
 }
 

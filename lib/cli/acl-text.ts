@@ -11,7 +11,9 @@ export function parseAcl(text: string): WireAcl[] {
   return text.split(',').map((entry) => {
     const parsed = parseAclEntry(entry)
     if (parsed !== undefined) return parsed
-    throw usageFailure(`--acl ${entry}: expected SCHEME:ID:PERMS, perms of the letters cdrwa`)
+    throw usageFailure(
+      `--acl ${entry}: expected SCHEME:ID:PERMS, where PERMS consists of letters from cdrwa`,
+    )
   })
 }
 
@@ -28,7 +30,7 @@ export function parseAclEntry(text: string): WireAcl | undefined {
   return { perms, scheme, id }
 }
 
-/** Returns the notation of each entry. */
+/** Formats each ACL entry as `scheme:id:perms`. */
 export function aclTexts(acl: readonly WireAcl[]): string[] {
   return acl.map(({ perms, scheme, id }) => {
     const letters = 'cdrwa'.split('').filter((letter) => (perms & (PERMS[letter] ?? 0)) !== 0)

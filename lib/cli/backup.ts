@@ -16,7 +16,7 @@ const NO_SERVER =
   'there is no backup over --connect, because ZooKeeper’s protocol has no consistent snapshot: ' +
   'run vivarium backup --dir DIRECTORY FILE on the machine of a member (vivarium export can read a server)'
 
-/** The number of digits of a digest in hexadecimal. */
+/** The digest of a backup's last txn is printed with this many hexadecimal digits. */
 const DIGEST_DIGITS = 13
 
 export async function writeBackup(
@@ -102,7 +102,8 @@ export async function restoreBackup(
 /** Returns the voter ids from `--voters` or `--size`. `undefined` means: keep the voters that the backup lists. */
 function votersIn(given: Given): readonly number[] | undefined {
   const [size, voters] = [textOf(given, 'size'), textOf(given, 'voters')]
-  if (size !== undefined && voters !== undefined) throw usageFailure('--size excludes --voters')
+  if (size !== undefined && voters !== undefined)
+    throw usageFailure('--size cannot be used with --voters')
   if (voters !== undefined) {
     return voters
       .split(',')

@@ -80,7 +80,7 @@ export interface ConnectOptions {
   readonly tls?: ClientTls | undefined
   /** The requested session timeout in ms. The client waits for the connection at most this long, too. */
   readonly timeoutMs: number
-  /** Accept a server without a quorum. */
+  /** Also accept a server that has no quorum and therefore serves only reads. */
   readonly readOnly?: boolean | undefined
   /** A session to continue. Default: a new one. */
   readonly session?: ClientSession | undefined
@@ -121,7 +121,7 @@ const XID_MAX = 0x7fff_ffff
 const CLOSED = 'the client was closed'
 
 /**
- * Connects to a server. Resolves when the server has confirmed the session and accepted the identities.
+ * Connects to a server. Resolves when the server has confirmed the session and accepted the credentials in `auth`.
  *
  * @throws ClientError `SESSION_EXPIRED` if the server does not know the session; `AUTH_FAILED`; `CONNECTION_LOSS` if
  *   the server cannot be reached, does not serve, or has an older state than the session has seen.
@@ -185,7 +185,7 @@ export class ZooKeeperClient {
   /** The session as the server has confirmed it, with the newest zxid that this client has seen. */
   get session(): ClientSession & { readonly timeoutMs: number } {
     const session = this.#session
-    if (session === undefined) throw connectionLoss('not connected yet')
+    if (session === undefined) throw connectionLoss('the client is not connected yet')
     return {
       id: session.sessionId,
       password: session.password ?? new Uint8Array(0),
@@ -206,7 +206,7 @@ export class ZooKeeperClient {
    * @throws RangeError if a number does not fit its field. Then nothing was sent.
    */
   async request<R extends Askable>(request: R): Promise<Answer<R['kind']>> {
-    // The type is right, because `decodeReply` was called with this kind.
+    // The cast is safe, because the reply is decoded according to `request.kind`.
     return (await this.#send(request)) as Answer<R['kind']>
   }
 
@@ -288,7 +288,12 @@ export class ZooKeeperClient {
     const session = decodeConnectResponse(frame)
     if (session.timeoutMs <= 0) {
       const asked = hexOfLong(this.options.session?.id ?? 0)
-      this.#fail(new ClientError(WIRE_ERROR.SESSION_EXPIRED, `no session 0x${asked} any more`))
+      this.#fail(
+        new ClientError(
+          WIRE_ERROR.SESSION_EXPIRED,
+          `session 0x${asked} has expired or is unknown to the server`,
+        ),
+      )
       return
     }
     this.#session = session
@@ -300,12 +305,12 @@ export class ZooKeeperClient {
   }
 
   /**
-   * Runs each third of the timeout. If two whole thirds have passed without a message, the connection counts as lost.
+   * Sends a ping three times per session timeout. Ends the connection if the server was silent for two whole intervals.
    */
   #onTick(): void {
     this.#silentTicks += 1
     if (this.#silentTicks > 2) {
-      this.#fail(connectionLoss('the server has been silent for two thirds of the timeout'))
+      this.#fail(connectionLoss('the server has been silent for two thirds of the session timeout'))
       return
     }
     this.#write(XID.ping, { kind: 'ping' })

@@ -60,7 +60,7 @@ export async function importTree(
 function checkIdentities(wanted: readonly WantedZnode[]): void {
   const found = wanted.find(({ acl }) => acl.some(({ scheme }) => scheme === 'auth'))
   if (found === undefined) return
-  throw usageFailure(`${found.place}: an ACL with auth: needs --connect and --auth`)
+  throw usageFailure(`${found.place}: an ACL with the scheme 'auth' needs --connect and --auth`)
 }
 
 function printSteps(steps: readonly Step[], output: Output): void {

@@ -17,12 +17,12 @@ export class Interruption {
     for (const signal of Object.keys(SIGNALS)) process.on(signal, this.#onSignal)
   }
 
-  /** Aborted by the first signal. */
+  /** Aborted by the first SIGINT or SIGTERM. */
   get signal(): AbortSignal {
     return this.#controller.signal
   }
 
-  /** Resolves with the first signal. */
+  /** Resolves when the first SIGINT or SIGTERM arrives. */
   asked(): Promise<void> {
     const { signal } = this
     if (signal.aborted) return Promise.resolve()

@@ -46,7 +46,7 @@ function readModule(tokens: Tokens, isWanted: boolean): Record<string, string> {
   const { line } = tokens
   const module = tokens.word('a login module')
   if (isWanted && module !== MODULE)
-    throw usageFailure(`line ${line}: ${module}: only ${MODULE} is known`)
+    throw usageFailure(`line ${line}: ${module}: only ${MODULE} is supported as a login module`)
   tokens.word('required')
   const users: [string, string][] = []
   while (!tokens.takes(';')) {
@@ -99,13 +99,15 @@ class Tokens {
       throw usageFailure(`line ${this.line}: ${key} has no value`)
     // Java would replace `${name}` by a system property. Vivarium has no such properties, so it refuses the value.
     if (token.text.includes('${'))
-      throw usageFailure(`line ${token.line}: ${key}: \${…} is not replaced`)
+      throw usageFailure(
+        `line ${token.line}: ${key}: \${…} refers to a Java system property, which vivarium cannot read; write the value itself`,
+      )
     this.#at += 1
     return token.text
   }
 }
 
-/** The tokens of Java's StreamTokenizer: blanks and comments, a text in quotes, a word, a sign. */
+/** Matches one token, like Java's StreamTokenizer: whitespace, a comment, a quoted string, a word, or one of `{}=;`. */
 const TOKEN =
   /\s+|\/\*[\s\S]*?\*\/|\/[^\n]*|"((?:[^"\\\n]|\\.)*)"|'((?:[^'\\\n]|\\.)*)'|([\w$.*-]+)|([{}=;])/y
 

@@ -42,7 +42,10 @@ async function votersAfter(
     case 'add':
     case 'remove':
       if (dir !== undefined) throw usageFailure(`member ${action} needs --connect, not --dir`)
-      if (words.length === 0) throw usageFailure(`member ${action} needs a member`)
+      if (words.length === 0)
+        throw usageFailure(
+          `member ${action} needs a member, as in member add 4=tcp://10.0.0.4:2888 or member remove 4`,
+        )
       return change(
         given,
         action === 'add'
@@ -111,7 +114,7 @@ function lineOf(word: string): string {
   const isAddress = /^(tcp:\/\/|unix:\/)/.test(address)
   if (isAddress && !word.includes(',') && parseVoter(line) !== undefined) return line
   throw usageFailure(
-    `'${word}' is no member: expected ID=ADDRESS, as in 4=tcp://10.0.0.4:2888 or 4=tcp://10.0.0.4:2888;2181`,
+    `'${word}' does not describe a member: expected ID=ADDRESS, as in 4=tcp://10.0.0.4:2888 or 4=tcp://10.0.0.4:2888;2181`,
   )
 }
 

@@ -67,7 +67,7 @@ function keyEnd(line: string): number {
   return line.length
 }
 
-/** The value follows blanks, one `=` or `:`, and blanks. */
+/** Returns the index at which the value starts. After the key, it skips blanks and at most one `=` or `:`. */
 function valueStart(line: string, end: number): number {
   return end + (/^[ \t\f]*[=:]?[ \t\f]*/.exec(line.slice(end))?.[0].length ?? 0)
 }

@@ -20,12 +20,12 @@ export interface Remote extends ZnodeReader {
   /** Rejects when the connection has ended for any reason. Use it with Promise.race. */
   readonly ended: Promise<never>
   /**
-   * Converts a path of the user to one of the server.
+   * Prepends the chroot to a path that the user has given.
    *
    * @throws Failure for a path that is not absolute.
    */
   readonly toServer: (path: string) => string
-  /** Converts a path of the server to one of the user. */
+  /** Removes the chroot from a path that the server has sent. */
   readonly toUser: (path: string) => string
 }
 
@@ -45,7 +45,8 @@ export async function openRemote(
   ended.catch(() => undefined)
   const client = await connectToAny(servers, { tls, timeoutMs, auth, onEvent, onEnd })
   const toServer = (path: string): string => {
-    if (!path.startsWith('/')) throw usageFailure(`${path}: a path starts with /`)
+    if (!path.startsWith('/'))
+      throw usageFailure(`${path}: invalid znode path; a path starts with /`)
     return underChroot(chroot, path)
   }
   return {

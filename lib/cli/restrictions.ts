@@ -45,7 +45,7 @@ const RULES: readonly Rule[] = [
     kept: /^true$/i,
     why: 'members always check that a certificate is for the host of its member',
   },
-  // This key is for clients. A server does not check the names of its clients.
+  // Both values are accepted, because only clients use this key: a server does not check its clients' host names.
   { keys: /^ssl\.hostnameVerification$/i, kept: /^(true|false)$/i, why: 'expected true or false' },
   { keys: /^ssl\.(quorum\.)?crl$/i, why: 'lists of revoked certificates are given by --tls-crl' },
   {

@@ -156,7 +156,8 @@ function ownServer({ dataDir, servers }: ZooCfg): ServerLine {
   const path = joinPaths(dataDir, 'myid')
   const text = readText(path).trim()
   const own = servers.find(({ id }) => String(id) === text)
-  if (own === undefined) throw usageFailure(`${path}: there is no server.${text}`)
+  if (own === undefined)
+    throw usageFailure(`${path}: there is no server.${text} line in the configuration for this id`)
   return own
 }
 
@@ -184,7 +185,9 @@ export function bracketed(host: string): string {
 function gatewayOf(config: ZooCfg, own: ServerLine | undefined): GatewayOptions {
   const { clientPort, fourLetterWords, frameBytesMax } = config
   if (clientPort !== undefined && own?.clientPort !== undefined && clientPort !== own.clientPort) {
-    throw usageFailure(`clientPort is ${clientPort}, and server.${own.id} has ${own.clientPort}`)
+    throw usageFailure(
+      `clientPort is ${clientPort}, and server.${own.id} has ${own.clientPort} as its client port; the two must be equal`,
+    )
   }
   const port = clientPort ?? own?.clientPort ?? config.tls.securePort
   if (port === undefined) throw usageFailure('clientPort is not set')
@@ -245,7 +248,7 @@ function notesOn(config: ZooCfg, { host, port, tls }: GatewayOptions): string[] 
 }
 
 /**
- * Returns the options of the gateway that were given to the command. They apply with and without a configuration file.
+ * Returns the gateway options from the command line. They apply with and without a zoo.cfg.
  */
 function gatewayFlags(flags: ServeFlags): GatewayOptions {
   const port = flags['client-port']
@@ -298,7 +301,8 @@ function timeoutsOf(
 ): Pick<GatewayOptions, 'minSessionTimeout' | 'maxSessionTimeout'> {
   if (text === undefined) return {}
   const match = /^(?:(\d{1,9})-)?(\d{1,9})$/.exec(text)
-  if (match === null) throw usageFailure(`--session-timeout ${text}: expected MIN-MAX or MAX, ms`)
+  if (match === null)
+    throw usageFailure(`--session-timeout ${text}: expected MIN-MAX or MAX, in ms`)
   const [, least, most] = match
   const maxSessionTimeout = Number(most)
   return {

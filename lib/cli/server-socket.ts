@@ -47,7 +47,7 @@ function tlsOf(given: Given): ClientTls | undefined {
     return path === undefined ? undefined : readPem(name, path)
   })
   if ((cert === undefined) !== (key === undefined)) {
-    throw usageFailure('--tls-cert and --tls-key need each other')
+    throw usageFailure('--tls-cert and --tls-key must be given together')
   }
   if (ca !== undefined) return checked({ ca, cert, key })
   if (cert === undefined) return undefined

@@ -41,7 +41,7 @@ export async function status(given: Given, output: Output): Promise<ExitCode> {
 
 /** Shows the replicas that run in a directory. */
 async function directoryStatus(dir: string, given: Given, output: Output): Promise<ExitCode> {
-  if (given['connect'] !== undefined) throw usageFailure('--dir excludes --connect')
+  if (given['connect'] !== undefined) throw usageFailure('--dir cannot be used with --connect')
   const live = await openLive(dir)
   try {
     const statuses = await live.statuses()
@@ -130,7 +130,7 @@ function textOfAll(found: readonly ServerStatus[], withMetrics: boolean): string
   return parts.join('\n')
 }
 
-/** The greatest size of an answer. */
+/** The maximum size of a server's answer to a four-letter word. */
 const ANSWER_BYTES_MAX = 16 * 1024 * 1024
 
 /**

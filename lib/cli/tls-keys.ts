@@ -22,7 +22,7 @@ export interface TlsKeys {
   readonly clients: () => TlsOptions
   /** Returns the files that `ssl.quorum.*` names. `undefined` if members do not use TLS. @throws Failure */
   readonly members: (() => MemberTlsOptions) | undefined
-  /** One sentence for each file that is named but not used. */
+  /** One warning for each key store that zoo.cfg names without turning on the TLS that would use it. */
   readonly warnings: readonly string[]
 }
 
@@ -60,7 +60,10 @@ export function tlsKeysOf(
   const members = (): MemberTlsOptions => {
     const { ca, ...tls } = storesOf(settings, 'ssl.quorum.', readFile)
     if (ca !== undefined) return { ...tls, ca, allowPlain }
-    throw settings.failure('ssl.quorum.clientAuth', 'members always show each other certificates')
+    throw settings.failure(
+      'ssl.quorum.clientAuth',
+      'members always check each other’s certificates, so the value must be need',
+    )
   }
   const unused: readonly (readonly [Prefix, boolean, string])[] = [
     ['ssl.', securePort === undefined && !isPortUnified, 'secureClientPort'],

@@ -106,7 +106,8 @@ function dataIn(place: string, data: unknown, base64: unknown): Uint8Array | und
   if (given === undefined) return undefined
   if (typeof given !== 'string') throw bad(place, 'the data must be a string')
   const bytes = Buffer.from(given, base64 === undefined ? 'utf8' : 'base64')
-  if (base64 !== undefined && bytes.toString('base64') !== given) throw bad(place, 'wrong base64')
+  if (base64 !== undefined && bytes.toString('base64') !== given)
+    throw bad(place, 'wrong base64: the field "base64" must be standard base64 with padding')
   try {
     return copyData(bytes)
   } catch (error) {
@@ -129,7 +130,8 @@ function retentionIn(place: string, container: unknown, ttl: unknown): number {
     throw bad(place, '"container" must be true or false')
   }
   if (ttl === undefined) return container === true ? -1 : 0
-  if (container === true) throw bad(place, 'a container has no "ttl"')
+  if (container === true)
+    throw bad(place, 'a container has no "ttl": remove either "container" or "ttl"')
   if (Number.isSafeInteger(ttl) && Number(ttl) > 0 && Number(ttl) <= TTL_MS_MAX) return Number(ttl)
   throw bad(place, `"ttl" must be a number of ms from 1 to ${TTL_MS_MAX}`)
 }

@@ -90,7 +90,7 @@ async function begin(client: ZooKeeperClient, { path, isRecursive }: WatchFlags)
 /**
  * Sets the watch on a new connection. The server then sends the events since `since`.
  *
- * @param since  The zxid of the newest answer, before which all events have arrived. The zxid of the newest event would
+ * @param since  The zxid of the last reply. All events up to it have arrived. The zxid of the last event would
  *   be wrong: a txn may have several events, and some of them may have been lost.
  */
 async function setAgain(

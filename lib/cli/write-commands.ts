@@ -30,7 +30,7 @@ export async function create(
   // session and leaves no ephemeral behind.
   const interruption = isSet(given, 'hold') ? new Interruption() : undefined
   const remote = await openRemote(given)
-  // After a reconnect nothing must be set again, because the znode belongs to the session and not to the connection.
+  // The reconnect callback is empty, because an ephemeral belongs to the session and survives a lost connection.
   const lasting = new ReconnectingClient(remote, async () => undefined)
   try {
     const made = await send(remote.client, wish, remote.toServer(path), data)
@@ -62,7 +62,7 @@ function createFlagsOf(given: Given): CreateFlags {
   if (isEphemeral && ttl !== undefined) throw usageFailure('--ephemeral does not go with --ttl')
   if (isEphemeral && !isSet(given, 'hold')) {
     throw usageFailure(
-      'an ephemeral znode ends with this command: --hold keeps it until interrupted',
+      '--ephemeral needs --hold, because the znode is deleted when this command exits; --hold keeps it until you interrupt the command',
     )
   }
   if (isContainer) return { kind: 'createContainer', flags: CREATE_FLAGS.container, ttlMs: 0, acl }
@@ -114,7 +114,10 @@ export async function rm(
   if (isDeep && version !== -1) throw usageFailure('--recursive does not go with --version')
   return withRemote(given, async (remote) => {
     const { client, toServer } = remote
-    if (isDeep && toServer(path) === '/') throw usageFailure('rm -r / is refused')
+    if (isDeep && toServer(path) === '/')
+      throw usageFailure(
+        'rm -r / is refused, because it would delete the whole tree; name a subtree',
+      )
     if (!isDeep) await client.request({ kind: 'delete', path: toServer(path), version })
     const deleted = isDeep ? await removeAll(remote, path) : 1
     output.result({ path, deleted }, () => '')

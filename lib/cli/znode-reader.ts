@@ -31,12 +31,15 @@ export async function openReader(given: Given, output: Output): Promise<ZnodeRea
   const dir = textOf(given, 'dir')
   if (dir !== undefined) {
     if (given['connect'] !== undefined || given['auth'] !== undefined) {
-      throw usageFailure('--dir excludes --connect and --auth')
+      throw usageFailure(
+        '--dir excludes --connect and --auth: read from either a directory or a server',
+      )
     }
     const { openDirectory } = await import('./directory-reader.js')
     return openDirectory(dir, textOf(given, 'id'), output)
   }
-  if (given['id'] !== undefined) throw usageFailure('--id is for --dir')
+  if (given['id'] !== undefined)
+    throw usageFailure('--id is for --dir only: add --dir, or remove --id')
   const { openRemote } = await import('./remote.js')
   return openRemote(given)
 }

@@ -49,7 +49,7 @@ export interface ZooCfg {
   readonly listensEverywhere: boolean
   /** The members, ascending by id; empty for a single server. */
   readonly servers: readonly ServerLine[]
-  /** One sentence for each setting that has no effect here or a different one. */
+  /** One warning for each setting that vivarium ignores, or applies differently from ZooKeeper. */
   readonly warnings: readonly string[]
 }
 
@@ -169,7 +169,10 @@ function requiredAuthOf(settings: Settings): readonly string[] {
   }
   const unknown = schemes.find((scheme) => !['ip', 'digest', 'sasl'].includes(scheme))
   if (unknown === undefined) return schemes
-  throw settings.failure('enforce.auth.schemes', `'${unknown}' is none of ip, digest, sasl`)
+  throw settings.failure(
+    'enforce.auth.schemes',
+    `'${unknown}' is not a supported scheme: expected ip, digest or sasl`,
+  )
 }
 
 /**
@@ -195,7 +198,7 @@ function isServer({ key }: Property): boolean {
   return key.startsWith('server.')
 }
 
-/** Parses the lines of all servers. If a number is repeated, the last line counts, as for every property. */
+/** Parses the `server.N` lines. If an N is repeated, the last line wins, as for every property. */
 function parseServers(properties: readonly Property[]): ServerLine[] {
   const lines = new Map<number, ServerLine>()
   for (const { key, value, line } of properties) {
