@@ -171,7 +171,7 @@ function requiredAuthOf(settings: Settings): readonly string[] {
   if (unknown === undefined) return schemes
   throw settings.failure(
     'enforce.auth.schemes',
-    `'${unknown}' is not a supported scheme: expected ip, digest or sasl`,
+    `'${unknown}' is none of the supported schemes: ip, digest, sasl`,
   )
 }
 
