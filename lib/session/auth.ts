@@ -27,9 +27,10 @@ const SUPERUSER: Identity = Object.freeze({ scheme: 'super', id: '' })
  */
 export function digestIdentity(user: string, password: string): Identity {
   if (typeof user !== 'string' || user.includes(':')) {
-    throw badArguments('a user must be a string without a colon')
+    throw badArguments('the user name of a digest ACL must be a string without a colon')
   }
-  if (typeof password !== 'string') throw badArguments('a password must be a string')
+  if (typeof password !== 'string')
+    throw badArguments('the password of a digest ACL must be a string')
   return identityOf(user, Buffer.from(`${user}:${password}`))
 }
 
@@ -48,7 +49,7 @@ export function authenticate(
 ): readonly Identity[] | undefined {
   if (scheme !== 'digest') return undefined
   const colon = auth.indexOf(COLON)
-  // Without a colon the name is also the password, as in ZooKeeper.
+  // If `auth` has no colon, the whole text is both the user name and the password, as in ZooKeeper.
   const user = textOf(colon < 0 ? auth : auth.subarray(0, colon))
   // An ACL id cannot begin with a byte order mark, so no user has such a name.
   if (user === undefined || user.startsWith('\ufeff')) return undefined
@@ -65,10 +66,10 @@ export function withProof(
   superDigest: string | undefined,
 ): readonly Identity[] {
   if (typeof scheme !== 'string')
-    throw badArguments(`a scheme must be a string, not ${describe(scheme)}`)
+    throw badArguments(`the scheme for addAuth must be a string, not ${describe(scheme)}`)
   const proof = typeof auth === 'string' ? Buffer.from(auth) : auth
   // The error does not describe the value, because it contains a password.
-  if (!isBytes(proof)) throw badArguments('the proof of an identity must be a string or bytes')
+  if (!isBytes(proof)) throw badArguments('the credentials for addAuth must be a string or bytes')
   // Without a colon, ZooKeeper uses the text as the user's name and as the password. Here a missing colon is an error,
   // because the application has probably forgotten the name.
   const isNamed = scheme !== 'digest' || proof.includes(COLON)
@@ -76,14 +77,17 @@ export function withProof(
   if (proved === undefined) {
     throw new ZooKeeperError(
       'AUTH_FAILED',
-      `scheme ${describe(scheme)} with this value proves no identity; use scheme 'digest' with 'user:password'`,
+      `addAuth does not accept these credentials with scheme ${describe(scheme)}; use scheme 'digest' with 'user:password'`,
     )
   }
   const news = proved.filter(({ scheme: own, id }) => {
     return !identities.some((known) => known.scheme === own && known.id === id)
   })
   if (identities.length + news.length <= IDENTITIES_MAX) return [...identities, ...news]
-  throw new ZooKeeperError('OVERLOADED', `a session has at most ${IDENTITIES_MAX} identities`)
+  throw new ZooKeeperError(
+    'OVERLOADED',
+    `addAuth would exceed the limit of ${IDENTITIES_MAX} identities per session`,
+  )
 }
 
 /** Removes the hash of the password from a digest identity, as ZooKeeper's whoAmI does. */

@@ -38,7 +38,10 @@ export async function backup(
   }
   const dir = directories.get(replica)
   if (dir === undefined)
-    throw new ZooKeeperError('UNIMPLEMENTED', 'a replica in memory has no files')
+    throw new ZooKeeperError(
+      'UNIMPLEMENTED',
+      'cannot back up an in-memory replica: it has no files',
+    )
   return backupDirectory(dir, file, { ...options, id: status.id })
 }
 

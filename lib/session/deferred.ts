@@ -47,7 +47,7 @@ export class Deferred<T> {
     this.#release()
   }
 
-  /** Rejects for a reason that the session's state reports too, and marks the promise as handled. */
+  /** Rejects and marks the promise as handled. Use it for errors that the session's 'state' event reports too. */
   rejectQuietly(error: unknown): void {
     if (!this.isOpen) return
     this.promise.catch(() => undefined)

@@ -29,15 +29,15 @@ export interface Status {
    */
   readonly peers: readonly PeerStatus[]
   /**
-   * Ids of the voting slots that this process hosts because their own processes are gone, ascending. `peers` shows the
-   * slots that other processes host.
+   * Ids of the voters that this process runs in place of processes that have left the shared directory, ascending.
+   * `peers` shows the voters that other processes run.
    */
   readonly adopted: readonly number[]
   readonly clusterId: string
   /** Newest txn in the replica's log, committed or not. */
   readonly lastLogged: Zxid
   readonly lastCommitted: Zxid
-  /** While there is no leader: the members or events for which the replica waits, in words. */
+  /** While there is no leader: a text for operators that says which members or events the replica waits for. */
   readonly waitingFor: string | undefined
   /** Newest txn applied to this View's tree. */
   readonly lastZxid: Zxid
@@ -71,7 +71,7 @@ export interface SessionOptions {
 
 /** The disk of the replica has failed. The replica opens its database again after `delayMs`. */
 export interface DiskRetry {
-  /** 1 for the first attempt after a time without errors. */
+  /** Counts the attempts to reopen the database. Starts again at 1 after a period without disk errors. */
   readonly attempt: number
   readonly delayMs: number
   /** The error of the disk. */
@@ -85,8 +85,8 @@ export interface DiskRetry {
  */
 export type ReplicaEvents = {
   /**
-   * There is another leader, or the same one in another epoch. `undefined`: there is no leader now, and `epoch` is the
-   * last known one.
+   * The leader or its epoch has changed. If `leader` is `undefined`, there is no leader now, and `epoch` is the last
+   * known epoch.
    */
   leader: (leader: number | undefined, epoch: Epoch) => void
   /**
@@ -110,14 +110,14 @@ export type ReplicaEvents = {
 /** A voter, as `/zookeeper/config` lists it. */
 export interface Voter {
   readonly id: number
-  /** `tcp://host:port` or `unix:/path`. Empty for a slot of a shared directory, or if the address is not known. */
+  /** `tcp://host:port` or `unix:/path`. Empty for a voter in a shared directory, or if the address is not known. */
   readonly address: string
   /** The address at which this member serves clients of ZooKeeper: `port` or `host:port`. */
   readonly client?: string | undefined
 }
 
 export interface Reconfiguration {
-  /** The number of voting slots of a shared directory. It cannot be combined with `add` or `remove`. */
+  /** The new number of voters in a shared directory. It cannot be combined with `add` or `remove`. */
   readonly size?: number | undefined
   /**
    * Addresses of the members to add, by id. Each must already run as an observer. If a member is a voter already, its

@@ -41,7 +41,7 @@ export interface StoredState {
   /** Id of the replica whose files were read. */
   readonly id: number
   readonly path: string
-  /** All txns up to this zxid are decided. Later ones in the log may never be decided. */
+  /** All txns up to this zxid are committed. Later txns in the log may never be committed. */
   readonly decided: Zxid
   /** The newest txn that the state includes. */
   readonly last: Zxid

@@ -24,8 +24,8 @@ export interface JoinOptions {
   /** Directory of this replica's files. Processes of one machine that share it form the ensemble. */
   readonly dir: string
   /**
-   * The number of voting slots of a shared directory. Default: 1. All processes must use the same value. After the
-   * first start, only `replica.reconfigure` can change the number.
+   * The number of voters among the processes that share `dir`. Default: 1. All processes must use the same value. After
+   * the first start, only `replica.reconfigure` can change the number.
    */
   readonly size?: number | undefined
   /** This member's own id. Requires `listen` and `peers`. */
@@ -44,9 +44,8 @@ export interface JoinOptions {
   /** Resolve as soon as local state is recovered, and answer reads without a leader. */
   readonly readOnly?: boolean | undefined
   /**
-   * `super:<base64>`, like ZooKeeper's property of that name. A session that adds `digest` with this user and its
-   * password may do everything. This option is not part of the ensemble's state: each member has its own value, or
-   * none.
+   * `super:<base64>`, like ZooKeeper's `superDigest` property. A session that calls `addAuth('digest', …)` with this
+   * user and password has all permissions. This option is not replicated: each member has its own value, or none.
    */
   readonly superDigest?: string | undefined
   /** A password that all members share. Both sides of every link must prove that they know it. */

@@ -1,7 +1,7 @@
 /**
  * `join` makes this process a replica of an ensemble and opens a session. With a port, it attaches this thread to the
  * replica that the process already has. This file waits for the session, warns if that takes long, and cleans up after
- * an error. host/ has the code that runs the replica. Other files of this folder set no timers of the process.
+ * an error. host/ has the code that runs the replica. Only this file of the folder uses Node.js timers.
  */
 import { channel } from 'node:diagnostics_channel'
 import { clearTimeout, setTimeout } from 'node:timers'
@@ -41,8 +41,8 @@ export interface ReplicaMessage {
 }
 
 /**
- * Options for this package only. Tests use them to make rare events frequent. `vivarium serve` uses them to look for
- * empty container znodes at ZooKeeper's longer interval.
+ * Internal options of `join`. Tests use them to make rare events frequent. `vivarium serve` uses them to check for
+ * empty container znodes only as often as ZooKeeper does.
  */
 export type JoinInternals = Partial<Pick<ThreadOptions, 'bounds' | 'timing'>>
 
@@ -190,7 +190,7 @@ async function openFirstSession(
   }
 }
 
-/** If the replica failed before it served, the replica's own error is the reason why `join` failed. */
+/** Unwraps a `REPLICA_FAILED` error, so that `join` rejects with the error that stopped the replica. */
 function causeOf(error: unknown): unknown {
   const isFailure = error instanceof ZooKeeperError && error.code === 'REPLICA_FAILED'
   return isFailure && error.cause instanceof ZooKeeperError ? error.cause : error

@@ -22,12 +22,12 @@ export const SESSION_TIMEOUT_MS_DEFAULT = 10_000
 
 const MARGIN_MS_MIN = 50
 const MARGIN_MS_MAX = 1000
-/** The greatest difference between the rates of two monotonic clocks: 2 %. */
+/** The largest assumed difference between the rates of two monotonic clocks: 2 %. */
 const DRIFT_MAX = 0.02
 const HEARTBEAT_MS_MIN = 50
 const HEARTBEAT_MS_MAX = 2000
 
-/** One moment on both clocks, ms. */
+/** One moment, as read from the monotonic clock and from the wall clock, in ms. */
 export interface Moment {
   readonly mono: number
   readonly wall: number
@@ -56,7 +56,7 @@ export class Lease {
   #offset = 0
 
   constructor(timeoutMs: number) {
-    assert(timeoutMs > 0, 'a session has a timeout')
+    assert(timeoutMs > 0, 'a session timeout must be positive')
     this.#timeoutMs = timeoutMs
     this.#marginMs = leaseMarginMs(timeoutMs)
   }
@@ -69,7 +69,7 @@ export class Lease {
   }
 
   /**
-   * Extends the lease: a quorum has confirmed the heartbeat that was sent at that moment. Confirmations of older
+   * Extends the lease: a quorum has confirmed the heartbeat that was sent at time `sent`. Confirmations of older
    * heartbeats have no effect.
    */
   confirm(sent: Moment): void {

@@ -20,7 +20,7 @@ export interface LiveState {
   /** Id of the replica that is read. */
   readonly id: number
   /**
-   * The number of voting slots of the directory; `undefined` if the directory belongs to a member configured with
+   * The number of voters of the shared directory; `undefined` if the directory belongs to a member configured with
    * `peers`.
    */
   size(): number | undefined

@@ -54,7 +54,7 @@ export class LocalState {
     this.fire(changesOf(this.tree, entry.txn.body), entry.zxid)
   }
 
-  /** True once the first state of the replica is loaded. Before that there is nothing to read. */
+  /** True once the View has loaded its first snapshot from the replica. Before that there is nothing to read. */
   isLoaded = false
 
   beginSnapshot(): void {
@@ -67,7 +67,10 @@ export class LocalState {
    * znodes do not form a valid tree, the old state stays, and another snapshot follows.
    */
   loadSnapshot(nodes: readonly ZnodeRecord[]): void {
-    assert(this.#next !== undefined, 'a snapshot has begun')
+    assert(
+      this.#next !== undefined,
+      'beginSnapshot must be called before a snapshot is loaded or ended',
+    )
     if (!this.#isNextSound) return
     try {
       this.#next.load(nodes)
@@ -87,13 +90,13 @@ export class LocalState {
     entries: readonly Positioned[],
   ): readonly Firing<Watcher>[] | undefined {
     const next = this.#next
-    assert(next !== undefined, 'a snapshot has begun')
+    assert(next !== undefined, 'beginSnapshot must be called before a snapshot is loaded or ended')
     this.#next = undefined
     try {
-      assert(this.#isNextSound, 'the znodes make a tree')
+      assert(this.#isNextSound, 'the znodes of a snapshot must form a valid tree')
       next.loadTail(tail)
       for (const entry of entries) next.apply(entry, 'fuzzy')
-      assert(!next.isFuzzy, 'the log reaches the snapshot’s end')
+      assert(!next.isFuzzy, 'the txns sent with a fuzzy snapshot must reach its end zxid')
     } catch {
       return undefined
     }
@@ -105,8 +108,8 @@ export class LocalState {
 }
 
 /**
- * The changes that a txn makes, without applying it. An ACL decides which sessions get the events. For a new znode it
- * is the ACL in the txn. For an existing znode it is the ACL in `tree`, the last correct state.
+ * Lists the changes of a txn without applying it. Each change has an ACL that decides which sessions get its watch
+ * events. A new znode has the ACL in the txn. An existing znode has its ACL in `tree`, the last correct state.
  */
 function changesOf(tree: Tree, body: TxnBody): Change[] {
   switch (body.kind) {

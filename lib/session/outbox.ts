@@ -48,8 +48,8 @@ export class Outbox {
   }
 
   /**
-   * Counts an input with txns or a snapshot part. Its credit is returned with the next output, or when the replica asks
-   * for it.
+   * Counts a received message with txns or a snapshot part, for flow control. The View acknowledges the counted
+   * messages with its next output, or when the replica asks.
    */
   countInput(): void {
     this.#inputs += 1

@@ -32,7 +32,7 @@ const MEANING: Record<TxnErrorCode, string> = {
   RUNTIME_INCONSISTENCY: 'another operation of the multi failed',
 }
 
-/** Texts for refused changes of the voters. */
+/** The error messages for a refused `reconfigure`, by code. */
 const REFUSALS: Partial<Record<ErrorCode, string>> = {
   BAD_ARGUMENTS: 'the last voter cannot be removed',
   BAD_VERSION: 'the voters have changed meanwhile',
@@ -90,8 +90,8 @@ function multiError(
 }
 
 /**
- * The codes are ZooKeeper's: OK for the operations before the failing one, −2 for those after it. No operation was
- * applied.
+ * Returns the result of operation `at` in a multi that failed at `index`. As in ZooKeeper, earlier operations get OK
+ * and later ones RUNTIME_INCONSISTENCY (−2), although no operation was applied.
  */
 function operationFailure(at: number, code: TxnErrorCode, index: number): OperationResult {
   if (at < index) return { kind: 'error', code: 'OK', errno: 0 }
@@ -117,19 +117,20 @@ export function createdWithStat(names: Names): (result: OutcomeResult) => Create
   return (result) => {
     if (result.kind === 'create')
       return { path: names.toClientPath(result.path), stat: Object.freeze(result.stat) }
-    throw new InvariantError('the outcome of a create has a path')
+    throw new InvariantError('the outcome of a create must have a path')
   }
 }
 
 export function statFrom(result: OutcomeResult): Stat {
   if (result.kind === 'setData' || result.kind === 'setAcl') return Object.freeze(result.stat)
-  throw new InvariantError('the outcome of a setData or setACL has a stat')
+  throw new InvariantError('the outcome of a setData or setACL must have a stat')
 }
 
 /** Copies the results, so that the application cannot change the originals in the replicated session table. */
 export function resultsFrom(names: Names): (result: OutcomeResult) => OperationResult[] {
   return (result) => {
-    if (result.kind !== 'multi') throw new InvariantError('the outcome of a multi has results')
+    if (result.kind !== 'multi')
+      throw new InvariantError('the outcome of a multi must have results')
     return result.results.map((part) => {
       if ('stat' in part) Object.freeze(part.stat)
       return part.kind === 'create' ? { ...part, path: names.toClientPath(part.path) } : { ...part }

@@ -97,7 +97,7 @@ export class PendingSessions {
   }
 
   /**
-   * Removes the request with that number, because its session now belongs to this View.
+   * Removes and returns the request with that number. Called when the requested session has opened in this View.
    *
    * @returns `undefined` if the request was removed before.
    */
@@ -105,7 +105,7 @@ export class PendingSessions {
     const session = this.#sessions.get(number)
     if (session === undefined) return undefined
     const { sent } = session
-    assert(sent !== undefined, 'only a requested session is created')
+    assert(sent !== undefined, 'a session must not open before its request was sent')
     this.#sessions.delete(number)
     return { ...session, sent }
   }

@@ -43,7 +43,7 @@ export function statOf(
  * Returns the data of a znode; `undefined` is ZooKeeper's null. Do not write to the bytes, because they are shared. For
  * a znode that shows the usage of a quota, the data is made from the present usage.
  *
- * @throws ZooKeeperError `NO_NODE`, then `NO_AUTH`.
+ * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
 export function dataOf(
   tree: Tree,
@@ -61,7 +61,7 @@ export function dataOf(
 /**
  * Returns the names of the children in a new array, in the order in which this replica created the znodes.
  *
- * @throws ZooKeeperError `NO_NODE`, then `NO_AUTH`.
+ * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
 export function childrenOf(
   tree: Tree,
@@ -76,9 +76,9 @@ export function childrenOf(
 }
 
 /**
- * Requires READ or ADMIN. Without ADMIN, password hashes are masked.
+ * Returns the ACL of a znode. Requires READ or ADMIN permission. Without ADMIN, password hashes are masked.
  *
- * @throws ZooKeeperError `NO_NODE`, then `NO_AUTH`.
+ * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
 export function aclOf(
   tree: Tree,
@@ -108,7 +108,7 @@ export function ephemeralsOf(tree: Tree, session: SessionId, prefix: string): st
  * Returns the number of znodes in the subtree, without its root. Requires READ on the root only. Takes time linear in
  * the size of the subtree.
  *
- * @throws ZooKeeperError `NO_NODE`, then `NO_AUTH`.
+ * @throws ZooKeeperError `NO_NODE` if the znode is missing; `NO_AUTH` if its ACL forbids the read.
  */
 export function descendantsOf(tree: Tree, path: string, auth: Auth, shown: string = path): number {
   readable(tree, path, auth, shown)

@@ -1,7 +1,7 @@
 /**
  * The interfaces through which a View reaches its replica and the clock. In production, the port connects two threads,
  * and the clock is that of the machine. In the simulator and in memory, both are function calls under virtual time. No
- * other code in this folder may read a clock or set a timer.
+ * other code in this folder, except join.ts, may read a clock or set a timer.
  */
 import type { ViewInput, ViewOutput } from '../replica/view-message.js'
 

@@ -109,7 +109,7 @@ async function commit(
       const { code, index } = error
       if (index > 0 && RACES.has(code)) continue
       if (index === 0 && operations[0]?.kind !== 'check' && RACES.has(code)) continue
-      throw new ZooKeeperError(code, `the quota of ${path} was refused: ${code}`, {
+      throw new ZooKeeperError(code, `the quota of ${path} could not be changed: ${code}`, {
         path,
         cause: error,
       })
@@ -117,10 +117,10 @@ async function commit(
   }
 }
 
-/** Makes the multi fail if another session has set a quota since the plan was made. */
+/** Returns an operation that makes the multi fail if another session has changed a quota since `tree` was read. */
 function guard(tree: Tree): Operation {
   const znode = tree.get(QUOTA_PATH)
-  assert(znode !== undefined, 'the parent of all quotas always exists')
+  assert(znode !== undefined, '/zookeeper/quota must exist')
   return { kind: 'setData', path: QUOTA_PATH, data: znode.data, version: znode.version }
 }
 
@@ -139,8 +139,8 @@ function settingOf(tree: Tree, at: string, given: QuotaLimits): Operation[] {
   if (tree.get(path) === undefined) operations.push(create(path, data))
   else operations.push({ kind: 'setData', path, data, version: -1 })
   const stats = tree.get(statsPath(at))
-  // A stats znode without data marks the quota as binding even for clients with the `QUOTA_EXEMPT` identity
-  // (isSetBySession in tree/quotas.ts).
+  // Leave `zookeeper_stats` without data, whereas ZooKeeper's tools write data there. The leader then enforces this
+  // quota even for requests marked `QUOTA_EXEMPT` (isSetBySession in tree/quotas.ts).
   if (stats === undefined) operations.push(create(statsPath(at), undefined))
   else if (stats.data !== undefined)
     operations.push({ kind: 'setData', path: statsPath(at), data: undefined, version: -1 })
@@ -160,7 +160,7 @@ function removalOf(tree: Tree, at: string): Operation[] {
   return operations
 }
 
-/** ZooKeeper checks only the lowest quota above a znode, so quotas must not be nested. */
+/** ZooKeeper checks only the quota of a znode's nearest ancestor that has one, so quotas must not be nested. */
 function refuseNested(tree: Tree, at: string, path: string): void {
   for (const other of tree.quotas.all.keys()) {
     if (!other.startsWith(`${at}/`) && !at.startsWith(`${other}/`)) continue
@@ -195,7 +195,9 @@ function statsPath(at: string): string {
 function enterQuota(namespace: Namespace, path: string): string {
   const at = namespace.toTreePath(path)
   if (at !== '/' && at !== RESERVED && !at.startsWith(`${RESERVED}/`)) return at
-  throw badArguments(`${path} cannot have a quota`)
+  throw badArguments(
+    `${path} cannot have a quota: quotas are not allowed on the root or in ${RESERVED}`,
+  )
 }
 
 function checkLimits(limits: unknown): QuotaLimits {
@@ -209,7 +211,7 @@ function checkLimits(limits: unknown): QuotaLimits {
     if (value === undefined) continue
     if (Number.isSafeInteger(value) && Number(value) >= -1) continue
     throw badArguments(
-      `option '${name}' must be an integer from 0, or −1 for none, not ${describe(value)}`,
+      `option '${name}' must be a non-negative integer, or −1 for no limit, not ${describe(value)}`,
     )
   }
   if (NAMES.some((name) => given[name] !== undefined)) return { ...limits }

@@ -56,7 +56,7 @@ export interface Place {
 
 const READ_OPTIONS = ['watch', 'encoding', 'signal']
 
-/** This function runs for each read, so the most frequent cases come first. */
+/** Validates the options of a read. It runs for every read, so it tests the most frequent cases first. */
 export function checkReadOptions(options: ReadOptions | undefined): void {
   if (options === undefined) return
   if (!hasOnlyReadOptions(options)) checkOptions(options, READ_OPTIONS)
@@ -76,7 +76,9 @@ function hasOnlyReadOptions(options: unknown): boolean {
   return true
 }
 
-/** True if the read needs neither a check of an ACL nor the usage of a quota. */
+/**
+ * True if the znode exists, has the open ACL, and is not a quota's stats znode, whose data is computed on each read.
+ */
 export function isPlain(tree: Tree, path: string, znode: Znode | undefined): znode is Znode {
   return znode !== undefined && znode.acl === OPEN_ACL && quotaStatsData(tree, path) === undefined
 }
@@ -154,8 +156,7 @@ export function readAcl(
 /** Paths of the session's ephemerals in the namespace that begin with the prefix. */
 export function readEphemerals(namespace: Namespace, prefix: string): string[] {
   const { core, prefix: own } = namespace
-  // In a namespace, `/` means the znodes below its root. Without the slash, siblings of the root such as `/app2` for
-  // `/app` would match too.
+  // In the namespace `/app`, the prefix `/` becomes `/app/`. Without the trailing slash, `/app2` would match too.
   const begin = prefix === '/' && own !== '' ? `${own}/` : own + prefix
   const paths = ephemeralsOf(core.localState.tree, core.id, begin)
   return paths.map((path) => namespace.toClientPath(path))
@@ -170,7 +171,8 @@ export function multiRead<const Reads extends readonly ReadOp[]>(
   namespace: Namespace,
   reads: Reads,
 ): () => ReadResults<Reads> {
-  if (!Array.isArray(reads)) throw badArguments(`reads must be an array, not ${describe(reads)}`)
+  if (!Array.isArray(reads))
+    throw badArguments(`multiRead needs an array of reads, not ${describe(reads)}`)
   checkCount(reads.length)
   const evaluations = reads.map((read: ReadOp | undefined) => evaluation(namespace, read))
   // The cast is safe: `map` keeps the order, so each result has the type of the read at its index.
@@ -192,7 +194,7 @@ function evaluation(namespace: Namespace, read: ReadOp | undefined): () => ReadR
     }
     default:
       throw badArguments(
-        `a read must come from op.getData or op.getChildren, not ${describe(read)}`,
+        `each read of a multiRead must be built with op.getData() or op.getChildren(), not ${describe(read)}`,
       )
   }
 }

@@ -1,4 +1,4 @@
-/** `replica.reconfigure`: adds and removes voters, one after the other. In a shared directory, the voters are slots. */
+/** `replica.reconfigure`: adds and removes voters, one at a time. */
 import type { ReplicaThread } from '../host/thread.js'
 import type { Identity } from '../protocol/acl.js'
 import type { ReconfigureOperation } from '../protocol/request.js'
@@ -21,8 +21,8 @@ import type { RemoteEnd, RemoteSession } from './remote.js'
 import { remoteSessions } from './remote-sessions.js'
 
 /**
- * A process with a replica may change the voters, so it acts as the superuser. A client of a gateway needs permission
- * to write `/zookeeper/config`.
+ * The identity with which `replica.reconfigure` sends its requests: the superuser, because every process that runs a
+ * replica may change the voters. A client of a gateway instead needs permission to write `/zookeeper/config`.
  */
 const OPERATOR: readonly Identity[] = [{ scheme: 'super', id: '' }]
 
@@ -32,8 +32,8 @@ const SESSION_TIMEOUT_MS = 10_000
 const PAUSE_MS = 100
 
 /**
- * Errors after which the change is tried again: the new voter is getting its vote or catching up, another change is not
- * decided yet, or there is no leader.
+ * Errors after which the change is tried again: the new voter is not ready to vote or is catching up, another change is
+ * not committed yet, or there is no leader.
  */
 const TEMPORARY: ReadonlySet<string> = new Set([
   'NEW_CONFIG_NO_QUORUM',
@@ -44,7 +44,7 @@ const TEMPORARY: ReadonlySet<string> = new Set([
 /** The target sizes of the `resize` calls in progress, per replica thread. `thread.grow` gets the largest size. */
 const wantedSizes = new WeakMap<object, number[]>()
 
-/** Without a body, it only reads the present list of voters. */
+/** Sends one reconfiguration and resolves with the resulting voters. Without `body`, only reads the current voters. */
 type Change = (body?: ReconfigureOperation) => Promise<readonly Voter[]>
 
 /**
@@ -79,7 +79,7 @@ export async function reconfigure(
   return voters
 }
 
-/** Adds the next slot or removes the last one, until there are `size` slots. */
+/** Adds or removes one voter at a time, always at the highest id, until the shared directory has `size` voters. */
 async function resize(
   replica: ReplicaHandle,
   thread: Pick<ReplicaThread, 'dir' | 'grow'>,
@@ -98,7 +98,8 @@ async function resize(
   thread.grow(Math.max(...wanted))
   try {
     let voters = await change()
-    // The list is empty until the voters first change. Until then the status cannot be outdated.
+    // `/zookeeper/config` lists no voters before the first reconfiguration. In that case the voters have never changed,
+    // so the list in `status()` is current.
     if (voters.length === 0) voters = replica.status().voters.map((id) => ({ id, address: '' }))
     while (voters.length !== size) {
       const last = voters.length
@@ -125,7 +126,9 @@ function checkSize({ size, add, remove }: Reconfiguration): number {
   throw badArguments("reconfigure takes either 'size', or members to 'add' and to 'remove'")
 }
 
-/** The additions come first, so that the number of voters never falls below both the old and the new number. */
+/**
+ * Returns one operation per member. Additions come before removals, so that the ensemble does not shrink in between.
+ */
 function changesOf(options: object): ReconfigureOperation[] {
   const { add = {}, remove = [] } = options as Record<string, unknown>
   if (typeof add !== 'object' || add === null || Array.isArray(add))
@@ -164,7 +167,7 @@ function voterOf(id: number, given: unknown): ListedVoter {
   return { id, address, client }
 }
 
-/** Requests one change, if it is given. Resolves with the voters after it. */
+/** Sends `change` and resolves with the resulting voters. Without `change`, only reads the current voters. */
 function ask(
   replica: ReplicaHandle,
   change: ReconfigureOperation | undefined,
@@ -179,7 +182,7 @@ function ask(
     const close = (): void => session.request({ kind: 'closeSession' }, () => undefined)
     if (!answer.isOpen) return close()
     if (change === undefined) {
-      // Opening the session was a txn, so all earlier changes are applied here.
+      // This replica has applied the txn that opened the session, and so every earlier change of the voters too.
       answer.resolve(decodeVoterList(session.data(CONFIG_PATH).data))
       return close()
     }

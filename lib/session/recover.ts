@@ -42,15 +42,15 @@ export interface Recovery {
   readonly former: string
 }
 
-/** In a shared directory, slot 1 is always a voter. */
+/** The id of the new ensemble's only voter in a shared directory, where the voters have the ids 1 to `size`. */
 const FIRST_SLOT = 1
 
-/** Names of database files, and of their locks, write-ahead logs and witness files (storage/generation.ts). */
+/** Matches a database file and its lock, write-ahead log and other side files: all begin with the replica's id. */
 const DATABASE = /^\d+\./
 
 /**
  * @param id  Id of the surviving voter.
- * @param lost  Ids of the voters that are lost for good. They must be a majority and cannot contain `id`.
+ * @param lost  Ids of the voters that are lost for good. They must be at least half of the voters, without `id`.
  * @throws ZooKeeperError SLOT_TAKEN if a living process uses the directory; BAD_ARGUMENTS if a majority is left; and
  *   all errors of `backup` and `restore`. After an error the directory is unchanged, unless the old files cannot be
  *   moved back. Then no replica starts in it, and the error (STORAGE) names their folder.
@@ -58,17 +58,28 @@ const DATABASE = /^\d+\./
 export async function recover(dir: string, id: number, lost: readonly number[]): Promise<Recovery> {
   const found = (await inspect(dir, { id })).find((each) => each.id === id)
   if (found?.held !== undefined)
-    throw new ZooKeeperError('SLOT_TAKEN', `replica ${id} runs: ${found.held}`)
+    throw new ZooKeeperError(
+      'SLOT_TAKEN',
+      `replica ${id} is running: stop it before the recovery (${found.held})`,
+    )
   checkLoss(found?.voters ?? [], id, lost)
   // The new database is built in a folder of its own. If this process is killed meanwhile, the old files are unchanged.
   const fresh = mkdtempSync(join(dir, 'recovering-'))
   try {
     const file = join(fresh, 'backup')
     const { isStopped }: Backup = await backup(dir, file, { id })
-    if (!isStopped) throw new ZooKeeperError('SLOT_TAKEN', `replica ${id} runs`)
+    if (!isStopped)
+      throw new ZooKeeperError(
+        'SLOT_TAKEN',
+        `replica ${id} is running: stop it before the recovery`,
+      )
     const voter = sizeOf(dir) === undefined ? id % LISTED_IDS : FIRST_SLOT
     const { clusterId, zxid, znodes } = await restore(file, fresh, { voterIds: [voter] })
-    if (isInhabited(dir)) throw new ZooKeeperError('SLOT_TAKEN', `a replica has started in ${dir}`)
+    if (isInhabited(dir))
+      throw new ZooKeeperError(
+        'SLOT_TAKEN',
+        `a replica has started in ${dir} during the recovery: stop it and recover again`,
+      )
     return { id: voter, clusterId, zxid, znodes, former: exchange(dir, fresh, id, voter) }
   } finally {
     rmSync(fresh, { recursive: true, force: true })
@@ -90,7 +101,8 @@ function exchange(dir: string, fresh: string, id: number, voter: number): string
     }
   }
   try {
-    // This mark prevents a replica from starting with an empty database if this process is killed now.
+    // Mark the directory as incomplete. If this process is killed while it moves the files, the mark prevents a replica
+    // from starting with an empty database.
     markIncomplete(dir, [voter])
     move(dir, former)
     move(fresh, dir)
@@ -99,13 +111,14 @@ function exchange(dir: string, fresh: string, id: number, voter: number): string
     markComplete(dir, sizes.length > 0 ? 1 : undefined, formerSizes)
   } catch (error) {
     try {
-      // `markComplete` may have failed after it removed the mark.
+      // The directory must be marked incomplete while the files are moved back. A failed `markComplete` may already
+      // have removed that mark.
       if (undos.length > 0 && incompleteIn(dir).length === 0) markIncomplete(dir, [voter])
       for (const undo of undos) undo()
       putFileBack()
       rmdirSync(former)
     } catch (cause) {
-      const message = `the recovery failed (${reasonOf(error)}) and cannot be undone: old files that ${dir} lacks are in ${former}`
+      const message = `the recovery failed (${reasonOf(error)}) and cannot be undone: the old database files that are missing from ${dir} are in ${former}`
       throw new ZooKeeperError('STORAGE', message, { cause })
     }
     throw error
@@ -132,12 +145,12 @@ function checkLoss(voters: readonly number[], id: number, lost: readonly number[
   const refuse = (why: string): never => {
     throw new ZooKeeperError('BAD_ARGUMENTS', `${why}; the voters are ${voters.join(', ')}`)
   }
-  if (lost.includes(id)) refuse(`replica ${id} is not lost: it is the one to recover from`)
+  if (lost.includes(id)) refuse(`replica ${id} is the survivor, so it must not be listed as lost`)
   const unknown = lost.find((each) => !voters.includes(each))
-  if (unknown !== undefined) refuse(`replica ${unknown} is not a voter`)
+  if (unknown !== undefined) refuse(`replica ${unknown} is listed as lost but is not a voter`)
   const left = voters.length - new Set(lost).size
   if (left > voters.length / 2)
     refuse(
-      `${left} of ${voters.length} voters are left: start them, and they continue without loss`,
+      `${left} of ${voters.length} voters are left, which is a majority: start them instead of recovering, and no data is lost`,
     )
 }

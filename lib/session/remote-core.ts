@@ -1,7 +1,7 @@
 /**
- * The session of a gateway's client at this View. It has no lease, because the client checks its connection itself. The
- * leader extends the session only if the client has sent something. All results are callbacks and not promises, because
- * a connection must send answers and events in the order of their txns.
+ * The session of a gateway's client at this View. The View includes the session in a heartbeat only if the client has
+ * sent something, so the session of a silent client expires. Results are delivered by callbacks and not by promises,
+ * because a connection must send answers and events in the order of their txns.
  */
 import { assert } from '../base/assert.js'
 import { PATH_BYTES_MAX, REMOTE_WATCH_BYTES_MAX } from '../base/limits.js'
@@ -92,14 +92,14 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   opened(id: SessionId, attached: Zxid): void {
-    assert(this.#id === 0 && id > 0, 'a session is opened once')
-    assert(attached >= id, 'a session is attached after it was created')
+    assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
+    assert(attached >= id, 'a session must not be attached before it was created')
     this.#id = id
     this.#attached = attached
   }
 
   confirm(): void {
-    // Nothing to do: a remote session has no lease here.
+    // Nothing to do: the View tracks no lease for a gateway's client, which detects a lost connection itself.
   }
 
   takeBeat(): boolean {
@@ -113,7 +113,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   request(body: RequestBody, settle: (outcome: Outcome) => void): void {
-    assert(!this.isReadOnly, 'a read-only session makes no requests')
+    assert(!this.isReadOnly, 'a read-only session must not send requests')
     if (this.#ended) return
     if (body.kind === 'closeSession') this.#closing = true
     const client = this.#client
@@ -211,7 +211,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
   }
 
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void {
-    assert(record.id === this.#id, 'the record is of this session')
+    assert(record.id === this.#id, 'the session record must have the id of this session')
     this.#queue.settleAll(record)
   }
 

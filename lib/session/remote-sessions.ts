@@ -30,7 +30,8 @@ export function viewOf(replica: ReplicaHandle): View | undefined {
 /** @throws TypeError (`BAD_ARGUMENTS`) if `replica` is not a replica of this library. */
 export function remoteSessions(replica: ReplicaHandle): RemoteSessions {
   const view = viewOf(replica)
-  if (view === undefined) throw badArguments('a gateway expects the `replica` of a session')
+  if (view === undefined)
+    throw badArguments('the replica passed to a gateway must be `session.replica`')
   return new ViewRemoteSessions(replica, view)
 }
 

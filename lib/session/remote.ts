@@ -17,7 +17,7 @@ import type { Status } from './handle.js'
 /** Why this replica lost a session. `moved`: another connection has attached it. */
 export type RemoteEnd = 'expired' | 'closed' | 'moved' | 'failed'
 
-/** The client of a session. Its methods must not throw. */
+/** The gateway's side of a remote session: the client's identities and callbacks. The callbacks must not throw. */
 export interface RemoteClient {
   /** The identities that the client has proved so far. They are read again for each request, read and event. */
   readonly auth: readonly Identity[]

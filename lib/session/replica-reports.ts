@@ -32,7 +32,7 @@ export class ReplicaReports {
     // A new epoch means a new election, also if the same leader won it and no report showed a time without a leader.
     const isNewEpoch = leader !== undefined && before?.epoch !== epoch
     if (before?.leader !== leader || isNewEpoch) this.#listeners.emit('leader', leader, epoch)
-    // The default is `false`, so that a first status without a quorum fires no 'quorum' event.
+    // Before the first status, assume no quorum. So a first status without a quorum fires no 'quorum' event.
     const hadQuorum = before?.established ?? false
     if (hadQuorum !== established) this.#listeners.emit('quorum', established)
   }

@@ -27,7 +27,7 @@ export type SnapshotMessage = Omit<SnapshotTrace, 'kind'> & { readonly replica: 
 export type FsyncMessage = Omit<FsyncTrace, 'kind'> & { readonly replica: number }
 
 export class ReplicaTraces {
-  /** The kinds that the replica reports now. */
+  /** The kinds of trace events that the replica currently reports. */
   #on: readonly TraceKind[] = []
 
   /** @returns The kinds that the replica must report from now on; `undefined` if they have not changed. */

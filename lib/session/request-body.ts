@@ -93,7 +93,7 @@ function retentionOf(options: CreateOpOptions | undefined): Retention | undefine
   if (ttl !== undefined) {
     if (!Number.isInteger(ttl) || ttl < 1 || ttl > TTL_MS_MAX) {
       throw badArguments(
-        `option 'ttl' must be an integer of ms from 1 to ${TTL_MS_MAX}, not ${describe(ttl)}`,
+        `option 'ttl' must be a whole number of ms from 1 to ${TTL_MS_MAX}, not ${describe(ttl)}`,
       )
     }
     if (ephemeral === true) throw badArguments("options 'ttl' and 'ephemeral' exclude each other")
@@ -113,7 +113,7 @@ export function deleteBody(paths: PathResolver, path: string, version: number): 
   return { kind: 'delete', path: entered, version }
 }
 
-/** The path is only checked. As in ZooKeeper, a sync applies to the whole tree. */
+/** Validates the path but does not send it. As in ZooKeeper, a sync applies to the whole tree. */
 export function syncBody(path: string): SyncOperation {
   checkPath(path)
   return { kind: 'sync' }
@@ -161,7 +161,7 @@ function aclEntry(entry: unknown): Acl {
   const { perms, scheme, id }: { readonly [Name in keyof Acl]?: unknown } = entry
   if (typeof perms !== 'number' || !Number.isInteger(perms) || perms < 0 || perms > PERMS.ALL) {
     throw badArguments(
-      `permissions must be a sum of PERMS, 0 to ${PERMS.ALL}, not ${describe(perms)}`,
+      `'perms' of an ACL entry must be a combination of PERMS flags (0 to ${PERMS.ALL}), not ${describe(perms)}`,
     )
   }
   if (typeof scheme !== 'string' || typeof id !== 'string') {
@@ -171,7 +171,8 @@ function aclEntry(entry: unknown): Acl {
 }
 
 export function multiBody(paths: PathResolver, ops: readonly Op[]): MultiOperation {
-  if (!Array.isArray(ops)) throw badArguments(`operations must be an array, not ${describe(ops)}`)
+  if (!Array.isArray(ops))
+    throw badArguments(`multi needs an array of operations, not ${describe(ops)}`)
   checkCount(ops.length)
   const operations = ops.map((op: Op | undefined) => operation(paths, op))
   const body: MultiOperation = { kind: 'multi', operations }
@@ -203,7 +204,9 @@ function operation(paths: PathResolver, op: Op | undefined): Operation {
       return { kind: 'check', path, version: op.version }
     }
     default:
-      throw badArguments(`an operation must come from 'op', not ${describe(op)}`)
+      throw badArguments(
+        `each operation of a multi must be built with op.create(), op.delete(), op.setData() or op.check(), not ${describe(op)}`,
+      )
   }
 }
 

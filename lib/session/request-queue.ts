@@ -21,7 +21,7 @@ export interface WaitingRead {
 
 export interface PendingRequest {
   readonly body: RequestBody
-  /** Bytes of paths and data, for the comparison with the limits. */
+  /** Bytes of the request's paths and data. They count toward the limit on bytes in flight. */
   readonly bytes: number
   /** The identities for the permission checks. */
   readonly auth?: readonly Identity[] | undefined
@@ -75,7 +75,7 @@ export class RequestQueue {
   /** Makes the read wait for the newest request in the queue. The queue must not be empty. */
   wait(read: WaitingRead): void {
     const last = this.#unsent.at(-1) ?? this.#sent.last
-    assert(last !== undefined, 'a read waits for a request')
+    assert(last !== undefined, 'a read must wait only if the queue has a request')
     last.reads.push(read)
   }
 
@@ -89,7 +89,7 @@ export class RequestQueue {
     const index = this.#unsent.findIndex((entry) => entry.request === request)
     if (index < 0) return undefined
     const [entry] = this.#unsent.splice(index, 1)
-    assert(entry !== undefined, 'the entry was found')
+    assert(entry !== undefined, 'a withdrawn request must be among the unsent requests')
     this.#budget.bytesInFlight -= request.bytes
     const earlier = this.#unsent[index - 1] ?? this.#sent.last
     if (earlier === undefined) return entry.reads
@@ -121,9 +121,9 @@ export class RequestQueue {
    */
   settle(cxid: number, outcome: Outcome): void {
     if (cxid < this.#oldestCxid) return
-    assert(cxid === this.#oldestCxid, 'requests are settled in order')
+    assert(cxid === this.#oldestCxid, 'requests must be settled in cxid order')
     const entry = this.#sent.shift()
-    assert(entry !== undefined, 'only a sent request can be settled')
+    assert(entry !== undefined, 'a request must be sent before it is settled')
     this.#budget.bytesInFlight -= entry.request.bytes
     entry.request.settle(outcome)
     for (const read of entry.reads) read.evaluate()
@@ -132,7 +132,10 @@ export class RequestQueue {
   /** Settles the requests whose outcomes are in the session table of a snapshot. */
   settleAll({ outcomes, lastCxid }: Pick<SessionRecord, 'lastCxid' | 'outcomes'>): void {
     for (const { cxid, outcome } of outcomes) this.settle(cxid, outcome)
-    assert(lastCxid <= this.#lastSettledCxid, 'the session table has every unsettled outcome')
+    assert(
+      lastCxid <= this.#lastSettledCxid,
+      'the session table must have the outcome of each applied, unsettled request',
+    )
   }
 
   /** Removes all waiting reads from the queue. */

@@ -23,8 +23,8 @@ export function closeTimeoutMs(options: CloseOptions | undefined): number {
 export type OnClose = (timeoutMs: number) => Promise<void>
 
 /**
- * A session and the ones that replaced it after an expiry. An expired session refuses every call forever. All recipes
- * that used it continue in the same replacement. Closing any session of the chain closes the whole chain.
+ * A session and the sessions that replaced it after an expiry. An expired session refuses every call forever, so all
+ * recipes that used it move to one shared new session. Closing any session of the chain closes the whole chain.
  */
 export class SessionChain {
   #newest: SessionCore

@@ -139,9 +139,9 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   /** The ensemble has created the session. `sent` is when this View asked for it; the first lease counts from then. */
   opened(id: SessionId, attached: Zxid, sent: Moment): void {
-    assert(this.#id === 0 && id > 0, 'a session is opened once')
-    assert(attached === id, 'only a remote session moves to another View')
-    assert(this.#ended === undefined, 'a session is not created after its end')
+    assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
+    assert(attached === id, 'a session of the application must not move between Views')
+    assert(this.#ended === undefined, 'a session that has ended must not be opened')
     this.#id = id
     // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`, so a lease that
     // starts at `sent` ends before the session can expire.
@@ -181,7 +181,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.syncRefusal = this.#refusal ?? (this.#host.isDiverged ? DIVERGED : undefined)
   }
 
-  /** Compares the state with the one that was last reported, and fires the events for the difference. */
+  /** Fires 'lapse' if the lease has lapsed, and 'state' if the state has changed, since the last report. */
   refresh(): void {
     if (this.#ended !== undefined) return
     this.#tellLapse()
@@ -263,7 +263,7 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void {
-    assert(record.id === this.#id, 'the record is of this session')
+    assert(record.id === this.#id, 'the session record must have the id of this session')
     this.#queue.settleAll(record)
   }
 
@@ -282,7 +282,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void {
     if (this.#ended !== undefined) return
-    assert(why !== 'moved', 'only a remote session moves to another View')
+    assert(why !== 'moved', 'a session of the application must not move between Views')
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
     this.syncRefusal = this.#refusal
@@ -362,7 +362,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   #abort(request: PendingRequest, answer: Rejectable, reason: unknown): void {
     const freed = this.#queue.withdraw(request)
     if (freed === undefined) {
-      // A sync changes nothing, so the application need not know its outcome. A write may still take effect.
+      // An aborted write may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes nothing, so it
+      // rejects with the reason of the abort.
       const unknown = request.body.kind !== 'sync'
       answer.reject(unknown ? outcomeUnknown('aborted after it was sent', reason) : reason)
       return

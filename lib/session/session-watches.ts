@@ -40,7 +40,7 @@ export interface Watcher {
   readonly isBuffer: boolean
   /** The identities of the session. They decide which events the watcher may get. */
   readonly auth: readonly Identity[]
-  /** Must not throw. */
+  /** Delivers an event to the watcher. Must not throw. */
   notify(event: WatchEvent): void
   /**
    * Called instead of `notify` if an ACL hides the event from this watcher. The hidden event still consumes a one-shot
@@ -49,7 +49,7 @@ export interface Watcher {
   withhold?(): void
 }
 
-/** The owner of a session's watches. */
+/** The session or namespace through which watches were set. */
 export interface WatchOwner {
   /** The session's present identities. */
   readonly auth: readonly Identity[]
@@ -200,7 +200,7 @@ export class SessionWatches {
     return watcher === undefined ? [] : [watcher]
   }
 
-  /** Removes the watcher's watches of that type from the table. Returns the types of the events that report this. */
+  /** Removes the watcher's watches of that type. Returns the event types to send, such as `DataWatchRemoved`. */
   #take(path: string, watcher: Watcher, type: WatchType): Set<WatchEventType> {
     const events = new Set<WatchEventType>()
     for (const kind of type === 'any' ? KINDS : [type]) {

@@ -352,7 +352,7 @@ export class Session {
     )
   }
 
-  /** Evaluates all reads at one point of the total order. Each has its own result or error. Sets no watch. */
+  /** Evaluates all reads on the same state, at one zxid. Each read has its own result or error. Sets no watch. */
   multiRead<const Reads extends readonly ReadOp[]>(
     reads: Reads,
     options?: RequestOptions,

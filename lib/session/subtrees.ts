@@ -53,8 +53,8 @@ export async function createPath(
 }
 
 /**
- * Returns the ancestors that this replica does not have, from the top down. The replica's state may be old. Then the
- * results of the creates show which ancestors exist.
+ * Returns the ancestors of `path` that are missing in the local tree, from the top down. The local tree may be stale,
+ * so the caller must expect NODE_EXISTS or NO_NODE when it creates them.
  */
 function missingAncestors({ core, prefix }: Namespace, path: string): string[] {
   const missing: string[] = []
@@ -85,7 +85,7 @@ export async function deleteRecursive(
 ): Promise<void> {
   const { core } = namespace
   const root = namespace.toTreePath(path)
-  if (isSystemPath(root)) throw badArguments(`${path} cannot be deleted`)
+  if (isSystemPath(root)) throw badArguments(`${path} is a system znode and cannot be deleted`)
   let hasBegun = false
   for (;;) {
     // The list of znodes comes from the state in memory, even without a leader. If that state is stale, a deletion
@@ -102,8 +102,8 @@ export async function deleteRecursive(
     for (const reason of reasons) {
       const isRace = hasCode(reason, 'NOT_EMPTY') || (hasBegun && hasCode(reason, 'NO_NODE'))
       if (reason !== undefined && !isRace) throw reason
-      // Another session has changed the subtree. This replica has applied that change by now, so the next list includes
-      // it.
+      // Another session has changed the subtree. This replica has applied that change by now, so the next call of
+      // `bottomUp` sees the change.
       hasBegun = true
     }
   }

@@ -30,7 +30,7 @@ export interface ViewSession {
    * requested the session.
    */
   opened(id: SessionId, attached: Zxid, sent: Moment): void
-  /** A quorum has confirmed the heartbeat sent at that moment. */
+  /** Called when a quorum has confirmed the heartbeat that was sent at time `sent`. */
   confirm(sent: Moment): void
   /** @returns true if the next heartbeat must include the session. */
   takeBeat(): boolean

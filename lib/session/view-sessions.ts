@@ -38,7 +38,7 @@ export class ViewSessions {
     return this.own.size + this.requested.size
   }
 
-  /** The number of requested sessions for which a caller waits, and of unsettled requests. */
+  /** The number of unsettled requests, plus the number of sessions that callers are waiting to open. */
   get pending(): number {
     let pending = this.requested.awaited
     for (const core of this.own.values()) pending += core.pending
@@ -46,8 +46,8 @@ export class ViewSessions {
   }
 
   identify({ replica, incarnationKey, view }: ViewIdentity): void {
-    // After the database was opened again (a new incarnation), the replica does not know the former requests for
-    // sessions.
+    // A new `incarnationKey` means that the replica has reopened its database and lost the pending requests for
+    // sessions, so they must be sent again.
     if (this.#identity !== undefined && this.#identity.incarnationKey !== incarnationKey) {
       this.requested.resend()
     }
@@ -118,7 +118,7 @@ export class ViewSessions {
       this.#send([{ kind: 'request', session: id, cxid: 1, settled: 0, body }])
       return
     }
-    assert(!this.own.has(id), 'each session has its own id')
+    assert(!this.own.has(id), 'two sessions must not have the same id')
     this.own.set(id, opened.core)
     opened.core.opened(id, attached, opened.sent)
     opened.caller.resolve()

@@ -59,7 +59,7 @@ export interface ViewOptions {
   readonly onFailure?: ((error: Error) => void) | undefined
 }
 
-/** The objects to which a session belongs. */
+/** The replica of a session, and the cleanup to run when the session is closed. */
 export interface SessionOwner {
   readonly replica: ReplicaHandle
   /**
@@ -79,8 +79,8 @@ export class View implements SessionHost {
   readonly #sessions = new ViewSessions(
     () => {
       this.#heartbeats.sendSoon()
-      // The next output tells the replica that this View has applied the txn of the new session. Until then, the
-      // replica keeps the `createSession` request.
+      // Send an output soon, to tell the replica that this View has applied the txn of the new session. The replica
+      // keeps the `createSession` request until that output arrives.
       this.flushLater()
     },
     (requests) => this.#outbox.request(requests),

@@ -49,7 +49,7 @@ export class WatchIterator implements AsyncIterableIterator<WatchEvent, undefine
     this.#error = error
     this.#remove()
     if (this.#waiting.length === 0) return
-    assert(this.#buffer.length === 0, 'no caller waits while events are buffered')
+    assert(this.#buffer.length === 0, 'a call of next() must not wait while events are buffered')
     for (const waiting of this.#waiting.splice(0)) this.#finish(waiting)
   }
 

@@ -24,12 +24,12 @@ export interface ZnodeEntry {
   readonly owner: SessionId
   readonly czxid: Zxid
   readonly ctime: number
-  /** `undefined` is ZooKeeper's null. */
+  /** `undefined` if the znode has no data (null in ZooKeeper). */
   readonly data: Uint8Array | undefined
   readonly children: ReadonlySet<string> | undefined
 }
 
-/** The collections are live: they change with the next txn. */
+/** All sessions and znodes. The maps are not copies: they change as txns are applied. */
 export interface WholeState {
   /** The sessions in the order in which they were opened. */
   readonly sessions: ReadonlyMap<SessionId, SessionEntry>
@@ -40,6 +40,6 @@ export interface WholeState {
 /** @throws TypeError (`BAD_ARGUMENTS`) if `replica` is not a replica of this library. */
 export function wholeState(replica: ReplicaHandle): WholeState {
   const view = viewOf(replica)
-  if (view === undefined) throw badArguments('expected the `replica` of a session')
+  if (view === undefined) throw badArguments('the replica argument must be `session.replica`')
   return view.localState.tree
 }
