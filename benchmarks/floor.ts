@@ -34,6 +34,27 @@ export function startFloorMs(): number {
   return Number(execFileSync(process.execPath, ['-e', main, thread], { cwd: join(FILE, '..') }))
 }
 
+/**
+ * The time in which two threads of a new process each build the simplest tree: a Map of znodes with 100 B, and a Set of
+ * their names. They read no disk, check nothing and apply no txns.
+ */
+export function treesFloorMs(znodes: number): number {
+  const build = `
+    const [tree, names, bytes] = [new Map(), new Set(), new ArrayBuffer(${znodes} * 100)]
+    for (let at = 0, time = Date.now(); at < ${znodes}; at++) {
+      const [zxid, data] = [2 ** 32 + at, new Uint8Array(bytes, at * 100, 100).fill(1)]
+      tree.set('/many/' + at, { data, czxid: zxid, mzxid: zxid, pzxid: zxid, ctime: time, mtime: time, version: 0 })
+      names.add(String(at))
+    }
+    require('node:worker_threads').parentPort?.postMessage('ready')`
+  const main = `
+    const begun = performance.now()
+    const { Worker } = require('node:worker_threads')
+    new Worker(process.argv[1], { eval: true }).on('message', () => console.log(String(performance.now() - begun)))
+    ${build}`
+  return Number(execFileSync(process.execPath, ['-e', main, build]))
+}
+
 /** Starts a leader and a follower. They can do only one write at a time. */
 export async function startFloor(dir: string): Promise<Writer[]> {
   const members: Writer[] = []

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
+import { treesFloorMs } from './floor.js'
 import { Host } from './host-process.js'
 import type { Start } from './host-process.js'
 import { machineLine, median, printTable, spread } from './report.js'
@@ -28,6 +29,7 @@ async function measure(dir: string, znodes: number): Promise<string[][]> {
       `${znodes.toLocaleString('en')} znodes, ${name}`,
       spread(starts.map(({ joinMs }) => joinMs / 1000)),
       (median(starts.map(({ cpuMs }) => cpuMs)) / 1000).toFixed(2),
+      (treesFloorMs(znodes) / 1000).toFixed(2),
       starts.map(({ synchronizations }) => synchronizations).join(' '),
       starts.map(({ snapshots }) => snapshots).join(' '),
     ]
@@ -47,7 +49,9 @@ async function measure(dir: string, znodes: number): Promise<string[][]> {
 }
 
 console.log(machineLine())
-console.log('\nThe join of a killed member. CPU is the processor time of its own process.\n')
+console.log(
+  '\nThe join of a killed member. CPU is the processor time of its own process.\nThe floor only builds two Maps, beside all three members.\n',
+)
 const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
 try {
   const given = process.argv.slice(2).map(Number)
@@ -58,6 +62,7 @@ try {
     { title: 'restart', width: 44 },
     { title: 'seconds', width: 18 },
     { title: 'CPU s', width: 6 },
+    { title: 'floor s', width: 7 },
     { title: 'synchronizations', width: 16 },
     { title: 'by snapshot', width: 11 },
   ]
