@@ -24,7 +24,7 @@ const IP = 'ip'
 const BYTE_ORDER_MARK = '\ufeff'
 const LONE_SURROGATE = /\p{Surrogate}/u
 
-/** Bytes of an entry besides its scheme and id. */
+/** Bytes that an ACL entry takes besides its scheme and id. */
 const ENTRY_BYTES = 8
 
 /** True if one of these identities has one of `perms`. */
@@ -117,7 +117,7 @@ function withoutDuplicates(acl: readonly Acl[]): readonly Acl[] {
   })
 }
 
-/** Identities with a password or SASL credentials are proved. An IP address proves nothing. */
+/** True if the client has authenticated for this identity, by password or SASL. An IP address does not count. */
 function isProved({ scheme }: Identity): boolean {
   return scheme === DIGEST || scheme === SASL
 }

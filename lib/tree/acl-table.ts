@@ -44,7 +44,7 @@ export class AclTable {
   release(acl: readonly Acl[]): void {
     if (acl === OPEN_ACL) return
     const entry = this.#byList.get(acl)
-    assert(entry !== undefined, 'a list is released once for each znode that had it')
+    assert(entry !== undefined, 'an ACL to release must be in the ACL table')
     entry.count -= 1
     if (entry.count > 0) return
     this.#byKey.delete(entry.key)

@@ -117,12 +117,12 @@ export function applyOperation(
   }
 }
 
-/** Keeps the outcome of a request in its session's table, and drops the outcomes that the View has settled. */
+/** Stores the outcome of a request in its session, and drops the outcomes whose receipt the View has confirmed. */
 export function keepOutcome(store: Store, zxid: Zxid, origin: TxnOrigin, outcome: Outcome): void {
   const session = store.changeSession(origin.session)
-  assert(session !== undefined, 'a request is answered only while its session exists')
-  assert(origin.cxid > session.lastCxid, 'a request is applied once, after those before it')
-  assert(origin.settled < origin.cxid, 'a request is settled only after it was applied')
+  assert(session !== undefined, 'the session of an applied request must exist')
+  assert(origin.cxid > session.lastCxid, 'a session’s requests must be applied once, in cxid order')
+  assert(origin.settled < origin.cxid, 'a request must not confirm its own or a later outcome')
   const before = subtractDigest(store.digest, session.hash)
   session.forget(origin.settled)
   session.keep(origin.cxid, zxid, outcome)
@@ -134,7 +134,7 @@ export function succeeded(zxid: Zxid, result: OutcomeResult): Outcome {
 }
 
 export function failed(zxid: Zxid, error: ErrorTxn): Outcome {
-  assert(ERRNO[error.code] < 0, 'an error code has a negative number')
+  assert(ERRNO[error.code] < 0, 'the error code of a txn must have a negative errno')
   return { kind: 'error', zxid, code: error.code, index: error.index, count: error.count }
 }
 
@@ -154,11 +154,14 @@ function applyCreate(store: Store, zxid: Zxid, time: number, txn: CreateTxn): Zn
   const { path, owner } = txn
   const parentPath = parentOf(path)
   const parent = store.change(parentPath)
-  assert(parent !== undefined, 'a znode is created under an existing parent')
-  assert(parent.owner === 0, 'an ephemeral has no children')
-  assert(parent.created + 1 === txn.parentCreated, 'a parent counts every child it gets')
-  assert(store.get(path) === undefined, 'a znode to create does not exist yet')
-  assert(owner === 0 || store.hasSession(owner), 'an ephemeral belongs to a session')
+  assert(parent !== undefined, 'the parent of a znode to create must exist')
+  assert(parent.owner === 0, 'an ephemeral must not have children')
+  assert(
+    parent.created + 1 === txn.parentCreated,
+    'a create txn must raise the parent’s count of created children by 1',
+  )
+  assert(store.get(path) === undefined, 'the znode to create must not exist yet')
+  assert(owner === 0 || store.hasSession(owner), 'the session that owns an ephemeral must exist')
 
   const rest = subtractDigest(store.digest, parent.hash)
   const znode = createZnode(txn, zxid, time)
@@ -172,10 +175,10 @@ function applyDelete(store: Store, zxid: Zxid, path: string): void {
   const parentPath = parentOf(path)
   const znode = store.get(path)
   const parent = store.change(parentPath)
-  assert(path !== '/', 'the root is never deleted')
-  assert(znode !== undefined, 'a znode to delete exists')
-  assert(parent !== undefined, 'every znode but the root has a parent')
-  assert(znode.numChildren === 0, 'a znode with children is not deleted')
+  assert(path !== '/', 'a txn must not delete the root znode')
+  assert(znode !== undefined, 'the znode to delete must exist')
+  assert(parent !== undefined, 'the parent of a znode to delete must exist')
+  assert(znode.numChildren === 0, 'the znode to delete must have no children')
 
   const rest = subtractDigest(subtractDigest(store.digest, parent.hash), znode.hash)
   parent.childrenChanged(parent.created, zxid)
@@ -185,14 +188,14 @@ function applyDelete(store: Store, zxid: Zxid, path: string): void {
 
 function applySetData(store: Store, zxid: Zxid, time: number, txn: SetDataTxn): Znode {
   const znode = store.change(txn.path)
-  assert(znode !== undefined, 'data is set only on an existing znode')
-  assert(txn.version === nextVersion(znode.version), 'versions are counted one by one')
+  assert(znode !== undefined, 'the znode of a setData txn must exist')
+  assert(txn.version === nextVersion(znode.version), 'setData must raise the version by 1')
   return replaceData(store, zxid, time, znode, txn)
 }
 
 function applyReconfigure(store: Store, zxid: Zxid, time: number, txn: ReconfigureTxn): Znode {
   const znode = store.change(CONFIG_PATH)
-  assert(znode !== undefined, 'the configuration always exists')
+  assert(znode !== undefined, 'the znode /zookeeper/config must exist')
   const { data } = txn
   return replaceData(store, zxid, time, znode, { path: CONFIG_PATH, data, version: CONFIG_VERSION })
 }
@@ -214,8 +217,8 @@ function replaceData(
 
 function applySetAcl(store: Store, txn: SetAclTxn): Znode {
   const znode = store.change(txn.path)
-  assert(znode !== undefined, 'an ACL is set only on an existing znode')
-  assert(txn.aversion === nextVersion(znode.aversion), 'versions are counted one by one')
+  assert(znode !== undefined, 'the znode of a setACL txn must exist')
+  assert(txn.aversion === nextVersion(znode.aversion), 'setACL must raise aversion by 1')
 
   const rest = subtractDigest(store.digest, znode.hash)
   znode.setAcl(store.replaceAcl(znode.acl, txn.acl), txn.aversion)
@@ -224,15 +227,15 @@ function applySetAcl(store: Store, txn: SetAclTxn): Znode {
 }
 
 function applyCreateSession(store: Store, zxid: Zxid, txn: CreateSessionTxn): void {
-  assert(!store.hasSession(zxid), 'a session id is used once')
+  assert(!store.hasSession(zxid), 'the id of a new session must not be in use')
   const session = store.openSession(zxid, txn.timeoutMs, txn.origin, txn.password)
   store.digest = addDigest(store.digest, session.hash)
 }
 
 function applyAttachSession(store: Store, zxid: Zxid, txn: AttachSessionTxn): void {
   const session = store.changeSession(txn.session)
-  assert(session !== undefined, 'only an existing session is attached')
-  assert(session.isRemote, 'only a remote session is attached')
+  assert(session !== undefined, 'the session to move to another View must exist')
+  assert(session.isRemote, 'a session that moves to another View must be a gateway client’s')
   const rest = subtractDigest(store.digest, session.hash)
   store.attachSession(session, txn.origin, zxid)
   store.digest = addDigest(rest, session.hash)
@@ -240,11 +243,14 @@ function applyAttachSession(store: Store, zxid: Zxid, txn: AttachSessionTxn): vo
 
 function applyCloseSession(store: Store, zxid: Zxid, txn: CloseSessionTxn): void {
   for (const path of txn.paths) {
-    assert(isOwner(store, path, txn.session), 'closing a session deletes only its own ephemerals')
+    assert(
+      isOwner(store, path, txn.session),
+      'closing a session must delete only its own ephemerals',
+    )
     applyDelete(store, zxid, path)
   }
   const session = store.changeSession(txn.session)
-  assert(session !== undefined, 'a session ends once')
+  assert(session !== undefined, 'the session to close must exist')
   store.digest = subtractDigest(store.digest, session.hash)
   store.endSession(session)
 }

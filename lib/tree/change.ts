@@ -45,6 +45,6 @@ export interface Applied {
   readonly outcome: Outcome | undefined
   /** The session that was created or closed. */
   readonly session: SessionId | undefined
-  /** All sessions that ended, by a closeSession or a register. */
+  /** All sessions that the txn ended. Only `closeSession` and `register` txns end sessions. */
   readonly closed: readonly SessionId[]
 }

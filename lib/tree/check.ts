@@ -29,14 +29,14 @@ export function checkTree(tree: Tree): void {
   let children = 0
   let newest = 0
   for (const [path, znode] of tree.znodes) {
-    assert(znode.czxid >= newest, 'znodes are kept in the order of their creation')
+    assert(znode.czxid >= newest, 'the tree must keep its znodes in czxid order')
     newest = znode.czxid
     checkZnode(tree, path, znode)
     digest = addDigest(digest, recount(path, znode))
     children += znode.numChildren
     if (znode.owner !== 0) ephemerals++
   }
-  assert(children === tree.size - 1, 'every znode but the root is the child of one other')
+  assert(children === tree.size - 1, 'each znode except the root must have exactly one parent')
   checkRetained(tree)
   checkAcls(tree)
   checkQuotas(tree)
@@ -46,42 +46,48 @@ export function checkTree(tree: Tree): void {
     digest = addDigest(digest, recountSession(session))
     ephemerals -= session.ephemerals.size
   }
-  assert(ephemerals === 0, 'every ephemeral is owned by one session')
+  assert(ephemerals === 0, 'each ephemeral must be listed by exactly one session')
 
   for (const member of tree.members.values()) digest = addDigest(digest, hashMember(member))
-  assert(digest === tree.digest, 'the running digest equals the recomputed digest')
+  assert(digest === tree.digest, 'the tree’s digest must equal the recomputed digest')
 }
 
 function checkZnode(tree: Tree, path: string, znode: Znode): void {
-  assert(validatePath(path) === undefined, 'a znode has a valid path')
-  assert(znode.numChildren === (znode.children?.size ?? 0), 'numChildren is the number of names')
-  assert(znode.created >= counted(path, znode), 'every existing child is counted as created')
+  assert(validatePath(path) === undefined, 'a znode must have a valid path')
+  assert(
+    znode.numChildren === (znode.children?.size ?? 0),
+    'numChildren must equal the number of child names',
+  )
+  assert(
+    znode.created >= counted(path, znode),
+    'a znode must not have more children than were created under it',
+  )
   assert(
     (znode.acl === OPEN_ACL) === isOpen(znode.acl),
-    'every open access control list is the object OPEN_ACL',
+    'an ACL that is open to everybody must be the shared object OPEN_ACL',
   )
-  assert(znode.mzxid >= znode.czxid, 'a znode is changed after it was created')
-  assert(znode.pzxid >= znode.czxid, 'children change after their parent was created')
+  assert(znode.mzxid >= znode.czxid, 'a znode’s mzxid must be at least its czxid')
+  assert(znode.pzxid >= znode.czxid, 'a znode’s pzxid must be at least its czxid')
   assert(
     znode.pzxid <= tree.lastZxid && znode.mzxid <= tree.lastZxid,
-    'no zxid is newer than the last txn',
+    'a znode’s mzxid and pzxid must not exceed the tree’s last zxid',
   )
-  assert(znode.stat.numChildren === znode.numChildren, 'a stat shows the present state')
-  assert(znode.stat.mzxid === znode.mzxid, 'a stat shows the present state')
-  assert(znode.stat.pzxid === znode.pzxid, 'a stat shows the present state')
-  assert(!isSystemPath(path) || znode.czxid === 0, 'a system znode has the czxid 0')
+  assert(znode.stat.numChildren === znode.numChildren, 'a cached stat must match its znode')
+  assert(znode.stat.mzxid === znode.mzxid, 'a cached stat must match its znode')
+  assert(znode.stat.pzxid === znode.pzxid, 'a cached stat must match its znode')
+  assert(!isSystemPath(path) || znode.czxid === 0, 'a system znode must have czxid 0')
   for (const name of znode.children ?? []) {
-    assert(tree.get(joinPath(path, name)) !== undefined, 'each listed child exists')
+    assert(tree.get(joinPath(path, name)) !== undefined, 'each child that a znode lists must exist')
   }
   if (path !== '/') {
     const parent = tree.get(parentOf(path))
-    assert(parent?.children?.has(nameOf(path)) === true, 'a znode is among its parent’s children')
-    assert(parent.owner === 0, 'an ephemeral has no children')
+    assert(parent?.children?.has(nameOf(path)) === true, 'a znode must be listed by its parent')
+    assert(parent.owner === 0, 'an ephemeral must not have children')
   }
   if (znode.owner === 0) return
   assert(
     tree.sessions.get(znode.owner)?.ephemerals.has(path) === true,
-    'an ephemeral has its session',
+    'an ephemeral must be listed by the session that owns it',
   )
 }
 
@@ -90,10 +96,13 @@ function checkRetained(tree: Tree): void {
   for (const [path, znode] of tree.znodes) {
     if (znode.retention === KEPT) continue
     retained += 1
-    assert(znode.owner === 0, 'an ephemeral has no retention')
-    assert(tree.retained.has(path), 'every znode with a retention is listed')
+    assert(znode.owner === 0, 'an ephemeral must not be a container or have a TTL')
+    assert(tree.retained.has(path), 'each container and TTL znode must be listed for expiry')
   }
-  assert(retained === tree.retained.size, 'only znodes with a retention are listed')
+  assert(
+    retained === tree.retained.size,
+    'the list of containers and TTL znodes must hold no other paths',
+  )
 }
 
 function checkAcls(tree: Tree): void {
@@ -103,42 +112,51 @@ function checkAcls(tree: Tree): void {
   }
   assert(
     counts.size === tree.acls.size,
-    'equal access control lists share one entry, which is removed with their last znode',
+    'the ACL table must have exactly one entry for each distinct ACL in use',
   )
   for (const [acl, count] of counts) {
-    assert(tree.acls.countOf(acl) === count, 'a list is counted for each znode that has it')
+    assert(
+      tree.acls.countOf(acl) === count,
+      'an ACL’s reference count must match the znodes that use it',
+    )
   }
 }
 
 function checkQuotas(tree: Tree): void {
   const recount = countQuotas(tree).all
-  assert(recount.size === tree.quotas.all.size, 'there is one quota for each limits znode')
+  assert(recount.size === tree.quotas.all.size, 'each zookeeper_limits znode must have one quota')
   for (const [path, { count, bytes, limits }] of tree.quotas.all) {
     const expected = recount.get(path)
-    assert(expected?.count === count, 'the znodes of a quota are counted')
-    assert(expected.bytes === bytes, 'the bytes of a quota are counted')
+    assert(expected?.count === count, 'a quota’s znode count must match a recount')
+    assert(expected.bytes === bytes, 'a quota’s byte count must match a recount')
     assert(
       expected.limits.countHardLimit === limits.countHardLimit,
-      'a quota has the limit that its znode sets',
+      'a quota’s hard limit must match its zookeeper_limits znode',
     )
     assert(
       expected.limits.byteHardLimit === limits.byteHardLimit,
-      'a quota has the limit that its znode sets',
+      'a quota’s hard limit must match its zookeeper_limits znode',
     )
   }
 }
 
 function checkSession(tree: Tree, session: SessionState): void {
-  assert(session.id <= tree.lastZxid, 'no zxid is newer than the last txn')
-  assert(tree.sessionByOrigin(session.origin) === session, 'a session is found by its origin')
+  assert(
+    session.id <= tree.lastZxid,
+    'a session id must not exceed the tree’s last zxid',
+  )
+  assert(
+    tree.sessionByOrigin(session.origin) === session,
+    'a session must be indexed by the request that opened it',
+  )
   let cxid = session.settled
   for (const kept of session.outcomes) {
-    assert(kept.cxid > cxid, 'outcomes are kept in order, above the settled cxid')
+    assert(kept.cxid > cxid, 'a session’s stored outcomes must be unconfirmed and in cxid order')
     cxid = kept.cxid
   }
-  assert(cxid <= session.lastCxid, 'no outcome is newer than the last request')
+  assert(cxid <= session.lastCxid, 'an outcome’s cxid must not exceed its session’s last cxid')
   for (const path of session.ephemerals) {
-    assert(tree.get(path)?.owner === session.id, 'a session lists only its own ephemerals')
+    assert(tree.get(path)?.owner === session.id, 'a session must list only its own ephemerals')
   }
 }
 

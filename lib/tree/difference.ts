@@ -12,14 +12,14 @@ import type { Tree } from './tree.js'
 import type { Firing, WatchTable } from './watches.js'
 import type { Znode } from './znode.js'
 
-/** A change that the later state shows, and its zxid. */
+/** A change found by comparing the old tree with the new tree. `at` is the zxid of the change. */
 interface Update {
   readonly at: Zxid
   readonly kind: 'created' | 'data' | 'children'
   readonly path: string
 }
 
-/** A znode of the earlier state that was deleted since. */
+/** A znode of the old tree that has been deleted. `at` is its czxid. */
 interface Deletion {
   readonly at: Zxid
   readonly path: string
@@ -39,7 +39,7 @@ export function difference<W>(
   watches: WatchTable<W>,
   zxid: Zxid,
 ): Firing<W>[] {
-  assert(before.lastZxid <= after.lastZxid, 'a state is replaced by a later one')
+  assert(before.lastZxid <= after.lastZxid, 'a tree must not be replaced by an older tree')
   const losses: Deletion[] = []
   const news: Update[] = []
   for (const path of interestingPaths(before, after, watches)) {

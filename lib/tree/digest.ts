@@ -35,7 +35,7 @@ const ACL_ENTRY = 11
 const LOW_SEED = 0x2545_f491
 const HIGH_SEED = 0x6c07_8965
 
-/** Data is hashed in a copy, block by block. That is faster than a new DataView for each call. */
+/** `hashData` copies its input into one reused block of this size. That is faster than a new DataView for each call. */
 const BLOCK_BYTES = 4096
 const block = new Uint8Array(BLOCK_BYTES)
 const words = new DataView(block.buffer)
@@ -113,7 +113,7 @@ export function hashSessionIdentity(
   return hashNumbers(SESSION, id, timeoutMs, asked, 0)
 }
 
-/** Hash of a remote session's identity. Changes when the session is attached. */
+/** Extends the hash of a gateway client's session by its password and the zxid at which it came to its current View. */
 export function hashRemote(identity: Digest, attached: Zxid, password: Uint8Array): Digest {
   return hashNumbers(SESSION, identity, attached, hashData(password), 1)
 }
@@ -187,7 +187,9 @@ function hashNumbers(kind: number, a: number, b: number, c: number, d: number): 
   return finish(low, high)
 }
 
-/** 0 for success; distinct for every code, failing index and count of a multi. */
+/**
+ * An outcome as a number to hash: 0 for success, or else the error code combined with a multi's failing index and size.
+ */
 function outcomeNumber(outcome: Outcome): number {
   if (outcome.kind === 'ok') return 0
   const index = outcome.index === undefined ? 0 : outcome.index + 1

@@ -40,7 +40,8 @@ export class ExpiredWalk {
   }
 
   /**
-   * Looks at up to `looksMax` further znodes and returns up to `pathsMax` expired paths. Stops at the end of a round.
+   * Checks the next `looksMax` containers and TTL znodes at most, and returns up to `pathsMax` expired paths. Stops
+   * after the last such znode; the next call then starts again with the first.
    */
   next(
     { mono, wall }: { readonly mono: number; readonly wall: number },

@@ -17,7 +17,7 @@ interface Range {
 const GROUPS = 8
 const GROUP_BITS = 16
 const BITS = GROUPS * GROUP_BITS
-/** The fixed leading bits of a mapped IPv4 address. */
+/** Length of the prefix `::ffff:` of an IPv4-mapped IPv6 address, in bits. */
 const MAPPED_BITS = 96
 const MAPPED_GROUP = 0xffff
 

@@ -24,7 +24,7 @@ const CREATED_MIN = 64
 export class OverlaySession implements SessionSlot {
   readonly id: SessionId
   readonly timeoutMs: number
-  /** Set for remote sessions. */
+  /** Set only for the session of a gateway's client. */
   readonly password: Uint8Array | undefined
   /** zxid of the last proposed txn that changed the session. */
   zxid: Zxid = 0
@@ -87,7 +87,7 @@ export class OverlaySession implements SessionSlot {
 
   /** See {@link SessionState.attach}. */
   attach(origin: SessionOrigin, zxid: Zxid): void {
-    assert(zxid > this.#attached, 'each attachment of a session has a higher zxid')
+    assert(zxid > this.#attached, 'a session’s moves between Views must be in zxid order')
     this.#origin = origin
     this.#attached = zxid
     this.#identity = identityOf(this.id, this.timeoutMs, origin, this.password, zxid)
@@ -98,7 +98,7 @@ export class OverlaySession implements SessionSlot {
   }
 
   keep(cxid: number, zxid: Zxid, outcome: Outcome): void {
-    assert(cxid > this.#lastCxid, 'the requests of a session are prepared in their order')
+    assert(cxid > this.#lastCxid, 'a session’s requests must be prepared in cxid order')
     const hash = hashOutcome(this.id, cxid, outcome)
     this.#lastCxid = cxid
     this.#proposed.push({ cxid, zxid, hash })

@@ -44,9 +44,9 @@ interface Undo {
 export class Overlay implements Store {
   readonly keepsResults = false
   readonly tree: Tree
-  /** The digest that the tree will have after everything applied here. */
+  /** The digest that the tree will have after all proposed txns. */
   digest: Digest
-  /** The usage of all quotas after everything applied here. */
+  /** The usage of all quotas after all proposed txns. */
   readonly quotas: Quotas
   readonly #znodes: Map<string, ProposedZnode> = new Map()
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
@@ -72,7 +72,7 @@ export class Overlay implements Store {
 
   /** Starts without proposed txns. */
   constructor(tree: Tree) {
-    assert(!tree.isFuzzy, 'the tree of an overlay is not fuzzy')
+    assert(!tree.isFuzzy, 'log replay must finish before a leader prepares txns')
     this.tree = tree
     this.digest = tree.digest
     this.quotas = new Quotas(tree.quotas.all)
@@ -102,15 +102,15 @@ export class Overlay implements Store {
 
   /** Starts a txn: all changes until `end` belong to it. */
   begin(zxid: Zxid): void {
-    assert(this.#zxid === 0, 'one txn is prepared at a time')
-    assert(zxid > this.#lastZxid, 'txns are prepared in their order')
-    assert(zxid > this.tree.lastZxid, 'a txn is proposed before the tree applies it')
+    assert(this.#zxid === 0, 'the previous txn must end before the next txn begins')
+    assert(zxid > this.#lastZxid, 'txns must be prepared in zxid order')
+    assert(zxid > this.tree.lastZxid, 'a txn must be proposed before the tree applies it')
     this.#zxid = zxid
   }
 
   end(): void {
-    assert(this.#zxid !== 0, 'a txn begins before it ends')
-    assert(this.#undo === undefined, 'a savepoint is released or rolled back to')
+    assert(this.#zxid !== 0, 'Overlay.begin must be called before Overlay.end')
+    assert(this.#undo === undefined, 'a savepoint must not outlast its txn')
     this.#lastZxid = this.#zxid
     this.#zxid = 0
   }
@@ -120,7 +120,7 @@ export class Overlay implements Store {
    * (ZOOKEEPER-1624).
    */
   setSavepoint(): void {
-    assert(this.#undo === undefined, 'savepoints do not nest')
+    assert(this.#undo === undefined, 'savepoints must not be nested')
     this.#undo = []
     this.#savepointBytes.clear()
     this.quotas.setSavepoint()
@@ -129,14 +129,14 @@ export class Overlay implements Store {
   }
 
   releaseSavepoint(): void {
-    assert(this.#undo !== undefined, 'a savepoint is set before it is released')
+    assert(this.#undo !== undefined, 'a savepoint must be set before it is released')
     this.#undo = undefined
     this.quotas.releaseSavepoint()
   }
 
   rollbackToSavepoint(): void {
     const undo = this.#undo
-    assert(undo !== undefined, 'a savepoint is set before a rollback to it')
+    assert(undo !== undefined, 'a savepoint must be set before a rollback')
     this.#undo = undefined
     this.digest = this.#digestBefore
     this.quotas.rollbackToSavepoint()
@@ -154,7 +154,7 @@ export class Overlay implements Store {
   prune(applied: Zxid): void {
     assert(
       applied <= this.tree.lastZxid,
-      'changes are dropped only after the tree has applied them',
+      'proposed changes must be kept until the tree has applied them',
     )
     while ((this.#touched.first?.zxid ?? Infinity) <= applied) {
       const { item } = this.#touched.shift()!
@@ -173,7 +173,7 @@ export class Overlay implements Store {
   #dropSession(session: OverlaySession): void {
     this.#sessions.delete(session.id)
     const key = originKey(session.origin)
-    // The origin may already belong to a newer session.
+    // A newer session may have replaced this session under the same key. Keep the newer session's entry.
     if (this.#origins.get(key) === session) this.#origins.delete(key)
   }
 
@@ -207,7 +207,7 @@ export class Overlay implements Store {
     if (setsQuota(path)) this.quotas.limit(path, znode.data, this.#usageOf)
     if (znode.owner === 0) return
     const session = this.changeSession(znode.owner)
-    assert(session !== undefined, 'an ephemeral belongs to a session')
+    assert(session !== undefined, 'the session that owns an ephemeral must exist')
     session.created.add(path)
     this.#countEphemeral(znode.owner, path.length)
   }
@@ -279,7 +279,7 @@ export class Overlay implements Store {
     znode: Z,
     before: ProposedZnode | undefined,
   ): Z {
-    assert(this.#zxid !== 0, 'the state changes only within a txn')
+    assert(this.#zxid !== 0, 'the leader’s proposed state must change only within a txn')
     this.#undo?.push({ path, before })
     this.#znodes.set(path, { znode, zxid: this.#zxid, savepoint: this.#savepoint })
     this.#touched.push({ zxid: this.#zxid, item: path })
@@ -287,7 +287,7 @@ export class Overlay implements Store {
   }
 
   #touch(path: string, proposed: ProposedZnode): void {
-    assert(this.#zxid !== 0, 'the state changes only within a txn')
+    assert(this.#zxid !== 0, 'the leader’s proposed state must change only within a txn')
     if (proposed.zxid === this.#zxid) return
     proposed.zxid = this.#zxid
     this.#touched.push({ zxid: this.#zxid, item: path })
@@ -316,7 +316,7 @@ export class Overlay implements Store {
     return (this.#sessions.get(id) ?? this.tree.sessions.get(id))?.isRemote === true
   }
 
-  /** True if the session opened by this origin exists. */
+  /** True if the request that `origin` identifies has opened a session, and that session still exists. */
   hasOrigin(origin: SessionOrigin): boolean {
     const proposed = this.#origins.get(originKey(origin))
     if (proposed !== undefined) return !proposed.isClosed
@@ -398,7 +398,7 @@ export class Overlay implements Store {
   }
 
   #touchSession(session: OverlaySession): void {
-    assert(this.#zxid !== 0, 'the state changes only within a txn')
+    assert(this.#zxid !== 0, 'the leader’s proposed state must change only within a txn')
     if (session.zxid === this.#zxid) return
     session.zxid = this.#zxid
     this.#touched.push({ zxid: this.#zxid, item: session })
@@ -409,7 +409,7 @@ export class Overlay implements Store {
   }
 
   setMember(member: MemberRecord): void {
-    assert(this.#zxid !== 0, 'the state changes only within a txn')
+    assert(this.#zxid !== 0, 'the leader’s proposed state must change only within a txn')
     this.#members.set(member.replica, { member, zxid: this.#zxid })
   }
 }

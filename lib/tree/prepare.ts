@@ -38,7 +38,7 @@ const SYNC: TxnBody = Object.freeze({ kind: 'sync' })
  * - It was prepared before. The earlier txn or its stored outcome answers the request.
  * - Its session has ended or belongs to another View. The txn that closed or attached the session answers it.
  * - It asks for a session that exists already.
- * - The session's request before it is missing. After a replica has left this leader and come back, its old requests
+ * - The session's previous request is missing. After a replica has left this leader and come back, its old requests
  *   may arrive late (replica/lane.ts). The replica sends all of them again.
  */
 export function isDuplicate(overlay: Overlay, request: Request): boolean {
@@ -88,7 +88,7 @@ function answer(
   wall: number,
   apply: () => TxnBody,
 ): Txn {
-  assert(!isDuplicate(overlay, request), 'a request is prepared once')
+  assert(!isDuplicate(overlay, request), 'a duplicate request must not become a txn')
   const { session, cxid, settled } = request
   const origin: TxnOrigin = { session, cxid, settled }
   overlay.begin(zxid)
@@ -108,7 +108,7 @@ export function prepareCreateSession(
   zxid: Zxid,
   wall: number,
 ): Txn {
-  assert(!isDuplicate(overlay, request), 'a request is prepared once')
+  assert(!isDuplicate(overlay, request), 'a duplicate request must not become a txn')
   const { timeoutMs, origin, password, attach } = request
   const body: TxnBody =
     attach === undefined
@@ -177,7 +177,7 @@ function prepareBody(overlay: Overlay, request: SessionRequest, zxid: Zxid, wall
     case 'setData': {
       const operation = prepareOperation(overlay, session, body, auth)
       if (typeof operation === 'string') return { kind: 'error', code: operation }
-      assert(operation.kind !== 'check', 'a check occurs only in a multi')
+      assert(operation.kind !== 'check', 'a check operation must be inside a multi')
       applyOperation(overlay, zxid, wall, operation)
       return operation
     }
@@ -197,7 +197,7 @@ function prepareBody(overlay: Overlay, request: SessionRequest, zxid: Zxid, wall
       return closed
     }
     case 'reconfigure':
-      // These requests do not come here: `prepareReconfigure` answers them.
+      // Not reached: the leader passes `reconfigure` requests to `prepareReconfigure` instead.
       return { kind: 'error', code: loggedCodeOf('RECONFIG_DISABLED') }
     default:
       return unreachable(body)
@@ -229,12 +229,12 @@ function prepareMulti(
 }
 
 function multiError(code: TxnErrorCode, index: number, count: number): ErrorTxn {
-  assert(index < count, 'the operation that failed is one of the multi')
+  assert(index < count, 'the index of the failed operation must be inside the multi')
   return { kind: 'error', code, index, count }
 }
 
 function closeSession(overlay: Overlay, session: SessionId): CloseSessionTxn {
-  assert(overlay.hasSession(session), 'a session ends once')
+  assert(overlay.hasSession(session), 'the session to close must exist')
   return { kind: 'closeSession', session, paths: overlay.ephemeralsOf(session) }
 }
 
@@ -245,7 +245,7 @@ function predecessorSessions(overlay: Overlay, member: MemberRecord): SessionId[
   if (recorded.incarnationKey === member.incarnation.incarnationKey) return []
   const sessions: SessionId[] = []
   for (const { id, origin, isRemote } of overlay.sessions()) {
-    // A remote session ends by its timeout only, because its client may still be alive.
+    // The session of a gateway's client survives the replica's restart, because the client may still be alive.
     if (isRemote || origin.replica !== member.replica) continue
     if (origin.incarnationKey === recorded.incarnationKey) sessions.push(id)
   }

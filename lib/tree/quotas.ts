@@ -72,7 +72,7 @@ export class Quotas {
     if (this.#quotas.size === 0) return
     for (const root of this.#rootsAbove(path)) {
       const before = this.#quotas.get(root)
-      assert(before !== undefined, 'every listed root has a quota')
+      assert(before !== undefined, 'the root path of a quota must be in the quota table')
       const { limits } = before
       this.#set(root, { limits, count: before.count + count, bytes: before.bytes + bytes })
     }
@@ -83,7 +83,7 @@ export class Quotas {
     if (this.#quotas.size === 0) return []
     return this.#rootsAbove(path).filter((root) => {
       const quota = this.#quotas.get(root)
-      assert(quota !== undefined, 'every listed root has a quota')
+      assert(quota !== undefined, 'the root path of a quota must be in the quota table')
       const { countHardLimit, byteHardLimit } = quota.limits
       if (count !== 0 && countHardLimit >= 0 && quota.count + count > countHardLimit) return true
       return bytes !== 0 && byteHardLimit >= 0 && quota.bytes + bytes > byteHardLimit

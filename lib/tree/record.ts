@@ -34,7 +34,7 @@ export interface SessionRecord {
   readonly timeoutMs: number
   readonly origin: SessionOrigin
   readonly lastCxid: number
-  /** Set for remote sessions. */
+  /** Set only for the session of a gateway's client. */
   readonly password?: Uint8Array | undefined
   /** zxid of the txn that gave the session to its present View. Absent if the session has never moved. */
   readonly attached?: Zxid | undefined
@@ -70,7 +70,9 @@ export interface RecoveredSnapshot {
   readonly batches?: number | undefined
 }
 
-/** `snapshot` is a number that is unique in a database. A snapshot that is not complete must not be read. */
+/**
+ * A storage write for a snapshot. `snapshot` is its id, unique in a database. An incomplete snapshot must not be read.
+ */
 export type SnapshotWrite =
   | {
       readonly kind: 'snapshotNodes'

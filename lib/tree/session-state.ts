@@ -43,7 +43,10 @@ export class SessionState implements SessionSlot {
     password?: Uint8Array,
     attached: Zxid = id,
   ) {
-    assert(password !== undefined || attached === id, 'only a remote session is attached')
+    assert(
+      password !== undefined || attached === id,
+      'a session that has moved to another View must have a password',
+    )
     this.id = id
     this.timeoutMs = timeoutMs
     this.password = password
@@ -70,7 +73,7 @@ export class SessionState implements SessionSlot {
     return this.#identity
   }
 
-  /** Outcomes that the View has not settled, ascending by cxid. */
+  /** Outcomes of requests whose receipt the View has not confirmed yet, ascending by cxid. */
   get outcomes(): readonly KeptOutcome[] {
     return this.#kept.toArray()
   }
@@ -79,9 +82,9 @@ export class SessionState implements SessionSlot {
     return addDigest(hashSession(this.#identity, this.lastCxid), this.outcomesDigest)
   }
 
-  /** Gives the session to another View. Its cxids begin with 1 again, and the former outcomes are dropped. */
+  /** Moves the session to another View. The session's cxids restart at 1, and its stored outcomes are dropped. */
   attach(origin: SessionOrigin, zxid: Zxid): void {
-    assert(zxid > this.#attached, 'each attachment of a session has a higher zxid')
+    assert(zxid > this.#attached, 'a session’s moves between Views must be in zxid order')
     this.#origin = origin
     this.#attached = zxid
     this.#identity = identityOf(this.id, this.timeoutMs, origin, this.password, zxid)
@@ -92,7 +95,7 @@ export class SessionState implements SessionSlot {
   }
 
   keep(cxid: number, _zxid: Zxid, outcome: Outcome): void {
-    assert(cxid > this.lastCxid, 'the requests of a session are applied in their order')
+    assert(cxid > this.lastCxid, 'a session’s requests must be applied in cxid order')
     this.lastCxid = cxid
     this.#kept.push({ cxid, outcome })
     this.outcomesDigest = addDigest(this.outcomesDigest, hashOutcome(this.id, cxid, outcome))
@@ -125,7 +128,7 @@ export class SessionState implements SessionSlot {
     while (from < to) {
       const middle = (from + to) >>> 1
       const kept = this.#kept.at(middle)
-      assert(kept !== undefined, 'the index of an outcome is inside the array')
+      assert(kept !== undefined, 'the search index must stay within the stored outcomes')
       if (kept.cxid <= cxid) from = middle + 1
       else to = middle
     }
@@ -150,7 +153,10 @@ export function sessionFromRecord(record: SessionRecord): SessionState {
   const { id, timeoutMs, origin, password, attached } = record
   const session = new SessionState(id, timeoutMs, origin, password, attached)
   for (const { cxid, outcome } of record.outcomes) session.keep(cxid, outcome.zxid, outcome)
-  assert(record.lastCxid >= session.lastCxid, 'no outcome is newer than the last request')
+  assert(
+    record.lastCxid >= session.lastCxid,
+    'an outcome’s cxid must not exceed its session’s last cxid',
+  )
   session.lastCxid = record.lastCxid
   const oldest = record.outcomes[0]
   session.settled = oldest === undefined ? record.lastCxid : oldest.cxid - 1

@@ -16,7 +16,7 @@ export function payloadBytes(body: RequestBody | TxnBody | Operation | Operation
   return path + data + ('acl' in body && body.acl !== undefined ? bytesOfAcl(body.acl) : 0)
 }
 
-/** Approximate bytes, for send windows, credit and the size of the log. Correctness never depends on them. */
+/** Approximate size of a txn in bytes, for flow control and the size of the log. Correctness never depends on it. */
 export function sizeOfTxn(txn: Txn): number {
   return txn.approximateBytes ?? ENVELOPE_BYTES + sizeOfBody(txn.body)
 }

@@ -20,7 +20,7 @@ export interface SessionSlot {
   readonly hash: Digest
   /** Drops the outcomes up to this cxid. */
   forget(settled: number): void
-  /** Adds an outcome; its cxid becomes the session's last. */
+  /** Stores the outcome of a request, and sets `lastCxid` to `cxid`. */
   keep(cxid: number, zxid: Zxid, outcome: Outcome): void
 }
 
@@ -32,18 +32,27 @@ export interface Store {
   digest: Digest
   /** True if outcomes must contain paths and stats; false if success or failure is enough. */
   readonly keepsResults: boolean
-  /** True if an application gets the outcome of the current txn. Its stats must then be the frozen ones that reads share. */
+  /**
+   * True if the current txn answers a request of this View. The outcome then uses the znodes' cached, frozen `Stat`
+   * objects, as reads do.
+   */
   readonly sharesStats?: boolean
 
   /** The znode at `path`. It must not be changed. */
   get(path: string): Znode | undefined
   /** The znode at `path`, which the current txn may change in place. */
   change(path: string): Znode | undefined
-  /** `parent` must come from `change` in the same txn. An ephemeral's session must exist. */
+  /**
+   * Adds a znode. The caller must get `parent` by calling `change()` in the same txn. An ephemeral's session must
+   * exist.
+   */
   insert(path: string, znode: Znode, parentPath: string, parent: Znode): void
-  /** `parent` must come from `change` in the same txn, `znode` from `get`. */
+  /**
+   * Deletes a znode. The caller must get `parent` by calling `change()` in the same txn, and `znode` by calling
+   * `get()`.
+   */
   remove(path: string, znode: Znode, parentPath: string, parent: Znode): void
-  /** Reports that the data of `znode`, which came from `change` in the same txn, has grown by `bytes`. */
+  /** Reports that the data of `znode` has grown by `bytes`. `change()` must have returned `znode` in the same txn. */
   dataChanged(path: string, znode: Znode, bytes: number): void
   /**
    * Call it before a znode's ACL changes from `before` to `after`. @returns The shared list to store instead of
@@ -60,7 +69,7 @@ export interface Store {
     origin: SessionOrigin,
     password: Uint8Array | undefined,
   ): SessionSlot
-  /** Gives the remote session to the View of that origin, from the txn at `zxid` on. */
+  /** Moves the session of a gateway's client to the View that `origin` names. `zxid` is the txn that moves it. */
   attachSession(session: SessionSlot, origin: SessionOrigin, zxid: Zxid): void
   /** The session must not own ephemerals any more. */
   endSession(session: SessionSlot): void

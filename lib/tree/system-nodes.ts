@@ -32,7 +32,7 @@ const BLANK = {
   owner: 0,
 } as const
 
-/** Parents first. ZooKeeper gives the configuration's ACL the version −1. */
+/** The system znodes, parents first. As in ZooKeeper, `/zookeeper/config` has the ACL version −1. */
 export const SYSTEM_RECORDS: readonly ZnodeRecord[] = Object.freeze([
   { path: '/', ...BLANK },
   { path: '/zookeeper', ...BLANK },

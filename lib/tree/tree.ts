@@ -64,7 +64,9 @@ export class Tree implements Store {
   /** Containers and znodes with a time to live. */
   readonly #retained: Set<string> = new Set()
   #quotas: Quotas = new Quotas()
-  /** False while a snapshot is loaded and the log is replayed to its end zxid. Then all quotas are counted at once. */
+  /**
+   * False from the loading of a snapshot until log replay reaches its end zxid. At that zxid, all quotas are recounted.
+   */
   #countsQuotas: boolean = true
   #lastZxid: Zxid = 0
   #bytes: number = 0
@@ -99,7 +101,10 @@ export class Tree implements Store {
     return this.#bytes
   }
 
-  /** True if the tree was loaded from a snapshot and is still before its end zxid. Clients must not see this state. */
+  /**
+   * True after a snapshot was loaded, until log replay reaches the snapshot's end zxid. Clients must not see this
+   * state.
+   */
   get isFuzzy(): boolean {
     return this.#tail !== undefined && this.#lastZxid < this.#tail.end
   }
@@ -122,7 +127,7 @@ export class Tree implements Store {
     return this.#retained
   }
 
-  /** Valid only while the state is not fuzzy. */
+  /** The limits and usage of all quotas. Not valid while the log is replayed over a snapshot (`isFuzzy`). */
   get quotas(): Quotas {
     return this.#quotas
   }
@@ -153,8 +158,8 @@ export class Tree implements Store {
   }
 
   #applyStrictly({ zxid, txn }: Positioned): Applied {
-    assert(zxid > this.#lastZxid, 'txns are applied in their order')
-    assert(!this.isFuzzy, 'a snapshot is exact only at its end')
+    assert(zxid > this.#lastZxid, 'txns must be applied in zxid order')
+    assert(!this.isFuzzy, 'fuzzy replay must finish before a txn is applied in strict mode')
     const outcome = applyTxn(this, zxid, txn)
     const changes = this.#takeChanges()
     // `#lastZxid` advances only after the whole txn, because all operations of a multi have the same zxid
@@ -166,8 +171,8 @@ export class Tree implements Store {
 
   #replay({ zxid, txn }: Positioned): Applied {
     const tail = this.#tail
-    assert(tail !== undefined, 'only a state from a snapshot is replayed in fuzzy mode')
-    assert(zxid <= tail.end, 'fuzzy replay stops at the end of the snapshot')
+    assert(tail !== undefined, 'a snapshot must be loaded before fuzzy replay')
+    assert(zxid <= tail.end, 'fuzzy replay must stop at the snapshot’s end zxid')
     replayTxn(this, zxid, txn)
     this.#takeChanges()
     if (zxid > this.#lastZxid) this.#lastZxid = zxid
@@ -187,8 +192,11 @@ export class Tree implements Store {
    * znodes. `loadTail` must follow.
    */
   load(records: readonly ZnodeRecord[]): void {
-    assert(this.#tail === undefined, 'znodes of a snapshot come before its tail')
-    assert(this.#lastZxid === 0, 'a snapshot is loaded into a new tree')
+    assert(
+      this.#tail === undefined,
+      'the caller must ensure that the znodes of a snapshot come before its tail (sessions and members)',
+    )
+    assert(this.#lastZxid === 0, 'a snapshot must be loaded into a new tree')
     this.#countsQuotas = false
     for (const record of records) {
       if (record.path === '/') this.#clear()
@@ -198,9 +206,9 @@ export class Tree implements Store {
   }
 
   #clear(): void {
-    assert(this.#znodes.size === SYSTEM_RECORDS.length, 'the root is the first row')
+    assert(this.#znodes.size === SYSTEM_RECORDS.length, 'the root must be a snapshot’s first znode')
     for (const [path, { acl }] of this.#znodes) {
-      assert(isSystemPath(path), 'a snapshot is loaded into a new tree')
+      assert(isSystemPath(path), 'a snapshot must be loaded into a new tree')
       this.#acls.release(acl)
     }
     this.#znodes.clear()
@@ -216,11 +224,14 @@ export class Tree implements Store {
     if (!isChild(path, this.#loadedParent.path)) {
       const parentPath = parentOf(path)
       const parent = path === '/' ? undefined : this.#znodes.get(parentPath)
-      assert(parent !== undefined || path === '/', 'rows of parents come first')
+      assert(
+        parent !== undefined || path === '/',
+        'a snapshot must list parents before their children',
+      )
       this.#loadedParent = { path: parentPath, znode: parent }
     }
     this.insert(path, znode, this.#loadedParent.path, this.#loadedParent.znode)
-    assert(this.#znodes.size === size + 1, 'a path has one row')
+    assert(this.#znodes.size === size + 1, 'a snapshot must list each path only once')
     this.digest = addDigest(this.digest, znode.hash)
   }
 
@@ -229,14 +240,14 @@ export class Tree implements Store {
    * mode. Throws a `DivergenceError` if there is nothing to replay and the digest is wrong.
    */
   loadTail(tail: SnapshotTail): void {
-    assert(this.#tail === undefined, 'a snapshot has one tail')
-    assert(tail.start <= tail.end, 'a snapshot begins before it ends')
+    assert(this.#tail === undefined, 'loadTail must be called only once for a tree')
+    assert(tail.start <= tail.end, 'a snapshot’s start zxid must not exceed its end zxid')
     for (const record of tail.sessions) {
-      assert(!this.#sessions.has(record.id), 'a session has one row')
+      assert(!this.#sessions.has(record.id), 'a snapshot must list each session only once')
       this.#addSession(sessionFromRecord(record))
     }
     for (const member of tail.members) {
-      assert(!this.#members.has(member.replica), 'a member has one row')
+      assert(!this.#members.has(member.replica), 'a snapshot must list each member only once')
       this.#members.set(member.replica, member)
       this.digest = addDigest(this.digest, hashMember(member))
     }
@@ -261,15 +272,18 @@ export class Tree implements Store {
 
   /** Begins a snapshot's walk at `lastZxid`. Txns may be applied during the walk. */
   walk(start: Zxid): Walk {
-    assert(start === this.#lastZxid, 'a walk begins at the last applied txn')
-    assert(!this.isFuzzy, 'no snapshot is taken of a fuzzy state')
+    assert(start === this.#lastZxid, 'a snapshot must start at the last applied zxid')
+    assert(!this.isFuzzy, 'log replay must finish before a new snapshot is taken')
     return new Walk(start, this.#znodes)
   }
 
-  /** The tail of the snapshot whose walk began at `start` and is complete. The snapshot ends at `lastZxid`. */
+  /**
+   * Returns the snapshot's last part: sessions, members and digest as of `lastZxid`. Call it after `walk(start)` is
+   * done.
+   */
   tail(start: Zxid): SnapshotTail {
-    assert(start <= this.#lastZxid, 'a snapshot begins before it ends')
-    assert(!this.isFuzzy, 'no snapshot is taken of a fuzzy state')
+    assert(start <= this.#lastZxid, 'a snapshot’s start zxid must not exceed its end zxid')
+    assert(!this.isFuzzy, 'log replay must finish before a new snapshot is taken')
     const sessions = Array.from(this.#sessions.values(), (session) => session.toRecord())
     const members = [...this.#members.values()]
     return { start, end: this.#lastZxid, digest: this.digest, sessions, members }
@@ -277,7 +291,7 @@ export class Tree implements Store {
 
   /** Recounts everything and asserts that it matches. Takes time proportional to the size of the tree. */
   check(): void {
-    assert(!this.isFuzzy, 'a fuzzy state cannot be checked')
+    assert(!this.isFuzzy, 'log replay must finish before the tree is checked')
     checkTree(this)
   }
 
@@ -352,7 +366,7 @@ export class Tree implements Store {
   attachSession(session: SessionState, origin: SessionOrigin, zxid: Zxid): void {
     assert(
       !this.#sessionsByOrigin.has(originKey(origin)),
-      'one request of a View opens one session',
+      'a request must not open more than one session',
     )
     this.#sessionsByOrigin.delete(originKey(session.origin))
     session.attach(origin, zxid)
@@ -361,7 +375,7 @@ export class Tree implements Store {
 
   #addSession(session: SessionState): void {
     const key = originKey(session.origin)
-    assert(!this.#sessionsByOrigin.has(key), 'one request of a View opens one session')
+    assert(!this.#sessionsByOrigin.has(key), 'a request must not open more than one session')
     this.#sessionsByOrigin.set(key, session)
     this.#sessions.set(session.id, session)
     this.#bytes += ZNODE_BYTES

@@ -96,8 +96,8 @@ export interface CloseSessionTxn {
 }
 
 /**
- * Registers a replica's incarnation, and ends the sessions of earlier incarnations of the same database. With `vote`,
- * only this database votes for that replica id from now on (the amnesia rule in docs/architecture.md).
+ * Records a start (incarnation) of a replica, and ends the sessions from earlier starts on the same database. If `vote`
+ * is set, only this database holds the vote of that replica id from now on (the amnesia rule in docs/architecture.md).
  */
 export interface RegisterTxn {
   readonly kind: 'register'
@@ -113,9 +113,9 @@ export interface ReconfigureTxn {
   readonly kind: 'reconfigure'
   /** Ids of all voters from now on, ascending. */
   readonly voterIds: readonly number[]
-  /** The voter that was removed. Its database loses its vote. */
+  /** Id of the removed voter. Its database no longer holds the vote of that id. */
   readonly removed: number | undefined
-  /** The text of the new list, with addresses (protocol/voter-list.ts). */
+  /** The new list of voters and their addresses, as text (protocol/voter-list.ts). */
   readonly data: Uint8Array
 }
 
@@ -137,7 +137,7 @@ export type TxnBody =
 export interface TxnOrigin {
   readonly session: SessionId
   readonly cxid: number
-  /** The View has settled the outcomes up to this cxid, so they can be dropped. */
+  /** The View has received the outcomes of all requests up to this cxid, so replicas can drop these outcomes. */
   readonly settled: number
 }
 

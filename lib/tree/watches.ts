@@ -32,12 +32,12 @@ type Table<W> = Map<string, Watchers<W>>
 export class WatchTable<W> {
   readonly #data: Table<W> = new Map()
   readonly #child: Table<W> = new Map()
-  /** The paths of each watcher, in either table. */
+  /** The paths at which each watcher has a data watch or a child watch. */
   readonly #pathsOf: Map<W, Set<string>> = new Map()
   /** The number of recursive watches at each path. While this map is empty, `fireData` skips a path's ancestors. */
   readonly #recursive: Map<string, number> = new Map()
 
-  /** The number of pairs of a path and a watcher, in any modes. */
+  /** The number of (path, watcher) pairs. A pair with several kinds of watches counts once. */
   get size(): number {
     let size = 0
     for (const paths of this.#pathsOf.values()) size += paths.size
@@ -106,7 +106,7 @@ export class WatchTable<W> {
     const paths = this.#pathsOf.get(watcher)
     if (paths === undefined) return
     for (const path of paths) this.remove(path, 'any', watcher)
-    assert(!this.#pathsOf.has(watcher), 'a watcher without watches is forgotten')
+    assert(!this.#pathsOf.has(watcher), 'removeAll must leave the watcher without watches')
   }
 
   /**
@@ -225,19 +225,19 @@ export class WatchTable<W> {
     this.#forgetPath(path, watcher)
   }
 
-  /** Forgets the path once neither table has the watcher there. */
+  /** Removes `path` from the watcher's set of paths, unless the watcher still has a data or child watch there. */
   #forgetPath(path: string, watcher: W): void {
     if (this.#data.get(path)?.has(watcher) === true) return
     if (this.#child.get(path)?.has(watcher) === true) return
     const paths = this.#pathsOf.get(watcher)
-    assert(paths !== undefined, 'the paths of each watcher are listed')
+    assert(paths !== undefined, 'a watcher with a watch must have a set of watched paths')
     paths.delete(path)
     if (paths.size === 0) this.#pathsOf.delete(watcher)
   }
 
   #countRecursive(path: string, change: 1 | -1): void {
     const count = (this.#recursive.get(path) ?? 0) + change
-    assert(count >= 0, 'a recursive watch is removed once')
+    assert(count >= 0, 'the number of recursive watches at a path must not be negative')
     if (count === 0) this.#recursive.delete(path)
     else this.#recursive.set(path, count)
   }

@@ -83,7 +83,7 @@ export class Znode {
     return (this.#stat ??= Object.freeze(this.toStat()))
   }
 
-  /** A new stat that is neither frozen nor kept here. */
+  /** Builds a new `Stat`. Unlike `stat`, the result is neither frozen nor cached. */
   toStat(): Stat {
     return {
       czxid: this.czxid,
@@ -119,7 +119,12 @@ export class Znode {
       this.#identity === hashIdentity(path, this.czxid, this.ctime, this.owner) &&
       this.#content === hashContent(this.data, this.mzxid, this.mtime, this.version)
     if (isIntact) return
-    throw new DivergenceError(zxid, this.#hash, this.#count(), `${path} has changed in memory`)
+    throw new DivergenceError(
+      zxid,
+      this.#hash,
+      this.#count(),
+      `znode ${path} has changed in memory without a txn: it no longer matches its hash`,
+    )
   }
 
   #count(): Digest {

@@ -27,22 +27,24 @@ const BYTES_16 = 0xc5
 const BYTES_32 = 0xc6
 const DOUBLE = 0xcb
 
-/** The longest header of an array or a byte string. */
+/** Size of the longest MessagePack header of an array or a byte string. */
 const HEADER_BYTES = 5
 /** The bytes of an entry before its txn: PAIR, DOUBLE and the zxid. */
 const ZXID_BYTES = 10
 const FIRST_BYTES = 8192
-/** A writer releases a larger buffer after each batch. */
+/**
+ * If a `BatchWriter`'s buffer has grown beyond this size, the writer replaces it with a small buffer after the batch.
+ */
 const KEPT_BYTES_MAX = 4 * 1024 * 1024
 
 /** Collects encoded messages in a buffer that it reuses. */
 export class BatchWriter {
   #buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
-  /** The messages begin after the room for the header of the batch. */
+  /** Offset of the next byte to write. The first `HEADER_BYTES` are reserved for the batch's array header. */
   #at = HEADER_BYTES
   #count = 0
 
-  /** The bytes of the messages so far. */
+  /** Total size in bytes of the messages in the current batch. */
   get length(): number {
     return this.#at - HEADER_BYTES
   }
@@ -62,7 +64,8 @@ export class BatchWriter {
 
   /** Adds the message `[code, entries]`. */
   addEntries(code: number, entries: readonly Entry<Txn>[]): void {
-    // A zxid takes a double unless its epoch is 0, which no leader has.
+    // The code below writes each zxid as a float 64, but msgpackr writes a zxid of epoch 0 as an integer. So leave that
+    // case to msgpackr. No leader has epoch 0.
     if (epochOf(entries[0]?.zxid ?? 0) === 0) return this.add([code, entries.map(ENTRY.encode)])
     this.#count += 1
     this.#reserve(2 + HEADER_BYTES)
@@ -166,7 +169,7 @@ function readEntries(
     const lengthBytes = 1 << (token - BYTES_8)
     const begin = at + ZXID_BYTES + 1 + lengthBytes
     at = begin + readLength(bytes, begin - lengthBytes, lengthBytes)
-    if (at > bytes.length) throw new WireError('a txn is incomplete')
+    if (at > bytes.length) throw new WireError('a txn is incomplete: the batch ends inside it')
     entries.push(entryOf(txnZxidOf(double.getFloat64(0)), decodeTxn(bytes, begin, at)))
   }
   return { entries, end: at }

@@ -58,7 +58,7 @@ export function union<T extends { readonly kind: string }>(variants: Variants<T>
       const code = codeOf(value)
       const variant = byCode.get(code)
       if (variant === undefined)
-        throw unexpected(`a code of ${[...byKind.keys()].join(', ')}`, code)
+        throw unexpected(`the type code of one of ${[...byKind.keys()].join(', ')}`, code)
       const { kind, fields } = variant
       return decodeFields(fields, fieldsOf(value, fields.length + 1), 1, { kind }) as T
     },
@@ -81,7 +81,7 @@ export function optional<T>(field: Field<T>): Codec<T | undefined> {
   }
 }
 
-/** The format of a value from a fixed list: its index. */
+/** The codec of an enum: a value is encoded as its index in `words`. */
 export function word<T>(words: readonly T[]): Codec<T> {
   return {
     encode: (value) => words.indexOf(value),

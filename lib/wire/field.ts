@@ -26,7 +26,7 @@ import { WireError } from './wire-error.js'
 const PATH_UNITS_MAX = PATH_BYTES_MAX + 10
 /** Maximum length of an id or a name, in UTF-16 units. */
 const NAME_UNITS_MAX = IDENTITY_UNITS_MAX
-/** Maximum length of a text for users, in UTF-16 units. */
+/** Maximum length of a human-readable text, such as the reason for a failure, in UTF-16 units. */
 const TEXT_UNITS_MAX = 65_536
 const UINT32_MAX = 2 ** 32 - 1
 export const INT32_MAX: number = 2 ** 31 - 1
@@ -48,7 +48,7 @@ export function fieldsOf(value: unknown, count: number): Fields {
 export function listOf<T>(value: unknown, countMax: number, item: (value: unknown) => T): T[] {
   if (!Array.isArray(value)) throw unexpected('a list', value)
   if (value.length > countMax) {
-    throw new WireError(`expected a list of at most ${countMax}, found ${value.length}`)
+    throw new WireError(`expected a list of at most ${countMax} items, found ${value.length}`)
   }
   return value.map((each) => item(each))
 }
@@ -62,7 +62,7 @@ export function codeOf(value: unknown): number {
 /** The 16 bytes of a remote session's password, as a copy. */
 export function passwordOf(value: unknown): Uint8Array {
   const bytes = bytesOf(value)
-  if (bytes.length !== PASSWORD_BYTES) throw unexpected('a password', value)
+  if (bytes.length !== PASSWORD_BYTES) throw unexpected('a session password of 16 bytes', value)
   return copyOf(bytes)
 }
 
@@ -77,7 +77,8 @@ export function booleanOf(value: unknown): boolean {
 
 /** A non-negative safe integer. */
 export function countOf(value: unknown): number {
-  if (!Number.isSafeInteger(value) || (value as number) < 0) throw unexpected('a count', value)
+  if (!Number.isSafeInteger(value) || (value as number) < 0)
+    throw unexpected('a non-negative integer', value)
   return value as number
 }
 
@@ -129,7 +130,8 @@ export function encodeAcl(acl: readonly Acl[]): (number | string)[] {
 
 /** 0 means an ordinary znode, −1 a container; a positive value is a time to live in ms. */
 export function retentionOf(value: unknown): Retention {
-  if (typeof value !== 'number' || !isRetention(value)) throw unexpected('a retention', value)
+  if (typeof value !== 'number' || !isRetention(value))
+    throw unexpected('a TTL in ms, 0 (no TTL) or -1 (container)', value)
   return value
 }
 
@@ -145,19 +147,19 @@ export function zxidOf(value: unknown): Zxid {
 /** The zxid of a txn. Its counter is never 0, which marks the start of an epoch. */
 export function txnZxidOf(value: unknown): Zxid {
   const zxid = countOf(value)
-  if (zxid % 2 ** 32 === 0) throw unexpected('the zxid of a txn', value)
+  if (zxid % 2 ** 32 === 0) throw unexpected('a zxid whose counter is above 0', value)
   return zxid
 }
 
 export function epochOf(value: unknown): Epoch {
   const epoch = countOf(value)
-  if (epoch >= EPOCH_MAX) throw unexpected('an epoch', value)
+  if (epoch >= EPOCH_MAX) throw unexpected(`an epoch below ${EPOCH_MAX}`, value)
   return epoch
 }
 
 export function digestOf(value: unknown): number {
   const digest = countOf(value)
-  if (digest >= DIGEST_END) throw unexpected('a digest', value)
+  if (digest >= DIGEST_END) throw unexpected('a state digest below 2^52', value)
   return digest
 }
 
@@ -173,14 +175,14 @@ export function textOf(value: unknown): string {
   return stringOf(value, TEXT_UNITS_MAX)
 }
 
-/** An item of a fixed list, by its index. */
+/** Decodes an enum: `value` is an index into `words`. */
 export function wordOf<T>(words: readonly T[], value: unknown): T {
   const word = words[uint32Of(value)]
-  if (word === undefined) throw unexpected(`an index below ${words.length}`, value)
+  if (word === undefined) throw unexpected(`an enum index below ${words.length}`, value)
   return word
 }
 
-/** Data of a znode as a copy. A view would keep the whole frame in memory. */
+/** Returns a copy of a znode's data. A subarray would keep the whole received frame in memory. */
 export function dataOf(value: unknown, copy: Part = copyOf): Uint8Array | undefined {
   if (value === null || value === undefined) return undefined
   const bytes = bytesOf(value)
@@ -190,7 +192,7 @@ export function dataOf(value: unknown, copy: Part = copyOf): Uint8Array | undefi
   return copy(bytes, 0, bytes.length)
 }
 
-/** Bytes as a view of the frame. */
+/** Returns a byte string without copying it, so the result shares the memory of the decoded input. */
 export function bytesOf(value: unknown): Uint8Array {
   if (!isBytes(value)) throw unexpected('bytes', value)
   return value
@@ -217,7 +219,7 @@ const TXN_ERROR_BY_ERRNO: ReadonlyMap<unknown, TxnErrorCode> = new Map(
 /** Error codes are encoded as their errno. */
 export function txnErrorCodeOf(value: unknown): TxnErrorCode {
   const code = TXN_ERROR_BY_ERRNO.get(value)
-  if (code === undefined) throw unexpected('the errno of a txn', value)
+  if (code === undefined) throw unexpected('a known error number in a failed txn', value)
   return code
 }
 
@@ -230,7 +232,9 @@ export function unexpected(expected: string, found: unknown): WireError {
 function stringOf(value: unknown, unitsMax: number): string {
   if (typeof value !== 'string') throw unexpected('a string', value)
   if (value.length > unitsMax) {
-    throw new WireError(`expected a string of at most ${unitsMax} units, found ${value.length}`)
+    throw new WireError(
+      `expected a string of at most ${unitsMax} UTF-16 units, found ${value.length}`,
+    )
   }
   return value
 }

@@ -22,10 +22,7 @@ export class FrameError extends Error {
 
 /** Writes the header of a frame of `length` bytes at `offset`. */
 export function writeFrameHeader(target: Uint8Array, offset: number, length: number): void {
-  assert(
-    length > 0 && length <= 0xffff_ffff,
-    'a frame has at least one byte, and its length fits into 32 bits',
-  )
+  assert(length > 0 && length <= 0xffff_ffff, 'a frame must have 1 to 2^32 - 1 bytes')
   target[offset] = length >>> 24
   target[offset + 1] = length >>> 16
   target[offset + 2] = length >>> 8
@@ -97,7 +94,7 @@ export class FrameReader {
 
   #continue(chunk: Uint8Array, offset: number): number {
     const body = this.#body
-    assert(body !== undefined, 'a frame begins before it continues')
+    assert(body !== undefined, 'a frame’s header must be read before its body')
     const part = chunk.subarray(offset, offset + body.length - this.#bodyLength)
     body.set(part, this.#bodyLength)
     this.#bodyLength += part.length
@@ -114,7 +111,8 @@ export class FrameReader {
     const length = a * 0x100_0000 + (b << 16) + (c << 8) + d
     if (length > 0 && length <= this.#frameBytesMax) return length
     this.stop()
-    if (length === 0) throw new FrameError('FRAME_EMPTY', 'a frame is empty')
+    if (length === 0)
+      throw new FrameError('FRAME_EMPTY', 'a frame is empty; it must have at least 1 byte')
     throw new FrameError(
       'FRAME_TOO_LARGE',
       `a frame has ${length} bytes; the limit is ${this.#frameBytesMax}`,

@@ -1,4 +1,4 @@
-/** The formats of identities: origins, incarnations, processes, registries. */
+/** Codecs for the values that identify a session's opening request, a replica's start, a process, and the voters. */
 import type { Incarnation, ProcessIdentity } from '../protocol/member.js'
 import type { SessionOrigin } from '../protocol/request.js'
 import type { Registry, RegistryRow } from '../zab/entry.js'
@@ -6,7 +6,7 @@ import { list, optional, record } from './codec.js'
 import type { Codec } from './codec.js'
 import { countOf, fieldsOf, listOf, nameOf, uint32Of, unexpected, zxidOf } from './field.js'
 
-/** More voters than any useful ensemble has. */
+/** Limit for decoded lists of voters. It is far above the size of any real ensemble. */
 const VOTERS_MAX = 255
 
 export const SESSION_ORIGIN: Codec<SessionOrigin> = record({

@@ -20,7 +20,7 @@ import { SESSION, SNAPSHOT_TAIL, ZNODES } from './snapshot.js'
 import { decodeTxn } from './txn.js'
 import { ZAB_MESSAGES, checkProposed } from './zab-message.js'
 
-/** Maximum number of sessions in one report. A replica may serve several Views. */
+/** Maximum number of sessions in one heartbeat report. A report covers all Views of a replica. */
 const SESSIONS_PER_REPORT_MAX = 100 * SESSIONS_PER_VIEW_MAX
 
 export const SESSION_REPORT: Codec<SessionReport> = list(
@@ -34,7 +34,7 @@ export const SESSION_REPORT: Codec<SessionReport> = list(
   SESSIONS_PER_REPORT_MAX,
 )
 
-/** The messages as they are transmitted. `isLarge` is only for the sender. */
+/** The messages as they are transmitted: without the flag `isLarge`, which only the sender uses. */
 type SentMessage = Exclude<Message, ForwardMessage> | Omit<ForwardMessage, 'isLarge'>
 
 const MESSAGE = union<SentMessage>({
@@ -50,8 +50,8 @@ const MESSAGE = union<SentMessage>({
 })
 
 /**
- * A frame ends when it has this size. Further messages go into the next frame, so that the receiver can handle the first messages
- * earlier.
+ * A frame ends once it reaches this many bytes, so that the receiver can start on its messages while later frames are
+ * still on their way.
  */
 const FRAME_BYTES_WANTED = 512 * 1024
 
@@ -77,8 +77,8 @@ export function encodeMessages(messages: readonly Message[]): Uint8Array {
 }
 
 /**
- * Encodes the messages as frames of moderate size, in order. A proposal or forward that fits in no frame becomes several
- * messages with the same meaning.
+ * Encodes the messages as frames of moderate size, in order. A `proposal` or `forward` message that is too large for
+ * one frame is split into several messages.
  */
 export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
   const frames: Uint8Array[] = []
@@ -97,7 +97,7 @@ export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
 
 function encodeHalves(messages: readonly Message[]): Uint8Array[] {
   const halves = messages.length > 1 ? halvesOf(messages) : halvesOfOne(messages[0])
-  assert(halves !== undefined, 'a message that cannot be cut fits in a frame')
+  assert(halves !== undefined, 'a message that cannot be split must fit in one frame')
   return halves.flatMap(encodeFrames)
 }
 

@@ -70,7 +70,7 @@ export const OUTCOME: Codec<Outcome> = {
   decode: (value) => {
     const code = codeOf(value)
     if (code === ERROR) return decodeError(value)
-    if (code !== OK) throw unexpected('the code of an outcome', code)
+    if (code !== OK) throw unexpected('the type code of a request’s outcome', code)
     const fields = fieldsOf(value, 3)
     return { kind: 'ok', zxid: zxidOf(fields[1]), result: RESULT.decode(fields[2]) }
   },
@@ -82,7 +82,7 @@ function decodeError(value: unknown): Outcome {
   const index = optionalOf(fields[3], countOf)
   const count = optionalOf(fields[4], countOf)
   if ((index === undefined) !== (count === undefined))
-    throw unexpected('both index and count, or neither', index)
+    throw unexpected('a failed multi’s operation index and count together', index)
   return index === undefined
     ? { kind: 'error', zxid, code }
     : { kind: 'error', zxid, code, index, count }

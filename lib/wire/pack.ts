@@ -72,6 +72,6 @@ export function unpackPart(bytes: Uint8Array, start: number, end: number): unkno
   try {
     return packr.unpack(bytes, { start, end })
   } catch (error) {
-    throw new WireError('the value cannot be decoded', { cause: error })
+    throw new WireError('the bytes cannot be decoded as MessagePack', { cause: error })
   }
 }

@@ -39,7 +39,7 @@ export function withProperties<T extends ZnodeProperties>(
   const acl = optionalOf(fields[count], decodeAcl)
   const retention = optionalOf(fields[count + 1], retentionOf)
   if (acl === undefined && retention === undefined)
-    throw unexpected('an ACL or a retention', undefined)
+    throw unexpected('an ACL, a TTL or a container flag in a create', undefined)
   return { ...create, acl, retention }
 }
 

@@ -78,7 +78,7 @@ function decodeSessionRequest(value: unknown): SessionRequest {
   const isPlain = Array.isArray(value) && value.length === 5
   const fields = fieldsOf(value, isPlain ? 5 : 7)
   const [cxid, settled] = [countOf(fields[2]), countOf(fields[3])]
-  if (settled >= cxid) throw unexpected('a settled cxid below the request’s own', settled)
+  if (settled >= cxid) throw unexpected('a last confirmed cxid below the request’s cxid', settled)
   const session = zxidOf(fields[1])
   const request: SessionRequest = {
     kind: 'request',
@@ -101,7 +101,7 @@ function identityOf(value: unknown): Identity {
 function timeoutOf(value: unknown): number {
   const timeoutMs = countOf(value)
   if (timeoutMs < 1 || timeoutMs > SESSION_TIMEOUT_MS_LIMIT)
-    throw unexpected('a session timeout', value)
+    throw unexpected(`a session timeout of 1 to ${SESSION_TIMEOUT_MS_LIMIT} ms`, value)
   return timeoutMs
 }
 
@@ -121,7 +121,7 @@ function decodeRequest(value: unknown): Request {
       }
     }
     default:
-      throw unexpected('the code of a request', code)
+      throw unexpected('the type code of a request', code)
   }
 }
 
@@ -197,7 +197,8 @@ function decodeBody(value: unknown): RequestBody {
     default: {
       const operation = decodeOperation(value)
       // A check is valid only inside a multi (ZOOKEEPER-2623).
-      if (operation.kind === 'check') throw unexpected('a request', CHECK)
+      if (operation.kind === 'check')
+        throw unexpected('a request other than a check outside a multi', CHECK)
       return operation
     }
   }
@@ -241,7 +242,7 @@ function decodeOperation(value: unknown): Operation {
       return { kind: 'check', path: pathOf(fields[1]), version: int32Of(fields[2]) }
     }
     default:
-      throw unexpected('the code of an operation', code)
+      throw unexpected('the type code of an operation', code)
   }
 }
 

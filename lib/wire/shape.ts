@@ -34,7 +34,7 @@ const FIXED: readonly number[] = [
 /** Throws `WireError` if any bytes follow `position`. */
 export function checkEnd({ length }: Uint8Array, position: number): void {
   if (position !== length)
-    throw new WireError(`${length - position} bytes after the end of the value`)
+    throw new WireError(`found ${length - position} extra bytes after a MessagePack value`)
 }
 
 /** Returns the number of items of the array at `position`, and the position of the first one. @throws WireError */
@@ -43,12 +43,12 @@ export function arrayAt(
   position: number,
 ): { readonly count: number; readonly first: number } {
   const token = bytes[position] ?? 0
-  if (!isArray(token)) throw new WireError('expected an array')
+  if (!isArray(token)) throw new WireError('expected a MessagePack array, found another type')
   const lengthBytes = token < 0xa0 ? 0 : token === 0xdc ? 2 : 4
   const count = token < 0xa0 ? token & 0x0f : readLength(bytes, position + 1, lengthBytes)
   const first = position + 1 + lengthBytes
-  // Each item has at least one byte. So a short frame cannot claim to contain a long array.
-  if (count > bytes.length - first) throw new WireError('an array is incomplete')
+  // Each item takes at least one byte. So reject an array that claims more items than there are bytes left.
+  if (count > bytes.length - first) throw new WireError('a MessagePack array is incomplete')
   return { count, first }
 }
 
@@ -60,12 +60,12 @@ export function endOfValue(bytes: Uint8Array, begin: number): number {
   pending[0] = 1
   for (;;) {
     while (pending[depth] === 0) {
-      if (position > end) throw new WireError('the value is incomplete')
+      if (position > end) throw new WireError('a MessagePack value is incomplete')
       if (depth === 0) return position
       depth -= 1
     }
     pending[depth]! -= 1
-    if (position >= end) throw new WireError('the value is incomplete')
+    if (position >= end) throw new WireError('a MessagePack value is incomplete')
     const token = bytes[position]!
     position += 1
     if (token < 0x80 || token >= 0xe0) continue
@@ -76,7 +76,7 @@ export function endOfValue(bytes: Uint8Array, begin: number): number {
     const { count, first } = arrayAt(bytes, position - 1)
     position = first
     depth += 1
-    if (depth > DEPTH_MAX) throw new WireError('arrays are nested too deeply')
+    if (depth > DEPTH_MAX) throw new WireError('MessagePack arrays are nested too deeply')
     pending[depth] = count
   }
 }
@@ -93,7 +93,9 @@ function skip(bytes: Uint8Array, token: number, position: number): number {
   if (lengthBytes > 0) return position + lengthBytes + readLength(bytes, position, lengthBytes)
   const fixed = token >= 0xc0 ? (FIXED[token - 0xc0] ?? -1) : -1
   if (fixed < 0)
-    throw new WireError(`a value of kind 0x${token.toString(16)} is not part of the format`)
+    throw new WireError(
+      `the MessagePack type 0x${token.toString(16)} is not part of the format that Vivarium uses`,
+    )
   return position + fixed
 }
 
@@ -106,7 +108,8 @@ function lengthBytesOf(token: number): number {
 }
 
 export function readLength(bytes: Uint8Array, position: number, lengthBytes: number): number {
-  if (position + lengthBytes > bytes.length) throw new WireError('a length is incomplete')
+  if (position + lengthBytes > bytes.length)
+    throw new WireError('the length field of a MessagePack value is incomplete')
   let length = 0
   for (let index = 0; index < lengthBytes; index++) length = length * 256 + bytes[position + index]!
   return length

@@ -10,12 +10,16 @@ const SHARED_BYTES_MAX = SLAB_BYTES / 4
 /** Turns the bytes from `begin` to `end` into a value, such as a view or a copy of them. */
 export type Part<T = Uint8Array> = (bytes: Uint8Array, begin: number, end: number) => T
 
-/** Only byte strings with a similar lifetime should share an instance. Otherwise those in use keep much garbage in memory. */
+/**
+ * Use one instance only for byte strings with similar lifetimes: one long-lived string keeps its whole slab in memory.
+ */
 export class Slabs {
   #slab = new Uint8Array(SLAB_BYTES)
   #usedBytes = 0
 
-  /** Copies the bytes from `begin` to `end`, and calls `make` with the place of the copy. */
+  /**
+   * Copies the bytes from `begin` to `end`. Calls `make` with the buffer that holds the copy and the copy's offsets.
+   */
   copy<T>(bytes: Uint8Array, begin: number, end: number, make: Part<T>): T {
     const length = end - begin
     const source = length === bytes.length ? bytes : viewOf(bytes, begin, end)
@@ -32,7 +36,7 @@ export class Slabs {
 
 const treeSlabs = new Slabs()
 
-/** Copies bytes that a tree keeps. */
+/** Copies znode data. Small copies share buffers (`treeSlabs`) with the data of other znodes. */
 export function copyOf(bytes: Uint8Array, begin = 0, end: number = bytes.length): Uint8Array {
   return treeSlabs.copy(bytes, begin, end, viewOf)
 }

@@ -88,7 +88,7 @@ function decodeZnodes(value: unknown): ZnodeRecord[] {
   if (!Array.isArray(value)) throw unexpected('znodes', value)
   const flat: readonly unknown[] = value
   if (flat.length % ZNODE_FIELDS !== 0)
-    throw unexpected(`a multiple of ${ZNODE_FIELDS} fields`, flat.length)
+    throw unexpected(`a multiple of ${ZNODE_FIELDS} fields in a batch of znodes`, flat.length)
   const nodes: ZnodeRecord[] = []
   for (let at = 0; at < flat.length; at += ZNODE_FIELDS) nodes.push(decodeZnode(flat, at))
   return nodes

@@ -172,7 +172,8 @@ function decodeBody(value: unknown, copy: Part): TxnBody {
       return decodeRegister(value)
     default: {
       const operation = decodeOperation(value, copy)
-      if (operation.kind === 'check') throw unexpected('a txn', CHECK)
+      if (operation.kind === 'check')
+        throw unexpected('a txn other than a check outside a multi', CHECK)
       return operation
     }
   }
@@ -198,7 +199,7 @@ function decodeOperation(value: unknown, copy: Part): OperationTxn {
       fieldsOf(value, 1)
       return { kind: 'check' }
     default:
-      throw unexpected('the code of a txn', code)
+      throw unexpected('the type code of a txn', code)
   }
 }
 
@@ -220,14 +221,15 @@ function decodeError(value: unknown): TxnBody {
   const index = optionalOf(fields[2], countOf)
   const count = optionalOf(fields[3], countOf)
   if (index === undefined || count === undefined) {
-    if (index !== count) throw unexpected('both index and count, or neither', index)
+    if (index !== count)
+      throw unexpected('a failed multi’s operation index and count together', index)
     return { kind: 'error', code }
   }
   return { kind: 'error', code, index, count }
 }
 
 function decodeCloseSession(value: unknown): CloseSessionTxn {
-  if (codeOf(value) !== CLOSE_SESSION) throw unexpected('the end of a session', codeOf(value))
+  if (codeOf(value) !== CLOSE_SESSION) throw unexpected('a closeSession txn', codeOf(value))
   const fields = fieldsOf(value, 3)
   return {
     kind: 'closeSession',

@@ -42,7 +42,7 @@ export function decodeTxn(bytes: Uint8Array, begin = 0, end: number = bytes.leng
  */
 export function decodePart(run: Uint8Array, begin: number, end: number, part: Part = copyOf): Txn {
   const common = readCommonTxn(run, begin, end, part)
-  // Other txns get no views, because one znode of a multi would keep the whole txn in memory.
+  // The general decoder copies data instead of sharing `run`: one znode of a multi would keep the whole txn in memory.
   return common ?? txnOf(unpack(viewOf(run, begin, end)), part === viewOf ? copyOf : part)
 }
 
@@ -112,7 +112,8 @@ export class StoredTxn implements Txn {
   }
 
   static #decode(txn: StoredTxn): Txn {
-    // A znode keeps its data for a long time. So the data is copied if the buffer holds much else.
+    // Znode data that points into the buffer keeps the whole buffer in memory. So copy the data if the buffer is much
+    // larger than this txn.
     const otherBytes = txn.#run.length - (txn.#end - txn.#begin)
     decoded = decodePart(txn.#run, txn.#begin, txn.#end, otherBytes < SLAB_BYTES ? viewOf : copyOf)
     newest = txn

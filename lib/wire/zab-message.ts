@@ -20,10 +20,10 @@ const ENTRIES: Codec<readonly Entry<Txn>[]> = {
 
 /** Returns the entries of a proposal. @throws WireError unless there is at least one, and their zxids ascend. */
 export function checkProposed(entries: readonly Entry<Txn>[]): readonly Entry<Txn>[] {
-  if (entries.length === 0) throw unexpected('one entry or more', 0)
+  if (entries.length === 0) throw unexpected('at least one log entry in a proposal', 0)
   let previous = 0
   for (const { zxid } of entries) {
-    if (zxid <= previous) throw unexpected('ascending zxids', zxid)
+    if (zxid <= previous) throw unexpected('ascending zxids in a proposal', zxid)
     previous = zxid
   }
   return entries
