@@ -118,7 +118,7 @@ export class BackupWriter {
     try {
       if (this.#isOpen) closeSync(this.#file)
     } catch {
-      // The content of the file is not needed.
+      // A failed close does not matter, because the file is deleted next.
     }
     this.#isOpen = false
     rmSync(this.#temporary, { force: true })
@@ -223,7 +223,10 @@ function checkReplaceable(path: string): void {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found === undefined || (found.isFile() && found.size === 0)) return
   if (found.isFile() && isBackup(path)) return
-  throw new StorageError('STORAGE', `${path} exists and is not a backup, so it is not replaced`)
+  throw new StorageError(
+    'STORAGE',
+    `${path} exists and is not a backup; choose another path for the backup, or remove what is there`,
+  )
 }
 
 function isBackup(path: string): boolean {
@@ -291,7 +294,10 @@ function* framesIn(path: string): Generator<Frame> {
       if (header.kind === 'end') break
     }
     if (start !== size)
-      throw new StorageError('DAMAGED', `${path} is damaged: bytes follow its end`)
+      throw new StorageError(
+        'DAMAGED',
+        `${path} is damaged: it has extra bytes after the end of the backup`,
+      )
   } finally {
     closeSync(file)
   }
@@ -312,7 +318,10 @@ function checkMagic(path: string, line: Uint8Array): void {
   }
   if (format === FORMAT_VERSION) return
   const code = format > FORMAT_VERSION ? 'NEWER_FORMAT' : 'OLDER_FORMAT'
-  throw new StorageError(code, `${path} has format ${format}, expected ${FORMAT_VERSION}`)
+  throw new StorageError(
+    code,
+    `${path} has backup format ${format}, expected ${FORMAT_VERSION}; read it with the version of vivarium that wrote it`,
+  )
 }
 
 function readWhole(

@@ -34,7 +34,7 @@ export interface BackupOrigin {
   readonly clusterId: string
   /** Ids of all voters, ascending. */
   readonly voterIds: readonly number[]
-  /** Wall clock, ms since 1970. */
+  /** When the backup was made, in ms since 1970. */
   readonly time: number
 }
 

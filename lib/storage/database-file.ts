@@ -128,7 +128,7 @@ export function createDatabase(path: string, meta: MetaRow): void {
   try {
     writeEmptyDatabase(temporary, meta)
     const isNew = SUFFIXES.every((suffix) => !isThere(path + suffix))
-    // If a database exists, this makes room to move it aside. If none exists, this deletes any leftover WAL, which
+    // If a database exists, delete the older `.damaged` copy to make room. Otherwise delete any leftover WAL, which
     // SQLite would replay into the new database.
     removeDatabase(isThere(path) ? aside : path)
     for (const suffix of SUFFIXES.filter((each) => isThere(path + each))) {
@@ -269,12 +269,12 @@ function expectSetting(
   if (found === expected) return
   throw new StorageError(
     'STORAGE',
-    `${path} cannot be made durable: expected ${name} ${String(expected)}, found ${String(found)}`,
+    `SQLite did not apply a setting that durable writes to ${path} need: expected ${name} ${String(expected)}, found ${String(found)}`,
   )
 }
 
 interface WalState {
-  /** Frames up to the last commit. */
+  /** The number of WAL frames up to the last commit. */
   readonly log: number
   /** The number of WAL frames that were already copied into the database file. */
   readonly checkpointed: number
@@ -292,10 +292,7 @@ export function walFramesOf(database: Database.Database): number {
 /** Moves the whole WAL into the database. The next write begins a new WAL. */
 export function checkpoint(database: Database.Database): void {
   const { log, checkpointed } = walCheckpoint(database, 'PASSIVE')
-  assert(
-    checkpointed === log,
-    'a checkpoint moves the whole WAL, because there is no other connection',
-  )
+  assert(checkpointed === log, 'a checkpoint must move the whole WAL into the database')
 }
 
 /**

@@ -22,8 +22,8 @@ const GENERATIONS_PER_OPENING = 2 ** 20
 const DIGITS = 16
 
 /**
- * The first generation of an incarnation. It is random, so that the `.witness` file of another database, or of an old
- * copy, never matches.
+ * Returns the number (generation) of the first WAL after the database is opened. It is random, so that the `.witness`
+ * file of another database, or of an old copy, never matches.
  *
  * @param random  Returns a uint32.
  */
@@ -35,7 +35,7 @@ export function ackedGenerationPathOf(path: string): string {
   return `${path}.witness`
 }
 
-/** Reads the acknowledged generation of the database at `path`; `undefined` if it is missing or unreadable. */
+/** Reads the number in the `.witness` file of the database at `path`; `undefined` if it is missing or unreadable. */
 function readAckedGeneration(path: string): number | undefined {
   let text: string
   try {
@@ -49,8 +49,8 @@ function readAckedGeneration(path: string): number | undefined {
 }
 
 /**
- * The `.witness` file, which stores the newest generation with an acknowledged write. The file is kept open, so writes
- * still work if its directory is moved.
+ * The `.witness` file, which stores the number (generation) of the newest WAL with an acknowledged write. The file is
+ * kept open, so writes still work if its directory is moved.
  */
 export class AckedGeneration {
   readonly #file: number

@@ -94,8 +94,8 @@ export class Housekeeping {
   }
 
   /**
-   * Deletes as many trimmed rows as a large append adds, unless enough pages are free. Runs in the append's
-   * transaction.
+   * Frees pages for a large append to reuse: deletes up to `rows` rows from the trimmed part of the log, unless enough
+   * pages are free already. Runs in the append's transaction.
    */
   makeRoom(base: Zxid, rows: number, bytes: number): void {
     if (rows < LOAD_ROWS) return
@@ -103,7 +103,7 @@ export class Housekeeping {
     if (this.#hasGarbage && this.#freeBytes < bytes) this.#deleteTrimmed(base, rows)
   }
 
-  /** Counts the bytes of a row in the current transaction. */
+  /** Records bytes written in the current transaction, to estimate the size of the WAL. */
   wrote(bytes: number): void {
     this.#pendingBytes += bytes
   }

@@ -1,8 +1,8 @@
 /**
- * Keeps the owner of a slot from starting while its files are copied, without changing any file.
+ * Keeps a replica from starting while its files are copied, without changing any file.
  *
- * An owner holds an exclusive lock on the lock file (slot-lock.ts). A shared lock is refused while that owner lives.
- * Once granted, the shared lock keeps a new owner from starting. A shared lock needs no write permission, and several
+ * A running replica holds an exclusive lock on its lock file (slot-lock.ts), so a shared lock is refused meanwhile.
+ * Once granted, the shared lock keeps a replica from starting. A shared lock needs no write permission, and several
  * readers can hold one at the same time.
  */
 import { existsSync } from 'node:fs'
@@ -10,10 +10,10 @@ import Database from 'better-sqlite3'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
 
 /**
- * Runs `look` while the slot has no owner. A directory without the lock file (a copy, a backup) has no owner; the file
- * is not created. If an owner has started during `look`, the result is discarded.
+ * Runs `look` while no replica uses the database. A missing lock file (in a copy or backup) counts as unlocked, and
+ * is not created. If a replica has started during `look`, the result is discarded.
  *
- * @throws StorageError SLOT_TAKEN if a living process owns the slot.
+ * @throws StorageError SLOT_TAKEN if a living process holds the lock.
  */
 export function whileUnowned<T>(lockPath: string, look: () => T): T {
   if (!existsSync(lockPath)) {

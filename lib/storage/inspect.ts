@@ -2,7 +2,7 @@
  * Inspects the database of a stopped replica without changing any file.
  *
  * SQLite changes a database by opening it: it recovers the WAL, and removes it when it closes. So the files are
- * copied while the slot has no owner, and only the copy is read. Recovery (recovery.ts) stops at the first fault;
+ * copied while no replica uses them, and only the copy is read. Recovery (recovery.ts) stops at the first fault;
  * here all checks run, and each reports its result.
  */
 import {
@@ -67,7 +67,7 @@ export interface DatabaseFinding {
 /**
  * @param use  Called with the result before the temporary copy of the database is deleted, because the snapshot's
  *   znodes are read lazily from that copy.
- * @throws StorageError SLOT_TAKEN if a living process owns the slot (its database is not touched); STORAGE if the
+ * @throws StorageError SLOT_TAKEN if a living process has locked the database (which is not touched); STORAGE if the
  *   file is missing, or there is no room for the copy.
  */
 export function inspectDatabase<T>(
@@ -191,7 +191,8 @@ function readAll(
   }
   const meta = check('durable variables', () => {
     const row = readMeta(database)
-    if (row === undefined) throw new Damage('the row of durable variables is damaged')
+    if (row === undefined)
+      throw new Damage("the 'meta' row (replica identity and epochs) is damaged")
     return row
   })
   const position = check('positions', () => {

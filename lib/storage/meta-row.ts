@@ -1,4 +1,4 @@
-/** The row of durable variables: the identity of this database, and the state that consensus depends on. */
+/** The `meta` row: the identity of this database, and the state that consensus depends on. */
 import type Database from 'better-sqlite3'
 import type { Meta, Registry } from '../zab/entry.js'
 import { checksumOfRow } from './checksum.js'
@@ -31,7 +31,7 @@ interface Row {
   readonly clean: number
 }
 
-/** Initial durable variables: no cluster, no vote, no promises. */
+/** The consensus state of a new database: it holds no vote and has accepted no epoch. */
 export function emptyMeta(clusterId: string, databaseId: string): Meta {
   return {
     clusterId,

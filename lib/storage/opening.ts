@@ -1,5 +1,5 @@
 /**
- * Opens the database of a replica, checks it, and begins a new incarnation in it.
+ * Opens the database of a replica, checks it, and increases its incarnation (the count of openings).
  *
  * A temporary disk error looks like damage, because SQLite reports a failed read as corruption. So damage counts
  * only if the next attempt finds it again, after every byte of the files could be read. An error of the disk is
@@ -44,13 +44,13 @@ export interface OpeningOptions {
 export interface Opened {
   readonly database: Database.Database
   readonly ackedGeneration: AckedGeneration
-  /** The contents with the new incarnation, which is already on the disk. */
+  /** The data read from the database. Its incarnation (the count of openings) is already increased and stored. */
   readonly contents: Contents
 }
 
 /**
- * Creates the database if there is none. A damaged database is kept aside, and an empty one without a vote
- * replaces it.
+ * Creates the database if there is none. A damaged database is kept aside, and an empty one replaces it. The
+ * replica then loses its right to vote.
  *
  * @throws StorageError, or an error of SQLite or the file system. Nothing is open then.
  */

@@ -3,7 +3,7 @@
  * row is on another page, so it reveals the loss of the page with the last rows of the log.
  *
  * The row also contains the checksum of the `meta` row at the time of writing, the generation (generation.ts), and the
- * part of the log that is known to be decided.
+ * part of the log that is known to be committed.
  */
 import type Database from 'better-sqlite3'
 import type { Zxid } from '../protocol/zxid.js'
@@ -16,9 +16,9 @@ export interface Position {
   readonly last: Zxid
   /** The number of the complete snapshot in use, or 0. Housekeeping deletes the others. */
   readonly snapshot: number
-  /** The generation (generation.ts) of the newest write; 0 (unknown) if an older release wrote last. */
+  /** Identifies the WAL that got the newest write (generation.ts); 0 (unknown) if an older release wrote last. */
   readonly generation: number
-  /** The log is known to be decided up to this zxid; 0 (unknown) if an older release wrote last. */
+  /** The log is known to be committed up to this zxid; 0 (unknown) if an older release wrote last. */
   readonly decided: Zxid
 }
 

@@ -53,7 +53,8 @@ export function batchId(snapshot: number, batch: number): number {
 export function readContents(database: Database.Database): Contents {
   try {
     const meta = readMeta(database)
-    if (meta === undefined) throw new Damage('the row of durable variables is damaged')
+    if (meta === undefined)
+      throw new Damage("the 'meta' row (replica identity and epochs) is damaged")
     const position = readPosition(database)
     if (position === undefined) throw new Damage('the row that says where the log ends is damaged')
     const snapshot = readSnapshot(database, position)

@@ -24,8 +24,8 @@ export class SlotLock {
   }
 
   /**
-   * Takes the lock, with retries for some milliseconds. Two simultaneous attempts can both fail on a free slot, because
-   * SQLite locks in stages and each process can block the other's next stage. If the slot has an owner, all retries
+   * Takes the lock, with retries for some milliseconds. Two simultaneous attempts can both fail on a free lock, because
+   * SQLite locks in stages and each process can block the other's next stage. If the lock is held, all retries
    * fail.
    *
    * @throws StorageError SLOT_TAKEN if another process holds it.

@@ -36,9 +36,9 @@ import type { Storage, StorageIdentity } from './storage.js'
 export interface SqliteStorageOptions {
   /** The database file. Its directory is created if it is missing. */
   readonly path: string
-  /** The slot's lock file. Nothing else may open it. */
+  /** The lock file that keeps other processes from using this database. No other code may open it. */
   readonly lockPath: string
-  /** The slot's lock, if the caller holds it. Then a database can be closed and opened again under the same lock. */
+  /** The lock on `lockPath`, if the caller holds it. Then the database can be closed and reopened without unlocking. */
   readonly lock?: SlotLock | undefined
   readonly identity: StorageIdentity
   /** Source of random uint32s for database ids and incarnation keys. Default: the system's. */
@@ -104,7 +104,10 @@ export class SqliteStorage implements Storage {
   }
 
   open(): Recovered {
-    assert(this.#database === undefined && this.#failed === undefined, 'open() is called once')
+    assert(
+      this.#database === undefined && this.#failed === undefined,
+      'open() must be called only once',
+    )
     try {
       mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
       if (this.#ownsLock) this.#lock.acquire()
@@ -120,7 +123,7 @@ export class SqliteStorage implements Storage {
   write(writes: readonly Write[]): void {
     if (this.#failed !== undefined) throw this.#failed
     const statements = this.#statements
-    assert(statements !== undefined, 'a storage is open when it is written')
+    assert(statements !== undefined, 'the storage must be open before a write')
     this.#latching(() => {
       const { generation } = this.#committedPosition
       statements.begin.run()
@@ -129,7 +132,7 @@ export class SqliteStorage implements Storage {
       statements.commit.run()
       this.#committedMeta = this.#meta
       this.#committedPosition = this.#position
-      // A new generation must be synced to the `.witness` file before the caller may acknowledge the write.
+      // Record a new WAL generation in the `.witness` file before the write is acknowledged, so a lost WAL is detected.
       if (this.#position.generation !== generation)
         this.#ackedGeneration?.write(this.#position.generation)
     })
@@ -266,7 +269,7 @@ export class SqliteStorage implements Storage {
     const database = this.#database
     assert(
       database !== undefined && this.#meta !== undefined,
-      'a storage is open when it is written',
+      'the storage must be open before a write',
     )
     this.#meta = { ...this.#meta, meta, damage: meta.voter ? undefined : this.#meta.damage }
     writeMeta(database, this.#meta)
@@ -283,7 +286,7 @@ export class SqliteStorage implements Storage {
     const values: (number | Uint8Array)[] = []
     let allBytes = 0
     for (const { zxid, txn } of entries) {
-      assert(follows(last, zxid), 'a log has no holes')
+      assert(follows(last, zxid), 'an appended zxid must directly follow the last zxid of the log')
       const bytes = encodeTxn(txn)
       values.push(zxid, bytes, checksumOf(zxid, bytes))
       allBytes += bytes.length
@@ -297,7 +300,7 @@ export class SqliteStorage implements Storage {
 
   #truncate(statements: Statements, after: number): void {
     const { base, last } = this.#position
-    assert(after >= base, 'a log is not truncated below its base')
+    assert(after >= base, 'a truncation must not reach into the trimmed part of the log')
     if (after >= last) return
     statements.truncate.run(after)
     this.#position = { ...this.#position, last: after }
@@ -307,8 +310,8 @@ export class SqliteStorage implements Storage {
   #trim(upTo: number): void {
     const { base, last, snapshot } = this.#position
     if (upTo <= base) return
-    assert(snapshot !== 0, 'a log is trimmed only after a snapshot')
-    assert(upTo <= last, 'a log is trimmed within its extent')
+    assert(snapshot !== 0, 'a snapshot must exist before the log is trimmed')
+    assert(upTo <= last, 'the log must not be trimmed beyond its last entry')
     this.#position = { ...this.#position, base: upTo }
     this.#housekeeping?.trimmed(base)
   }
@@ -338,7 +341,7 @@ export class SqliteStorage implements Storage {
     if (known !== undefined) return known
     assert(
       snapshot > this.#position.snapshot,
-      'each snapshot has a higher number than the one before it',
+      'each snapshot must have a higher number than the one before it',
     )
     statements.insertSnapshot.run(snapshot)
     const open: OpenSnapshot = { batches: 0 }

@@ -33,7 +33,7 @@ export interface Storage {
   write(writes: readonly Write[]): void
   /** Size of the database, including log and snapshots; 0 while it is not open. */
   readonly bytes: number
-  /** The error that ended all writing. */
+  /** The first write error, if any. Every later write throws it again. */
   readonly failed: StorageError | undefined
   /**
    * Does housekeeping in small steps until `budgetMs` have passed: moves the write-ahead log into the database,

@@ -9,7 +9,7 @@
  *
  * A flipped bit in the very last transaction cannot be distinguished from an incomplete write.
  *
- * Call this only while the database is closed and the slot is locked: closing the file here would drop the locks
+ * Call this only while the database is closed and its lock file is held: closing the file here would drop the locks
  * of this process on it. File format: https://sqlite.org/fileformat2.html#walformat
  */
 import { closeSync, openSync, readSync, statSync } from 'node:fs'

@@ -87,7 +87,7 @@ export class Acceptor {
     this.#pending.set(key, { socket, timer })
     socket.once('close', () => {
       clearTimeout(timer)
-      // A newer connection may have the same addresses.
+      // Delete only this socket's entry: a newer connection may have the same addresses, and so the same key.
       if (this.#pending.get(key)?.socket === socket) this.#pending.delete(key)
     })
     socket.on('error', () => undefined)

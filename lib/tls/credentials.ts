@@ -137,7 +137,7 @@ function isPem(text: string): boolean {
 
 function load(tls: CheckedTls): SecureContextOptions {
   const [cert, key, ca, crl] = PARTS.map((name) => blocksOf(name, read(name, tls[name])))
-  // This check is needed because Node.js ignores an authority that is not a certificate.
+  // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a certificate.
   for (const block of ca ?? []) checkCertificate(block)
   const context: SecureContextOptions = {
     cert: cert?.join('\n'),

@@ -50,7 +50,7 @@ export class Guests {
   }
 
   /**
-   * Returns the pairing for a member that `find` does not know.
+   * Admits a new guest (a member that is not in the list of peers), and returns the `Pairing` that dials it back.
    *
    * @param check  Throws if the member's TLS certificate matches none of the addresses.
    * @throws HandshakeError if the guest is not allowed.

@@ -36,8 +36,8 @@ const KIND_AT: number = MAGIC.length
 const BODY_AT: number = KIND_AT + 1
 const PROOF_BYTES = 32
 /**
- * The layout of a HELLO: oldest version, flags, nonce, nonce of the answered socket (zeros for none), the member as
- * JSON. With a secret, an HMAC of all these bytes (the seal) follows.
+ * The layout of a HELLO: oldest version, flags, nonce, the nonce of the HELLO that this one replies to (zeros for
+ * none), the sender's identity as JSON. With a secret, an HMAC of all these bytes (the seal) follows.
  */
 const FLAGS_AT: number = BODY_AT + 4
 const NONCE_AT: number = FLAGS_AT + 1
@@ -127,28 +127,33 @@ export function encodeWelcome(): Uint8Array {
 export function decodeHandshake(frame: Uint8Array, own: Versions): Handshake {
   const bytes = Buffer.from(frame)
   if (bytes.length < BODY_AT || !bytes.subarray(0, KIND_AT).equals(MAGIC)) {
-    throw new HandshakeError('NOT_A_MEMBER', 'its first bytes are not those of a member')
+    throw new HandshakeError(
+      'NOT_A_MEMBER',
+      'the other side sent something other than the handshake of a Vivarium member',
+    )
   }
   switch (String.fromCharCode(bytes[KIND_AT]!)) {
     case 'H':
       return decodeHello(bytes, own)
     case 'A':
-      if (bytes.length !== ANSWER_BYTES) throw malformed('an answer has a wrong length')
+      if (bytes.length !== ANSWER_BYTES)
+        throw malformed("the peer's ANSWER message has the wrong length")
       return {
         kind: 'answer',
         nonce: bytes.subarray(BODY_AT, BODY_AT + NONCE_BYTES),
         proof: bytes.subarray(BODY_AT + NONCE_BYTES),
       }
     case 'W':
-      if (bytes.length !== BODY_AT) throw malformed('a welcome has a wrong length')
+      if (bytes.length !== BODY_AT)
+        throw malformed("the peer's WELCOME message has the wrong length")
       return { kind: 'welcome' }
     default:
-      throw malformed('a message has an unknown kind')
+      throw malformed('the peer sent a handshake message of an unknown kind')
   }
 }
 
 /**
- * Makes the proof for one direction: the side which sent `hello` sends it to the side which sent `other`. It covers
+ * Computes the HMAC with which the sender of `hello` proves its identity to the sender of `other`. The HMAC covers
  * both whole HELLOs, with their nonces and identities, in this order. So it is valid only for these two sockets and
  * this direction. Without a secret it still shows that both sides mean the same two sockets.
  */
@@ -178,13 +183,13 @@ export function isSame(left: Uint8Array, right: Uint8Array): boolean {
 }
 
 function decodeHello(bytes: Buffer, own: Versions): Hello {
-  if (bytes.length < FLAGS_AT) throw malformed('a hello has a wrong length')
+  if (bytes.length < FLAGS_AT) throw malformed("the peer's HELLO message is too short")
   const oldest = bytes.readUInt32BE(BODY_AT)
   // The version is checked first, because a newer version may have another layout after it.
   if (oldest > own.protocol) throw foreign({ protocol: oldest }, own)
   const isSecured = (bytes[FLAGS_AT]! & FLAG_SECURED) !== 0
   const end = isSecured ? bytes.length - PROOF_BYTES : bytes.length
-  if (end < MEMBER_AT) throw malformed('a hello has a wrong length')
+  if (end < MEMBER_AT) throw malformed("the peer's HELLO message is too short")
   const answers = bytes.subarray(ANSWERS_AT, MEMBER_AT)
   const member = decodeMember(bytes.toString('utf8', MEMBER_AT, end), oldest)
   if (commonProtocol(own, member) === undefined) throw foreign(member, own)
@@ -203,10 +208,11 @@ function decodeMember(text: string, oldest: number): Member {
   const raw = parseObject(text)
   const protocol = raw['protocol'] === undefined ? oldest : integerOf(raw, 'protocol', oldest)
   const { role, empty, voterIds } = raw
-  if (role !== 'voter' && role !== 'observer') throw malformed('role must be voter or observer')
-  if (typeof empty !== 'boolean') throw malformed('empty must be a boolean')
+  if (role !== 'voter' && role !== 'observer')
+    throw malformed("'role' in the peer's HELLO must be voter or observer")
+  if (typeof empty !== 'boolean') throw malformed("'empty' in the peer's HELLO must be a boolean")
   if (!Array.isArray(voterIds) || !isAscending(voterIds))
-    throw malformed('voterIds must be an ascending list of ids')
+    throw malformed("'voterIds' in the peer's HELLO must be an ascending list of ids")
   return {
     protocol,
     ...(oldest === protocol ? {} : { oldestProtocol: oldest }),
@@ -228,7 +234,7 @@ function decodeMember(text: string, oldest: number): Member {
 }
 
 function decodeVoters(value: unknown): readonly (readonly [number, string])[] {
-  if (!Array.isArray(value)) throw malformed('voterAddresses must be a list')
+  if (!Array.isArray(value)) throw malformed("'voterAddresses' in the peer's HELLO must be a list")
   return value.map((entry: unknown) => {
     const [id, address] = Array.isArray(entry) ? (entry as unknown[]) : []
     return [integerOf({ id }, 'id', 1), decodeAddress(address)]
@@ -237,7 +243,7 @@ function decodeVoters(value: unknown): readonly (readonly [number, string])[] {
 
 function decodeAddress(value: unknown): string {
   if (typeof value !== 'string' || value.length > ADDRESS_UNITS_MAX) {
-    throw malformed('address must be a string of at most 300 characters')
+    throw malformed("an address in the peer's HELLO must be a string of at most 300 characters")
   }
   readAddress(value)
   return value
@@ -257,25 +263,25 @@ function parseObject(text: string): Record<string, unknown> {
   try {
     return objectOf(JSON.parse(text))
   } catch {
-    throw malformed('the member must be a JSON object')
+    throw malformed("the identity in the peer's HELLO must be a JSON object")
   }
 }
 
 function objectOf(value: unknown): Record<string, unknown> {
   if (typeof value === 'object' && value !== null && !Array.isArray(value)) return { ...value }
-  throw malformed('expected an object')
+  throw malformed("the identity in the peer's HELLO and its 'process' field must be objects")
 }
 
 function stringOf(raw: Record<string, unknown>, name: string): string {
   const value = raw[name]
   if (typeof value === 'string' && value.length <= 128) return value
-  throw malformed(`${name} must be a string of at most 128 characters`)
+  throw malformed(`'${name}' in the peer's HELLO must be a string of at most 128 characters`)
 }
 
 function integerOf(raw: Record<string, unknown>, name: string, least: number): number {
   const value = raw[name]
   if (typeof value === 'number' && Number.isSafeInteger(value) && value >= least) return value
-  throw malformed(`${name} must be an integer from ${least}`)
+  throw malformed(`'${name}' in the peer's HELLO must be an integer of at least ${least}`)
 }
 
 function isAscending(values: readonly unknown[]): values is readonly number[] {

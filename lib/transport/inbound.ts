@@ -13,7 +13,7 @@ import { HANDSHAKE_FRAME_BYTES_MAX, HandshakeError, type Hello } from './handsha
 import { PARTS_VERSION, PartReader, type PartEvents } from './parts.js'
 import type { Refusal } from './transport.js'
 
-/** `heard` is called at most this often. */
+/** The shortest interval between two `heard` events, which report that the peer is still sending. */
 const HEARD_EVERY_MS = 250
 
 export interface InboundEvents {
@@ -72,8 +72,8 @@ export class Inbound {
 
   /** The link is up. All later frames belong to it, and may have up to `frameBytesMax` bytes. */
   promote(version: number, frameBytesMax: number, link: LinkEvents): void {
-    assert(!this.#isClosed, 'only an open socket becomes part of a link')
-    assert(this.#link === undefined, 'a socket belongs to one link')
+    assert(!this.#isClosed, 'a socket must be open to become part of a link')
+    assert(this.#link === undefined, 'a socket must belong to only one link')
     clearTimeout(this.#timer)
     this.#link = link
     this.#heardAt = performance.now()
@@ -156,15 +156,15 @@ export class Inbound {
     // Only a truncated handshake frame counts as invalid input. If an established link breaks inside a frame, the peer
     // has died. A socket that sent no bytes only probed whether this replica listens.
     if (this.#link === undefined && this.#hasBytes && isCut) {
-      this.refuse('FRAME_TRUNCATED', `the handshake was cut: ${reason}`)
+      this.refuse('FRAME_TRUNCATED', `the connection ended inside a handshake message: ${reason}`)
     } else {
       this.#finish(isCut ? `${reason}, inside a frame` : reason)
     }
   }
 
   #onTimeout(): void {
-    const said = this.hello === undefined ? 'no hello' : 'no valid answer'
-    this.refuse('HANDSHAKE_TIMEOUT', `the handshake took too long: ${said} came`)
+    const said = this.hello === undefined ? 'no HELLO' : 'no valid ANSWER'
+    this.refuse('HANDSHAKE_TIMEOUT', `the handshake took too long: the peer sent ${said}`)
   }
 
   #finish(reason: string): void {

@@ -29,7 +29,7 @@ const KEEP_ALIVE_MS = 10_000
 
 export interface DialEvents {
   opened(): void
-  /** The socket is closed, also after `hangUp`. This is the last event. */
+  /** Called when the socket has closed, even if this side closed it. This is the last event. */
   ended(reason: string): void
   /** The other side has written to this socket, which it should only read. */
   unexpectedBytes(): void
@@ -47,7 +47,7 @@ export function dial(address: Address, events: DialEvents): Socket {
   if (address.kind === 'unix') ipc.connectTo(PEER, address.path)
   else ipc.connectToNet(PEER, address.host, address.port)
   const client = ipc.of[PEER]
-  assert(client !== undefined, 'node-ipc creates its client before it returns')
+  assert(client !== undefined, 'node-ipc must create its client synchronously')
   const { socket } = client
   let reason = 'the socket was closed'
   // Replace node-ipc's `data` listener. A socket without a `data` listener would not report its end.
@@ -154,7 +154,10 @@ function listenExclusively(server: Server, address: Address): void {
     address.kind === 'unix' ? { path: address.path } : { host: address.host, port: address.port }
   server.listen = (...given: unknown[]): Server => {
     const onListening = given.at(-1)
-    assert(typeof onListening === 'function', 'node-ipc passes its callback last')
+    assert(
+      typeof onListening === 'function',
+      'node-ipc must pass a callback as the last argument of listen()',
+    )
     return Server.prototype.listen.call(server, { ...place, exclusive: true }, () => {
       onListening()
     })

@@ -129,7 +129,7 @@ export class Outbound {
   }
 
   get #opened(): SendQueue {
-    assert(this.#queue !== undefined, 'nothing is sent before the socket is open')
+    assert(this.#queue !== undefined, 'a socket must be open before data is sent on it')
     return this.#queue
   }
 

@@ -35,7 +35,7 @@ const DIAL_DELAY_PART = 0.1
 const STABLE_MS = 1000
 const STRAY_ANSWERS_MAX = 64
 
-/** The parts of a transport that all its pairings use. */
+/** The settings and callbacks that a transport shares with the `Pairing` of each peer. */
 export interface PairingContext {
   readonly identity: () => Member
   readonly accept: (peer: Member) => string | undefined
@@ -53,11 +53,11 @@ export interface PairingContext {
   readonly onSocket: (outbound: Outbound) => void
 }
 
-/** Events for the owner of a guest's pairing. */
+/** Events about a guest: a member that connects to this replica but is not in its list of peers. */
 export interface GuestEvents {
   /** The guest has proved its identity. Called just before its link comes up. */
   proved(): void
-  /** The guest has no link and does not ask for one. The pairing has closed itself. */
+  /** The guest (an unlisted member) has no link and no pending handshake, so its `Pairing` has closed itself. */
   gone(): void
 }
 
@@ -110,12 +110,12 @@ export class Pairing {
     return this.#addresses
   }
 
-  /** Begins to dial a listed peer. Do not call it for a guest. */
+  /** Begins to dial a configured peer. Do not call it for a guest (an unlisted member), which must dial first. */
   start(): void {
     this.#scheduleDial(0)
   }
 
-  /** The peer is in the list from now on, with these addresses. */
+  /** Makes this member a configured peer, which this replica dials at these addresses. */
   list(addresses: readonly Address[]): void {
     this.#addresses = addresses
     this.#guest = undefined
@@ -144,7 +144,10 @@ export class Pairing {
       // could send a HELLO to both members and make them replace their link again and again.
       const isOurs = attempt !== undefined && isSame(hello.answers, attempt.outbound.nonce)
       if (!isOurs)
-        return inbound.refuse('BAD_HANDSHAKE', 'a hello answers a socket that is not open')
+        return inbound.refuse(
+          'BAD_HANDSHAKE',
+          'the HELLO of the peer replies to no pending connection of this replica',
+        )
     }
     this.#candidates.add(inbound)
     if (attempt === undefined) {
@@ -179,7 +182,7 @@ export class Pairing {
   onWelcome(inbound: Inbound, hello: Hello): void {
     const attempt = this.#attempt
     if (attempt === undefined || attempt.partner !== inbound) {
-      return inbound.refuse('BAD_HANDSHAKE', 'a welcome came before a valid answer')
+      return inbound.refuse('BAD_HANDSHAKE', 'the peer sent WELCOME before it proved its identity')
     }
     this.#linkUp(attempt, inbound, hello)
   }
@@ -192,9 +195,9 @@ export class Pairing {
   }
 
   #linkUp(attempt: Attempt, inbound: Inbound, hello: Hello): void {
-    // If this replica's database id changed during the handshake, the peer would keep the old id for the whole link.
+    // Start over if this replica's database id has changed since its HELLO. Otherwise the peer would keep the old id.
     if (attempt.member.databaseId !== this.#context.identity().databaseId)
-      return this.#failAttempt('the database has another id now')
+      return this.#failAttempt("this replica's database id changed during the handshake")
     // End the old link before `inbound` leaves `#candidates`. A guest's pairing closes itself as soon as it has neither
     // a link nor a candidate.
     this.#link?.end('the peer made a newer link')
@@ -205,9 +208,12 @@ export class Pairing {
     // The other accepted sockets are older than this pair, or come from other processes. If one of them was a newer
     // attempt of the peer after all, the peer dials again.
     this.#dropCandidates()
-    assert(!this.#isClosed && !inbound.isClosed, 'a handler of `down` closes no pairing or socket')
+    assert(
+      !this.#isClosed && !inbound.isClosed,
+      'ending the old link to a peer must not close the socket or Pairing of the new link',
+    )
     const version = commonProtocol(attempt.member, hello.member)
-    assert(version !== undefined, 'a hello without a common version is refused')
+    assert(version !== undefined, 'both ends of a link must share a protocol version')
     const link = new SocketLink({
       number: this.#context.nextLinkNumber(),
       peer: hello.member,
@@ -225,7 +231,7 @@ export class Pairing {
   }
 
   #onLinkDown(link: SocketLink, reason: string): void {
-    assert(this.#link === link, 'a peer has one link at a time')
+    assert(this.#link === link, 'a peer must have only one link at a time')
     log('link %d to peer %d is down: %s', link.number, this.#id, reason)
     this.#link = undefined
     const isStable = performance.now() - this.#linkUpAtMs >= STABLE_MS
@@ -241,7 +247,7 @@ export class Pairing {
     const [candidate] = this.#candidates
     const member = context.identity()
     const address = this.#addresses[this.#dials % this.#addresses.length]
-    assert(address !== undefined, 'a peer has an address')
+    assert(address !== undefined, 'a peer must have at least one address')
     this.#dials += 1
     const credentials = this.#isPlainNext ? undefined : context.credentials
     this.#isPlainNext = false
@@ -292,7 +298,7 @@ export class Pairing {
 
   #answer(outbound: Outbound, candidate: Inbound): void {
     const { hello } = candidate
-    assert(hello !== undefined, 'a candidate has sent its hello')
+    assert(hello !== undefined, 'a socket must have sent HELLO before it gets an ANSWER')
     const proof = prove(this.#context.secret, outbound.hello, hello.bytes)
     outbound.send(encodeAnswer(hello.nonce, proof))
   }
@@ -300,7 +306,10 @@ export class Pairing {
   #onStrayAnswer(inbound: Inbound): void {
     inbound.strayAnswers += 1
     if (inbound.strayAnswers <= STRAY_ANSWERS_MAX) return
-    inbound.refuse('BAD_HANDSHAKE', 'too many answers to sockets that are not open')
+    inbound.refuse(
+      'BAD_HANDSHAKE',
+      'the peer sent too many handshake ANSWERs that match no pending connection',
+    )
   }
 
   /** Refuses an accepted socket and closes the socket to the peer too, so that the peer notices it. */

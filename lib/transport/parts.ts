@@ -14,7 +14,7 @@ import { crc32 } from 'node:zlib'
 import { FrameError } from '../wire/frame.js'
 import { viewOf } from '../wire/slab.js'
 
-/** The first protocol version that sends parts. */
+/** The first protocol version that splits frames into checksummed parts. */
 export const PARTS_VERSION = 4
 /** The length of the content of each part. Only the last part of a frame may be shorter. */
 export const PART_BYTES: number = 16 * 1024
@@ -30,7 +30,7 @@ const GOES_ON = 0x80
 const RECEIPT_BYTES = 4
 
 export interface Part {
-  /** Empty until `sealPart`. */
+  /** Space for the part's header, which `sealPart` fills in. */
   readonly header: Uint8Array
   readonly content: Uint8Array
   /** The header and the content in one buffer. Short parts are faster to write in this form. */
@@ -117,7 +117,7 @@ function frameOf(contents: readonly Uint8Array[], bytes: number): Uint8Array {
 export interface PartEvents {
   /** A frame is complete. Its bytes are valid only during the call. */
   frame(frame: Uint8Array): void
-  /** This many more bytes have arrived. Receipts do not count. Called at most once per chunk. */
+  /** Reports newly arrived bytes, not counting the peer's acknowledgements. Called at most once per chunk. */
   received(bytes: number): void
   /**
    * The other side acknowledges this many more bytes.
@@ -202,24 +202,31 @@ export class PartReader {
   /** Returns the length of the part that begins at `at`, including its header. */
   #lengthOf(chunk: Uint8Array, at = 0): number {
     const word = readWord(chunk, at)
-    if (readWord(chunk, at + 4) !== ~word >>> 0) throw this.#damaged('the header of a part')
+    if (readWord(chunk, at + 4) !== ~word >>> 0)
+      throw this.#damaged('the header of a received frame part')
     const length = word & 0xff_ffff
-    if (length === 0) throw this.#fail('FRAME_EMPTY', 'a part is empty')
+    if (length === 0) throw this.#fail('FRAME_EMPTY', 'the peer sent an empty frame part')
     if (length <= PART_BYTES) return PART_HEADER_BYTES + length
-    throw this.#fail('FRAME_TOO_LARGE', `a part has ${length} bytes; the limit is ${PART_BYTES}`)
+    throw this.#fail(
+      'FRAME_TOO_LARGE',
+      `a received frame part has ${length} bytes; the limit is ${PART_BYTES}`,
+    )
   }
 
   #take(chunk: Uint8Array, at: number, end: number): void {
     const word = readWord(chunk, at)
     const content = viewOf(chunk, at + PART_HEADER_BYTES, end)
     if (readWord(chunk, at + 8) !== checksumOf(content, word, this.#parts))
-      throw this.#damaged('a part')
+      throw this.#damaged('a received frame part')
     this.#parts += 1
     const kind = word >>> 24
     if (kind === RECEIPT && content.length === RECEIPT_BYTES) {
       const bytes = readWord(content, 0)
       if (this.#events.receipt(bytes)) return
-      throw this.#fail('FRAME_DAMAGED', `a receipt for ${bytes} bytes that were not sent`)
+      throw this.#fail(
+        'FRAME_DAMAGED',
+        `the peer acknowledged ${bytes} bytes, more than are in transit`,
+      )
     }
     this.#receivedBytes += end - at
     this.#collect(kind & ~GOES_ON, content, (kind & GOES_ON) !== 0)
@@ -230,7 +237,10 @@ export class PartReader {
     // Only the last part of a frame may be short. Otherwise many tiny parts could use much more memory than their
     // content.
     if (begun === undefined || (goesOn && content.length < PART_BYTES)) {
-      throw this.#fail('FRAME_DAMAGED', `a part of ${content.length} bytes in lane ${lane}`)
+      throw this.#fail(
+        'FRAME_DAMAGED',
+        `a received frame part is too short or has an unknown lane: ${content.length} bytes, lane ${lane}`,
+      )
     }
     const bytes = begun.length * PART_BYTES + content.length
     if (bytes > this.#frameBytesMax) {

@@ -85,7 +85,7 @@ export class SendQueue {
    * @returns false if the frame would exceed the limit. Then it is not queued.
    */
   push(frame: Uint8Array, lane: Lane): boolean {
-    assert(!this.#isStopped, 'nothing is queued for a stopped socket')
+    assert(!this.#isStopped, 'a frame must not be queued after stop()')
     const isCut = this.#window !== undefined
     const parts = isCut ? cutIntoParts(frame) : [framed(frame)]
     const bytes = parts.reduce((sum, part) => sum + lengthOf(part), 0)
@@ -112,7 +112,7 @@ export class SendQueue {
    * @returns false if they were never sent.
    */
   received(bytes: number): boolean {
-    assert(this.#window !== undefined, 'receipts arrive only on links that send frames in parts')
+    assert(this.#window !== undefined, 'a link must have a send window to get acknowledgements')
     const isRight = this.#window.received(this.#clock(), bytes)
     this.#flush()
     this.#window.measure(this.#clock())
@@ -132,7 +132,7 @@ export class SendQueue {
 
   #hold(lane: Lane, held: Held): void {
     const queue = this.#queues[lane]
-    assert(queue !== undefined, 'a frame has a lane')
+    assert(queue !== undefined, 'the lane of a frame must have a send queue')
     if (queue.held.length === 0) queue.turnBytes = Math.max(queue.turnBytes, this.#turnBytes)
     queue.held.push(held)
   }
@@ -164,7 +164,7 @@ export class SendQueue {
     let oldest = Infinity
     for (const queue of this.#queues) {
       const { first } = queue.held
-      // An older frame of an earlier lane must be sent first.
+      // Skip this lane if a lower-numbered lane holds an older frame, which must be sent first.
       if (first === undefined || first.number > oldest) continue
       oldest = first.number
       if (chosen === undefined || queue.turnBytes < chosen.turnBytes) chosen = queue
@@ -175,7 +175,10 @@ export class SendQueue {
   #writePart(queue: Queue, now: number): void {
     const { first } = queue.held
     const part = first?.parts[first.written]
-    assert(first !== undefined && part !== undefined, 'a lane whose turn it is has a part')
+    assert(
+      first !== undefined && part !== undefined,
+      'the queue chosen for sending must have unsent data',
+    )
     first.written += 1
     const isWhole = first.written === first.parts.length
     if (isWhole) queue.held.shift()

@@ -23,7 +23,7 @@ const LEAST_BYTES: number = 16 * 1024
  * window could stay closed forever.
  */
 export const RECEIPT_BYTES_MIN: number = 8 * 1024
-/** The tolerated queueing delay. The window shrinks if a measured transfer exceeds the quickest one by more. */
+/** The tolerated queueing delay. The window shrinks if a transfer takes this much longer than the quickest one. */
 const QUEUE_MS = 150
 /** After this time without a completed measurement, the window returns to `FIRST_BYTES`. */
 const KNOWN_MS = 10_000

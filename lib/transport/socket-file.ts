@@ -70,7 +70,7 @@ export async function makeWay(path: string): Promise<void> {
   throw new TransportError('LISTEN_FAILED', `${path} exists, and connecting to it failed: ${code}`)
 }
 
-/** The socket file of one listener, under its real name. */
+/** The file of a listening Unix socket, at the path that peers connect to. */
 export class SocketFile {
   readonly #path: string
   readonly #own: Stats
@@ -128,7 +128,9 @@ function removeStale(path: string, probed: Stats): void {
   } catch (cause) {
     if (codeOf(cause) === 'ENOENT') return
     if (cause instanceof TransportError) throw cause
-    throw new TransportError('LISTEN_FAILED', `the stale ${path} cannot be removed`, { cause })
+    throw new TransportError('LISTEN_FAILED', `the stale socket file ${path} cannot be removed`, {
+      cause,
+    })
   } finally {
     removeTemporary(aside)
   }
@@ -138,10 +140,14 @@ function putBack(aside: string, path: string): void {
   try {
     linkSync(aside, path)
   } catch (cause) {
-    // EEXIST: a third process has created its socket at the path. The process whose socket was moved will find that its
-    // slot is taken.
+    // EEXIST: a third process has created its socket at the path. The process whose socket was moved has lost the path
+    // to that third process.
     if (codeOf(cause) !== 'EEXIST') {
-      throw new TransportError('LISTEN_FAILED', `${path} cannot be put back`, { cause })
+      throw new TransportError(
+        'LISTEN_FAILED',
+        `the socket ${path} of another process was moved aside as stale and cannot be moved back; restart that process`,
+        { cause },
+      )
     }
   }
 }
@@ -150,7 +156,11 @@ function statOf(path: string): Stats | undefined {
   try {
     return lstatSync(path, { throwIfNoEntry: false })
   } catch (cause) {
-    throw new TransportError('LISTEN_FAILED', `${path} cannot be examined`, { cause })
+    throw new TransportError(
+      'LISTEN_FAILED',
+      `cannot listen on ${path}: lstat of that path failed`,
+      { cause },
+    )
   }
 }
 

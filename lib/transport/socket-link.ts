@@ -15,7 +15,7 @@ export interface SocketLinkOptions {
   readonly outbound: Outbound
   readonly frameBytesMax: number
   readonly events: TransportEvents
-  /** Called once, just before the host gets `down`. */
+  /** Called once, when the link ends, just before the transport emits its `down` event. */
   readonly onDown: (link: SocketLink, reason: string) => void
 }
 
@@ -54,8 +54,8 @@ export class SocketLink implements Link {
 
   send(frame: Uint8Array, lane: Lane = 1): void {
     if (this.#state !== 'up') return
-    assert(frame.length > 0, 'a frame has one byte at least')
-    assert(frame.length <= this.#options.frameBytesMax, 'a frame is within its bound')
+    assert(frame.length > 0, 'a frame must not be empty')
+    assert(frame.length <= this.#options.frameBytesMax, 'a frame must not exceed frameBytesMax')
     if (!this.outbound.send(frame, lane))
       this.close('the peer does not read, and its queue is full')
   }

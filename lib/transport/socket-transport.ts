@@ -92,12 +92,15 @@ export class SocketTransport implements Transport {
     this.#peers = new Map(peers.map(([id, address]) => [id, parseAddress(address)]))
     checkSecurity(this.#address, options)
     this.#credentials = options.tls && new Credentials(options.tls)
-    assert(this.#frameBytesMax + 4 <= this.#queueBytesMax, 'a frame fits in the queue of a link')
+    assert(
+      this.#frameBytesMax + 4 <= this.#queueBytesMax,
+      'the largest frame must fit in the send queue',
+    )
   }
 
   setPeers(peers: ReadonlyMap<number, readonly string[]>): void {
     if (this.#closing !== undefined) return
-    assert(this.#context !== undefined, 'the peers change after the start')
+    assert(this.#context !== undefined, 'start() must be called before setPeers()')
     const listed: Address[] = []
     for (const [id, texts] of peers) {
       const addresses = texts.flatMap((text) => addressIn(text) ?? [])
@@ -136,7 +139,7 @@ export class SocketTransport implements Transport {
   }
 
   async start(events: TransportEvents): Promise<void> {
-    assert(this.#events === undefined, 'a transport is started once')
+    assert(this.#events === undefined, 'a transport must be started only once')
     this.#events = events
     if (this.#closing !== undefined) throw closedBeforeStart()
     const context = this.#contextFor(events)
@@ -253,9 +256,10 @@ export class SocketTransport implements Transport {
     const message = decodeHandshake(frame, this.#options.identity())
     if (message.kind === 'hello') return this.#onHello(inbound, message)
     const { hello } = inbound
-    if (hello === undefined) throw new HandshakeError('BAD_HANDSHAKE', 'the hello is missing')
+    if (hello === undefined)
+      throw new HandshakeError('BAD_HANDSHAKE', 'the peer did not begin its handshake with HELLO')
     const pairing = this.#pairingOf(hello.member)
-    assert(pairing !== undefined, 'only the hello of a peer or guest is kept')
+    assert(pairing !== undefined, 'the sender of an accepted HELLO must have a Pairing')
     switch (message.kind) {
       case 'answer':
         return pairing.onAnswer(inbound, hello, message)
@@ -270,7 +274,8 @@ export class SocketTransport implements Transport {
   }
 
   #onHello(inbound: Inbound, hello: Hello): void {
-    if (inbound.hello !== undefined) throw new HandshakeError('BAD_HANDSHAKE', 'a second hello')
+    if (inbound.hello !== undefined)
+      throw new HandshakeError('BAD_HANDSHAKE', 'the peer sent a second HELLO on one socket')
     this.#checkSeal(hello)
     const { member } = hello
     if (member.replicaId === this.#ownId) {
@@ -282,7 +287,7 @@ export class SocketTransport implements Transport {
     const known = this.#pairingOf(member)
     if (known !== undefined) check(known.addresses)
     const pairing = known ?? this.#guests?.admit(member, check)
-    assert(pairing !== undefined, 'sockets are accepted after the start')
+    assert(pairing !== undefined, 'start() must be called before a socket is accepted')
     inbound.hello = hello
     pairing.onHello(inbound, hello)
   }

@@ -8,7 +8,7 @@ export type TransportErrorCode =
   | 'PATH_TOO_LONG'
   /** The socket's path is taken by a file that is not a socket. That file was not changed. */
   | 'NOT_A_SOCKET'
-  /** A process answers on the Unix socket, so another replica has the slot. */
+  /** A process answers on the Unix socket, so another replica already runs at this address. */
   | 'SLOT_TAKEN'
   /** The TCP port is in use. */
   | 'ADDRESS_IN_USE'

@@ -9,8 +9,8 @@ import type { Member } from '../protocol/member.js'
 import type { TlsRefusal } from '../tls/acceptor.js'
 
 /**
- * A link has four lanes. A frame never overtakes one of its own lane or of an earlier lane. It may overtake frames of
- * later lanes. Lane 0 is for small, urgent frames, which are sent even when the send window is full.
+ * A link has four lanes (send queues). A frame may overtake frames of higher-numbered lanes, but never any other
+ * frame. Lane 0 is for small, urgent frames, which are sent even when the send window is full.
  */
 export type Lane = 0 | 1 | 2 | 3
 
@@ -86,7 +86,7 @@ export interface Transport {
    * are not in `peers` stay up, but these members become guests: they are dialled only if they dial first.
    */
   setPeers(peers: ReadonlyMap<number, readonly string[]>): void
-  /** The number of calls of `refused`. */
+  /** How many connections were refused or ended for invalid input (the count of `refused` events). */
   readonly refusals: number
   /**
    * Ends all links and closes all sockets, timers and socket files. `down` is called for each link before this
