@@ -98,7 +98,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   }
 }
 
-/** Removes flags such as `-e`, which contain a program themselves. So `node -e` can start workers that run a file. */
+/** Removes flags with inline code, such as `-e`. A worker would otherwise run that code instead of its file. */
 function ownFlags(execArgv: readonly string[]): string[] {
   return execArgv.filter((word, at) => {
     const flag = word.startsWith('-') ? word.replace(/=.*/s, '') : execArgv[at - 1]

@@ -8,13 +8,13 @@ export interface Report {
   /** The id of the replica; 0 while there is none. */
   readonly replica: number
   readonly role: Status['role']
-  /** The epoch of its leader. Without a leader, the last known epoch. */
+  /** The epoch of the replica's leader. Without a leader, the last known epoch. */
   readonly epoch: number
   /** The ids of the voters in this process: its own replica, and voters taken over from processes that are gone. */
   readonly votes: readonly number[]
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
-  /** True if a leader serves the replica. */
+  /** True if the replica is in sync with an established leader, or is that leader. */
   readonly inSync: boolean
   /** The number of voters of the ensemble. */
   readonly voters: number
@@ -71,7 +71,7 @@ export function reportIn(message: unknown): Report | undefined {
  * would not help.
  *
  * @param all  The last report of every worker. A stopped worker's report may be stale; the leader's is current.
- * @param isLate  True if the slot of a voter has been free for long, so that perhaps no process can take it.
+ * @param isLate  True if the restart has waited long enough for a process to take over a missing voter.
  */
 export function canSpare(one: Report, all: readonly Report[], isLate: boolean): boolean {
   // The stale report of a stopped former leader may still say that it leads, so only the newest epoch counts.

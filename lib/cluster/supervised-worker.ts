@@ -41,7 +41,7 @@ export interface WorkerStatus {
   readonly number: number
   readonly state: WorkerState
   readonly pid: number | undefined
-  /** The id of its replica; `undefined` until the program has joined. */
+  /** The id of the worker's replica; `undefined` until the program has joined. */
   readonly replica: number | undefined
   readonly role: Status['role'] | undefined
   /** True if the process hosts a voter: its own replica, or a voter that it took over from a process that is gone. */

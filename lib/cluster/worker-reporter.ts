@@ -25,7 +25,7 @@ export class WorkerReporter {
 
   joined({ replica, session }: ReplicaMessage): void {
     this.#sessions.push(session)
-    // The program has joined again by itself, so the earlier failure does not count.
+    // The program has called `join` again, so forget the failure of its previous replica.
     this.#failure = undefined
     session.on('state', (state, error) => {
       if (state !== 'failed') return

@@ -15,7 +15,7 @@ import type { WorkerStatus } from './supervised-worker.js'
 
 /** After this many deaths of a worker in a row, calls that wait for it reject. The worker is still started again. */
 const FAILURES_MAX = 3
-/** How long a restart waits for another process to take the slot of a missing voter. */
+/** How long a restart waits for another process to take over the log and vote of a voter whose process is gone. */
 const MISSING_MS = 10_000
 /** If a worker has been ready for this long without listening on a port, a restart assumes that it never will. */
 const SETTLED_MS = 10_000
@@ -41,8 +41,8 @@ export class Workers {
   readonly #reported = new Map<SupervisedWorker, string>()
   readonly #readyMs: number
   /**
-   * The greatest number of workers that have served at the same time. A worker serves if it listens on a port or has
-   * called `ready`. A new process is ready when it serves, or when `#servingMost` other workers serve.
+   * The peak number of workers that have served (listened on a port or called `ready`) at the same time. While that
+   * many workers serve, a new process can be ready without serving.
    */
   #servingMost = 0
   #isClosing = false
@@ -212,11 +212,14 @@ export class Workers {
     })
   }
 
-  /** Returns an error if further waiting would be useless. */
+  /** Returns the error that ends a start or restart: after `close`, repeated deaths, or a worker's ready timeout. */
   #failure(start: number): Error | undefined {
     const code = 'WORKER_FAILED'
     if (this.#isClosing) {
-      return refusalError({ code, message: 'the workers were closed' })
+      return refusalError({
+        code,
+        message: 'the workers were closed before the start or restart had finished',
+      })
     }
     const failed = this.#workers.find(({ failures }) => failures >= FAILURES_MAX)
     if (failed !== undefined) {

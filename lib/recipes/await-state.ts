@@ -22,7 +22,7 @@ export interface Place {
  * first result that is not `undefined`. Always removes its watch.
  *
  * @param read Reads with the session's Sync methods.
- * @throws The signal's reason; the error that ended the session; errors of `read`, except while the local state is
+ * @throws The signal's reason; the error that ended the session; errors of `read`, except while a diverged replica is
  *   being repaired.
  */
 export function awaitState<T>(

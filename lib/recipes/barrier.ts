@@ -35,7 +35,7 @@ export class Barrier {
     this.#session = session
   }
 
-  /** Resolves also if the barrier was closed before. Creates missing ancestors. */
+  /** Closes the barrier. An already closed barrier is no error. Creates missing ancestors. */
   async close(options?: BarrierCloseOptions): Promise<void> {
     checkOptions(options, ['ephemeral', 'signal'])
     const { ephemeral, signal } = options ?? {}
@@ -51,7 +51,7 @@ export class Barrier {
     }
   }
 
-  /** Resolves also if the barrier was open before. */
+  /** Opens the barrier. An already open barrier is no error. */
   async open(options?: RequestOptions): Promise<void> {
     checkOptions(options, ['signal'])
     try {

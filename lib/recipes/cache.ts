@@ -26,7 +26,7 @@ export interface CacheOptions<E extends Encoding = Encoding> {
   readonly encoding?: E | undefined
 }
 
-/** The entry and its stat are frozen. A new stat always comes with a new entry. */
+/** One cached znode. The entry and its stat are frozen; a change of the znode creates a new entry. */
 export interface CacheEntry<D> {
   /** The decoded data; `undefined` if the znode's bytes are invalid in the chosen encoding. */
   readonly data: D | undefined
@@ -48,7 +48,7 @@ export type CacheEvents<D> = {
   change: (change: CacheChange<D>) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
-  /** The former session has expired, and the cache continues in this one. */
+  /** Fires after a session expiry, with the new session that the cache now uses. */
   resume: (session: Session) => void
 }
 
@@ -83,7 +83,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   /**
    * When the constructor returns, the cache has this replica's state of the subtree. It is updated until `close`.
    *
-   * @param kind For recipes that contain a cache: the name of the recipe (resumable-object.ts).
+   * @param kind The recipe that owns this cache. After an expiry, only a cache of the same kind can replace it.
    * @throws TypeError (`BAD_ARGUMENTS`); the error that ended the session.
    */
   constructor(session: Session, path: string, options?: CacheOptions<E>, kind = 'cache') {
@@ -236,7 +236,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     try {
       this.#update(path)
     } catch {
-      // The local state is being repaired, or the session is ending. The session reports both by a state event.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
   }
 
@@ -250,13 +250,13 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       for (const path of gone.sort((left, right) => right.length - left.length)) this.#update(path)
       for (const path of there) this.#update(path)
     } catch {
-      // The local state is being repaired, or the session is ending. Keep the last known entries.
+      // Reads fail while the replica has diverged or the session is ending. Keep the last known entries.
     }
   }
 
   /**
-   * True if no entry has changed. Any change of a znode, and any new or deleted child, replaces its stat object. So it
-   * is enough to compare the stat and the number of children of each known znode.
+   * True if the cache matches the replica's tree. Every change of a znode or of its list of children replaces its stat
+   * object. So it is enough to compare the stat and the number of children of each cached znode.
    */
   #isInStep(): boolean {
     if (this.#statOf(this.path) !== this.#entries.get(this.path)?.stat) return false

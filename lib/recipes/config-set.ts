@@ -38,7 +38,7 @@ const IN_FLIGHT_MAX = 500
 export type ConfigValues = Readonly<Record<string, unknown>>
 
 export interface ConfigSetOptions {
-  /** Show only states in which `<path>/ready` exists, and allow `replace`. Default: false. */
+  /** If true, readers see new values only while `<path>/ready` exists, and `replace` is allowed. Default: false. */
   readonly ready?: boolean | undefined
   /** Iterators continue when the session expires. Default: false; then they throw `SESSION_EXPIRED`. */
   readonly resume?: boolean | undefined
@@ -49,11 +49,11 @@ export type ConfigSetEvents = {
   change: (values: ConfigValues, names: readonly string[]) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
-  /** The former session has expired, and the object continues in this one. */
+  /** Fires after a session expiry, with the new session that the config set now uses. */
   resume: (session: Session) => void
 }
 
-/** The values of one moment. Each JSON text is decoded once. */
+/** A consistent copy of all values, already parsed from JSON. */
 interface Shown {
   readonly values: ConfigValues
   /** The mzxid of each value. An equal mzxid means an equal value. */
@@ -77,7 +77,7 @@ export class ConfigSet {
   readonly #following: ResumingWatch
   #shown: Shown | undefined
   #notified: Shown | undefined
-  /** The zxid of the last event. */
+  /** The zxid of the latest watch event. */
   #eventZxid = 0
   #isLive = true
 
@@ -117,8 +117,8 @@ export class ConfigSet {
   }
 
   /**
-   * Resolves with complete values at least as new as the call. Warns (`process.emitWarning`) if the values are
-   * incomplete and no `replace` is in progress.
+   * Resolves with complete values that include all changes committed before the call. Warns (`process.emitWarning`) if
+   * the values are incomplete and no `replace` is in progress.
    */
   ready(options?: RequestOptions): Promise<ConfigValues> {
     return quietAtEnd(this.#session, this.#ready(options))
@@ -182,7 +182,8 @@ export class ConfigSet {
    */
   async replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
     checkOptions(options, ['signal'])
-    if (!this.#hasReady) throw badArguments("replace needs the option 'ready'")
+    if (!this.#hasReady)
+      throw badArguments("replace() needs a ConfigSet created with the option 'ready'")
     const changes = new Map(this.#encode(values))
     const end = [op.delete(this.#at(WRITING)), op.create(this.#at(READY))]
     const undo = (): void => void this.#session.multi(end).catch(() => undefined)
@@ -224,7 +225,7 @@ export class ConfigSet {
     return this.#latest.iterate(values && { value: values })
   }
 
-  /** Stops watching and removes the watch. The values stay readable. Idempotent. */
+  /** Removes the watch. The values stay readable. Idempotent. */
   close(): void {
     this.#isLive = false
     this.#following.end()
@@ -264,14 +265,14 @@ export class ConfigSet {
   }
 
   /**
-   * Returns the operations that begin a `replace`: they create `writing` and delete `ready`. They fail if the local
-   * state was old.
+   * Returns the operations that begin a `replace`: they create the znode `writing` and delete the znode `ready`. They
+   * fail if this process has stale information on whether `ready` exists.
    */
   #beginning(): Op[] {
     const ready = this.#at(READY)
     const isThere = this.#isThere(ready)
     return [
-      // This increases the version of the path, which `#seal` checks.
+      // Increase the parent znode's version, so that a concurrent `change` notices this `replace` (see `#seal`).
       op.setData(this.path, ''),
       op.create(this.#at(WRITING), '', { ephemeral: true }),
       ...(isThere ? [] : [op.create(ready)]),
@@ -288,9 +289,12 @@ export class ConfigSet {
     if (this.#isThere(ready)) return [op.check(ready)]
     const stat = this.#session.existsSync(this.path)
     if (stat !== null && this.#names().length > 0) {
-      throw refusalError({ code: 'NO_NODE', message: `${this.path} is incomplete: replace it` })
+      throw refusalError({
+        code: 'NO_NODE',
+        message: `the ConfigSet ${this.path} is incomplete (no znode 'ready'): call replace() with all values`,
+      })
     }
-    // The check fails if a `replace` has started since this process saw the path empty.
+    // The version check fails if a `replace` has started since this process found no values.
     return [op.check(this.path, stat?.version ?? 0), op.create(ready)]
   }
 
@@ -320,7 +324,8 @@ export class ConfigSet {
       const path = this.#at(name)
       checkPath(path)
       const isReserved = this.#hasReady && (name === READY || name === WRITING)
-      if (name.includes('/') || isReserved) throw badArguments(`no value can be named '${name}'`)
+      if (name.includes('/') || isReserved)
+        throw badArguments(`the ConfigSet key '${name}' is reserved or contains a slash`)
       return [path, value === undefined ? undefined : toJson(value)]
     })
   }
@@ -348,7 +353,7 @@ export class ConfigSet {
     try {
       this.#shown = this.#read() ?? this.#shown
     } catch {
-      // The local state is being repaired, or the session is ending. The session reports both by a state event.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
   }
 

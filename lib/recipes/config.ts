@@ -45,7 +45,7 @@ export type ConfigEvents<T> = {
   invalid: (error: unknown) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
-  /** The former session has expired, and the object continues in this one. */
+  /** Fires after a session expiry, with the new session that the config now uses. */
   resume: (session: Session) => void
 }
 
@@ -125,7 +125,7 @@ export class Config<T> {
   get value(): T {
     this.#refresh()
     if (this.#shown !== undefined) return this.#shown.value
-    // No value was read yet, because the local state is being repaired. This call throws the session's error.
+    // If no read has succeeded yet (the replica has diverged), read again to throw the session's error.
     if (this.#seen === undefined) this.#session.existsSync(this.path)
     throw this.#fault
   }
@@ -148,8 +148,8 @@ export class Config<T> {
   }
 
   /**
-   * Resolves with a value at least as new as the call. If there is no znode, writes `initial`; without `initial`, waits
-   * until a valid value is written.
+   * Resolves with a value that includes all changes committed before the call. If there is no znode, writes `initial`;
+   * without `initial`, waits until a valid value is written.
    *
    * @throws ZooKeeperError `BAD_DATA` if the value at the time of the call is invalid and has not changed since.
    */
@@ -175,7 +175,7 @@ export class Config<T> {
     return (await awaitState({ session, path: this.path }, read, options?.signal)).value
   }
 
-  /** Returns the znode's stat at one moment after the call. The local state may be newer when this resolves. */
+  /** Syncs, and returns the znode's stat as of that sync. The znode may have changed again when this resolves. */
   async #statAtCall(options: RequestOptions | undefined): Promise<Stat | null> {
     for (;;) {
       const syncing = this.#session.sync(this.path, options)
@@ -221,7 +221,8 @@ export class Config<T> {
    */
   async update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
     checkOptions(options, ['signal'])
-    if (typeof change !== 'function') throw badArguments('update needs a function')
+    if (typeof change !== 'function')
+      throw badArguments('the first argument of Config.update() must be a function')
     const signal = options?.signal
     // The sync is needed because this process may not know a recent change yet.
     await this.#session.sync(this.path, options)
@@ -264,7 +265,7 @@ export class Config<T> {
     return this.#latest.iterate(this.#shown)
   }
 
-  /** Stops watching and removes the watch. The value stays readable. Idempotent. */
+  /** Removes the watch. The value stays readable. Idempotent. */
   close(): void {
     this.#isLive = false
     this.#following.end()
@@ -276,7 +277,7 @@ export class Config<T> {
     this.close()
   }
 
-  /** Returns the stored value, and the version that a new one would replace. */
+  /** Returns the stored value and its znode version, for a compare-and-set. */
   #current(): Shown<T> {
     if (this.#session.existsSync(this.path) === null) {
       if (this.#initial !== undefined) return { value: this.#initial.value, version: -1 }
@@ -308,11 +309,11 @@ export class Config<T> {
       const before = this.#seen
       if (stat === before) return
       this.#seen = stat
-      // Only the ACL or a child has changed.
+      // The data is the same: only the ACL or the list of children has changed.
       if (stat !== null && stat.mzxid === before?.mzxid) return
       this.#judge(stat)
     } catch {
-      // The local state is being repaired, or the session is ending. The session reports both by a state event.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
   }
 
@@ -378,5 +379,8 @@ function invalid(path: string, fault: unknown): Error {
 }
 
 function noNode(path: string): Error {
-  return refusalError({ code: 'NO_NODE', message: `there is no value at ${path}` })
+  return refusalError({
+    code: 'NO_NODE',
+    message: `the config has no value: its znode ${path} does not exist`,
+  })
 }

@@ -32,7 +32,7 @@ export function parseContender(parent: string, name: string): Contender | undefi
  * @param labels Endings of the labels of the contenders to count. The parent may also have znodes of other recipes and
  *   of the application.
  * @throws ZooKeeperError `NO_NODE` if the parent is missing; the error that ended the session; `CONNECTION_LOSS` while
- *   the local state is being repaired.
+ *   a diverged replica is being repaired.
  */
 export function contendersOf(
   session: Session,

@@ -152,7 +152,10 @@ export class Counter {
     const value = Number(data)
     const isCount = DECIMAL.test(data) && Number.isSafeInteger(value)
     if (isCount) return { value, stat }
-    throw refusalError({ code: 'BAD_DATA', message: `the data of ${this.path} is not an integer` })
+    throw refusalError({
+      code: 'BAD_DATA',
+      message: `the data of the counter ${this.path} is not a safe integer`,
+    })
   }
 }
 

@@ -25,15 +25,16 @@ export class Cron {
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
-    if (this.after(now) === Infinity) throw badArguments(`${problem}: it matches no time`)
+    if (this.after(now) === Infinity)
+      throw badArguments(`${problem}: it matches no time in the future`)
   }
 
-  /** Returns the first time after `ms`; Infinity if there is none. */
+  /** Returns the first matching time after `ms`; Infinity if there is none. */
   after(ms: number): number {
     return this.#cron.nextRun(dateOf(ms))?.getTime() ?? Infinity
   }
 
-  /** Returns the latest time that is not after `ms`; −Infinity if there is none. */
+  /** Returns the latest matching time that is not after `ms`; −Infinity if there is none. */
   until(ms: number): number {
     return this.#cron.previousRuns(1, dateOf(ms + 1))[0]?.getTime() ?? -Infinity
   }

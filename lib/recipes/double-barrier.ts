@@ -25,7 +25,7 @@ import type { Entry } from './entry.js'
 import { endOf, quietAtEnd } from './life.js'
 import { LABEL } from './znode-names.js'
 
-/** A round begins with one multi, which has at most 1,000 operations: one per member, and one that writes `ready`. */
+/** Limits on the members of a round. A round begins with a multi (at most 1,000 operations) that checks each member. */
 const SIZE_MAX = 500
 const ROUND_MAX = 990
 
@@ -68,7 +68,9 @@ export class DoubleBarrier {
   constructor(session: Session, path: string, size: number) {
     checkPath(path)
     if (!Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
-      throw badArguments(`the size must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`)
+      throw badArguments(
+        `the size of a double barrier must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`,
+      )
     }
     this.path = path
     this.size = size
@@ -88,7 +90,8 @@ export class DoubleBarrier {
 
   async #enter(options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
-    if (this.#isUsed) throw badArguments('this member has entered and not left')
+    if (this.#isUsed)
+      throw badArguments(`cannot enter the double barrier ${this.path} again: await leave() first`)
     this.#isUsed = true
     try {
       this.#entry = await this.#come(options?.signal)
@@ -113,7 +116,8 @@ export class DoubleBarrier {
   async #leave(options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
     const entry = this.#entry
-    if (entry === undefined) throw badArguments('this member has not entered')
+    if (entry === undefined)
+      throw badArguments(`cannot leave the double barrier ${this.path}: await enter() first`)
     try {
       const { members } = this.#round()
       if (members.includes(entry.name)) await this.#awaitEnd(entry, members, options?.signal)
@@ -140,8 +144,8 @@ export class DoubleBarrier {
     const come = abortable(coming, signal, ({ path }) => {
       leave(session, path).catch(() => undefined)
     })
-    // This line must follow the `abortable` call above, because promise callbacks run in order. So an aborted `enter`
-    // sends its delete before the next `enter`, which awaits `#coming`, sends its create.
+    // Keep this line after the `abortable` call: promise callbacks run in the order of registration. An aborted `enter`
+    // then sends its delete before the next `enter`, which awaits `#coming`, sends its create.
     this.#coming = coming.catch(() => undefined)
     return come
   }
@@ -219,7 +223,10 @@ export class DoubleBarrier {
     const { data } = this.#session.getDataSync(this.#ready, { encoding: 'json' })
     const isList = Array.isArray(data) && data.every((name) => typeof name === 'string')
     if (isList) return { members: data, version: stat.version }
-    throw refusalError({ code: 'BAD_DATA', message: `${this.#ready} holds no list of members` })
+    throw refusalError({
+      code: 'BAD_DATA',
+      message: `the double barrier's znode ${this.#ready} must hold a JSON array of member names`,
+    })
   }
 
   #at(name: string): string {
@@ -240,5 +247,8 @@ export class DoubleBarrier {
 }
 
 function deleted({ path }: Entry): Error {
-  return refusalError({ code: 'NO_NODE', message: `${path} was deleted` })
+  return refusalError({
+    code: 'NO_NODE',
+    message: `the znode ${path} of this double barrier member was deleted`,
+  })
 }

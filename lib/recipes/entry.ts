@@ -22,7 +22,7 @@ export interface Entry extends Contender {
 export interface EntryOptions {
   readonly session: Session
   /**
-   * Path of the queue. If it is missing, it is created as a container, which the ensemble deletes when the queue is
+   * Parent of the contenders. If missing, it is created as a container, which the ensemble deletes when the queue is
    * empty.
    */
   readonly path: string
@@ -59,7 +59,8 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
       const options = { ephemeral: true, sequential: true, stat: true } as const
       const made = await session.create(stem, data, options)
       const contender = parseContender(path, made.path.slice(stem.length - label.length))
-      if (contender === undefined) throw new Error(`not a sequential znode: ${made.path}`)
+      if (contender === undefined)
+        throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
       if (queueData !== undefined) await describeQueue(session, path, queueData)
       return { ...contender, czxid: made.stat.czxid }
     } catch (error) {

@@ -50,8 +50,8 @@ export type GroupEvents = {
   /** The session has ended with this error. */
   end: (error: Error) => void
   /**
-   * The former session has expired, and the group is watched in this one. With `membership`: this process had lost its
-   * membership and has joined again.
+   * Fires after a session expiry, with the new session that watches the group. Also fires, with `membership`, when this
+   * process has joined again after it lost its membership.
    */
   resume: (session: Session, membership?: Membership) => void
 }
@@ -138,8 +138,8 @@ export class GroupMembership {
 
   /** Adds a listener. If a listener throws, the others are not affected. */
   on<Name extends keyof GroupEvents>(name: Name, listener: GroupEvents[Name]): this {
-    // `end` listeners are added directly to the cache. Their presence helps decide whether a new group object replaces
-    // an old one after a session expiry (resumable-object.ts).
+    // The cache must see `end` listeners. If an expired group object and a new one both have such a listener, the new
+    // object counts as a replacement, and the old one is closed (resumable-object.ts).
     if (name === 'end') this.#cache.on('end', listener as GroupEvents['end'])
     else this.#listeners.add(name, listener, false)
     return this
@@ -152,8 +152,8 @@ export class GroupMembership {
   }
 
   /**
-   * Stops watching and removes the watch. A membership normally stays until its session ends. But one that was renewed
-   * after a loss ends now. Idempotent.
+   * Stops watching the group. This process's memberships last until their session ends, except that a membership which
+   * was renewed after a loss ends now. Idempotent.
    */
   close(): void {
     this.#cache.close()
@@ -254,5 +254,5 @@ export class GroupMembership {
 function checkName(name: unknown): void {
   const isName = typeof name === 'string' && name !== '' && !name.includes('/')
   if (!isName)
-    throw badArguments(`option 'name' must be one component of a path, not ${describe(name)}`)
+    throw badArguments(`option 'name' must be a znode name without slashes, not ${describe(name)}`)
 }

@@ -14,7 +14,7 @@ import { contend } from './waiting.js'
 import { LABEL } from './znode-names.js'
 
 export interface CampaignOptions {
-  /** Ends the waiting; has no effect afterwards. */
+  /** Aborts the campaign. Has no effect once this candidate leads. */
   readonly signal?: AbortSignal | undefined
   /** Data that other processes can read while this candidate leads, such as its address. */
   readonly data?: Data | undefined
@@ -29,7 +29,7 @@ export interface ObserveOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** The leader in the local state of this process. */
+/** The elected leader, according to this process's copy of the tree. */
 export interface Leader {
   readonly data: Buffer
   /** The czxid of the leader's znode. It grows from leader to leader. */
@@ -159,7 +159,7 @@ function leadership(session: Session, entry: Entry): Leadership {
   })
   ownership.check()
   const resign = (): Promise<void> => {
-    // Read `held` before `release` clears it. If the leadership is lost already, the abort must report the loss.
+    // Read `held` before `release` clears it. A lost leadership must not be reported as a resignation.
     isResigning = ownership.held
     return ownership.release()
   }

@@ -20,7 +20,7 @@ import type { Queue } from './waiting.js'
 
 type Own = Pick<Entry, 'path' | 'czxid'>
 
-/** Acquires the lock's znode. Calls `take` at the moment when this session certainly owns the lock. */
+/** A lock's algorithm. Its methods acquire the lock, and call `take` when this session certainly owns it. */
 export interface Contest {
   contend<T>(signal: AbortSignal, take: (own: Own) => T): Promise<T>
   contendNow<T>(signal: AbortSignal, take: (own: Own) => T): Promise<T | undefined>
@@ -123,7 +123,7 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
 /** @throws TypeError (`BAD_ARGUMENTS`) if `session` is not a session or `path` is invalid. */
 export function checkPlace(session: unknown, path: unknown): void {
   if (!(session instanceof Session)) {
-    throw badArguments(`a recipe expects a session, not ${describe(session)}`)
+    throw badArguments(`the first argument of a recipe must be a session, not ${describe(session)}`)
   }
   checkPath(path)
 }

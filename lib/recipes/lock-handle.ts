@@ -52,6 +52,6 @@ export interface Lockable<Handle extends LockHandle = LockHandle> extends AsyncD
 }
 
 export interface AcquireOptions {
-  /** Ends the waiting; has no effect afterwards. */
+  /** Aborts the wait for the lock. Has no effect once the lock is acquired. */
   readonly signal?: AbortSignal | undefined
 }

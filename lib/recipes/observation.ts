@@ -81,7 +81,7 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
       this.#next = isOld ? undefined : { value }
       this.#deliver()
     } catch (error) {
-      // CONNECTION_LOSS: the local state is being repaired. The session's next state event repeats this read.
+      // CONNECTION_LOSS: a diverged replica is being repaired. The session's next state event repeats this read.
       if (codeOf(error) !== 'CONNECTION_LOSS') this.#end({ reason: error })
     }
   }

@@ -19,7 +19,7 @@ export interface WatchCallbacks {
    */
   readonly onEvent: (event: WatchEvent) => void
   /**
-   * The session has changed its state but not ended. Reads that failed while the local state was being repaired may
+   * The session has changed its state but not ended. Reads that failed while a diverged replica was being repaired may
    * succeed now.
    */
   readonly onState?: () => void

@@ -81,8 +81,8 @@ export class Ownership implements LockHandle {
   }
 
   /**
-   * False only if the znode certainly does not exist. Reads fail while the local state is being repaired. The result is
-   * then true, so `held` depends on the session's lease alone.
+   * False only if the znode certainly does not exist. True if the read fails, as it does while a diverged replica is
+   * being repaired. `held` then depends on the session's lease alone.
    */
   get #isThere(): boolean {
     return isThere(this.#session, this.#path, this.#czxid)
@@ -92,7 +92,7 @@ export class Ownership implements LockHandle {
     try {
       this.#session.existsSync(this.#path, { watch: this.check })
     } catch {
-      // The local state is being repaired. The next state event of the session calls `check` again.
+      // Reads fail while the replica has diverged. The session's next `state` event calls `check` again.
     }
   }
 
@@ -114,8 +114,14 @@ export class Ownership implements LockHandle {
     const end = endOf(this.#session)
     if (end !== undefined) return end
     return this.#isThere
-      ? refusalError({ code: 'CONNECTION_LOSS', message: `${this.#path} is not held any more` })
-      : refusalError({ code: 'NO_NODE', message: `${this.#path} was deleted` })
+      ? refusalError({
+          code: 'CONNECTION_LOSS',
+          message: `${this.#path} is not held any more: the session's lease lapsed, or it was released`,
+        })
+      : refusalError({
+          code: 'NO_NODE',
+          message: `${this.#path} is not held any more: the znode was deleted`,
+        })
   }
 
   /**

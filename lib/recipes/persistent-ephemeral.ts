@@ -21,9 +21,9 @@ export interface PersistentEphemeralOptions {
 }
 
 export type PersistentEphemeralEvents = {
-  /** This session has created the znode. `token` is the znode's czxid. */
+  /** Fires when `session` has created the znode. `token` is the znode's czxid. */
   created: (token: number, session: Session) => void
-  /** The former session has expired, and this one has created the znode again. Fires after `created`. */
+  /** Fires after `created` if a new session has created the znode again after an expiry. */
   resume: (session: Session) => void
   /** This error has stopped the object: it will not create the znode again. Does not fire after `close`. */
   failed: (error: unknown) => void
@@ -88,7 +88,7 @@ export class PersistentEphemeral {
     try {
       return this.#isThere(session) ? this.#czxid : undefined
     } catch {
-      // The local state is being repaired.
+      // Reads fail while the replica has diverged from the leader, so the znode's existence is uncertain.
       return undefined
     }
   }
@@ -162,7 +162,10 @@ export class PersistentEphemeral {
 
   /** Ends the session of this object, which deletes the znode. Always resolves, like `Session.close`. Idempotent. */
   async close(): Promise<void> {
-    const reason = refusalError({ code: 'SESSION_CLOSED', message: `${this.path} was closed` })
+    const reason = refusalError({
+      code: 'SESSION_CLOSED',
+      message: `the PersistentEphemeral for ${this.path} was closed`,
+    })
     if (!this.#closing.signal.aborted) this.#closing.abort(reason)
     await this.#session?.close()
     await this.#running
@@ -191,9 +194,7 @@ export class PersistentEphemeral {
     }
   }
 
-  /**
-   * Keeps the znode in existence until the session ends. Throws only errors after which another attempt would fail too.
-   */
+  /** Keeps the znode in existence until the session ends. Throws only if a retry in a new session would be useless. */
   async #live(session: Session): Promise<void> {
     const { signal } = this.#closing
     try {
@@ -259,7 +260,7 @@ export class PersistentEphemeral {
   async #vacancy(session: Session, error: unknown, signal: AbortSignal): Promise<void> {
     const isVacant = (): true | undefined => {
       const stat = session.existsSync(this.path)
-      // A persistent znode is never deleted by itself, so waiting could take forever.
+      // A persistent znode occupies the path. No session end will delete it, so do not wait.
       if (stat?.ephemeralOwner === 0) throw error
       return stat === null || undefined
     }

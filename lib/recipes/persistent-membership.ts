@@ -29,7 +29,7 @@ export interface PersistentMembershipOptions {
   ) => Promise<OwnZnode>
   /** The process is a member again after a loss. */
   readonly onRenewal: (membership: Membership, session: Session) => void
-  /** The process will not join again. */
+  /** Called when the automatic rejoining has stopped for good. */
   readonly onEnd: () => void
 }
 
@@ -95,7 +95,7 @@ export class PersistentMembership {
     void this.#renew(session, own)
   }
 
-  /** Never rejects. */
+  /** Joins the group again after the membership was lost. Never rejects. */
   async #renew(lost: Session, before: OwnZnode): Promise<void> {
     let session = lost
     try {
@@ -132,7 +132,7 @@ export class PersistentMembership {
 }
 
 /**
- * Resolves with the session `lost` when its lease is confirmed again, or with the next session if `lost` expires.
+ * Waits for a usable session: the given session if its lease is renewed, or the next session if it expires.
  *
  * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED`: there is no next session.
  */

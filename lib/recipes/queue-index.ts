@@ -115,11 +115,11 @@ export class QueueIndex {
       else this.#there.delete(name)
       this.#serve()
     } catch {
-      // The local state is being repaired, or the session is ending. The session reports both by a state event.
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
   }
 
-  /** Reads the whole list, at the start and after the local state may have been repaired. */
+  /** Reads the whole list of items: at the start, and whenever a snapshot may have repaired a diverged replica. */
   #load(): void {
     try {
       const items = new Set(childrenOf(this.#session, this.#items))
@@ -130,7 +130,7 @@ export class QueueIndex {
       for (const name of items) this.#add(name)
       this.#serve()
     } catch {
-      // The local state is being repaired, or the session is ending.
+      // Reads fail while the replica has diverged from the leader or the session is ending.
     }
   }
 

@@ -26,7 +26,7 @@ const INTERVAL_MS_MAX = 86_400_000
 const BATCHES = 10
 /** A process pauses this long after taking a batch of permits. That usually lets another process finish a write. */
 const PAUSE_MS = 20
-/** Pause before the next read while the local state is being repaired. */
+/** Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired. */
 const REPAIR_MS = 100
 
 export interface RateLimiterOptions {
@@ -65,14 +65,14 @@ export class RateLimiter {
   /** The number of `tryAcquire` calls that wait for a batch. */
   #trying = 0
   #isServing = false
-  /** True if the running `#serve` loop has read the znode. The loop then sees each new interval when it begins. */
+  /** True while the `#serve` loop keeps track of the znode, so that this process sees each interval begin. */
   #isFollowing = false
   #taking: Promise<number> | undefined
   /** The permits that this process has taken and not used yet. They end with the interval. */
   #permits = 0
   /**
-   * The number of permits that this process has taken in this interval. The next batch is at most as large, unless more
-   * calls wait.
+   * The number of permits that this process has taken in this interval. Its next write asks for as many again, or for
+   * one per waiting call if that is more.
    */
   #taken = 0
   /**
@@ -94,7 +94,7 @@ export class RateLimiter {
     checkOptions(options, ['limit', 'interval'])
     const { limit, interval } = options ?? {}
     if (!Number.isSafeInteger(limit) || limit < 1) {
-      throw badArguments(`option 'limit' must be an integer from 1, not ${describe(limit)}`)
+      throw badArguments(`option 'limit' must be a positive integer, not ${describe(limit)}`)
     }
     checkDuration('interval', interval, 1, INTERVAL_MS_MAX)
     this.path = path
@@ -141,7 +141,7 @@ export class RateLimiter {
     if (this.#useOne()) return true
     this.#trying += 1
     try {
-      // Concurrent calls share a batch. If it is too small they take the next one, but not beyond their interval.
+      // Concurrent calls share a batch of permits. A call that gets none tries again, unless a new interval has begun.
       let end: number | undefined
       for (;;) {
         // An abort needs no undo: the permits that `#take` gets remain available to later calls.
@@ -244,7 +244,7 @@ export class RateLimiter {
     if (restMs > 0) await pause(session, Math.min(restMs, this.#intervalMs / 50))
   }
 
-  /** @returns `undefined` if another process was faster. */
+  /** Tries to take a batch of permits. Returns their number; `undefined` if the caller must try again. */
   async #tryTake(session: Session): Promise<number | undefined> {
     const found = await this.#read(session)
     if (found === undefined) return undefined
@@ -266,7 +266,7 @@ export class RateLimiter {
       if (codeOf(error) === 'BAD_VERSION') return undefined
       throw error
     }
-    // If this write began a new interval, time it from now. Other processes may have seen the write earlier.
+    // If this write began a new interval, count the interval's length from now, when the answer has arrived.
     if (isOver) this.#follow(next.end, clock.mono() + this.#intervalMs)
     // Discard the permits if their interval ended during the write: other processes may have begun the next interval.
     else if (clock.mono() >= this.#endMono) return undefined
@@ -302,7 +302,7 @@ export class RateLimiter {
     this.#taken = 0
   }
 
-  /** @returns `undefined` if the caller must try again. */
+  /** Reads the current interval from the znode. Returns `undefined` if the caller must try again. */
   async #read(session: Session): Promise<{ interval: Interval; version: number } | undefined> {
     try {
       const { data, stat } = session.getDataSync(this.path, { encoding: 'utf8' })

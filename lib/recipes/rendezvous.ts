@@ -63,7 +63,7 @@ export class Rendezvous {
   async #offer(data: Data, options: OfferOptions | undefined): Promise<Offer> {
     checkOptions(options, ['ephemeral', 'signal'])
     const bytes = copyData(data)
-    if (bytes.length === 0) throw badArguments('an offer must not be empty')
+    if (bytes.length === 0) throw badArguments('the data of a rendezvous offer must not be empty')
     const { ephemeral, signal } = options ?? {}
     for (;;) {
       const token = await this.#fill(bytes, ephemeral, signal)

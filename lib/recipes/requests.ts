@@ -62,8 +62,8 @@ export async function retryWhileOverloaded<T>(
 /** Resolves when one of the unsettled requests has settled. */
 async function roomForRequest(session: Session): Promise<void> {
   try {
-    // A sync settles after the earlier requests. It carries no data, so it gets OVERLOADED only if the number of
-    // pending requests is at its limit. The `catch` then uses a read, which waits for the newest pending request.
+    // A sync settles after the earlier requests. If too many requests are pending, the sync is refused too. The `catch`
+    // then uses a read instead, which waits for the newest pending request.
     await session.sync()
   } catch {
     await session.exists('/').catch(() => nextState(session))
@@ -76,7 +76,7 @@ function nextState(session: Session): Promise<void> {
   })
 }
 
-/** Creates the missing ancestors of a znode. They are not containers, because others may use them later. */
+/** Creates the missing ancestors of a znode. They are not containers, because other clients may use them later. */
 export async function createParents(
   session: Session,
   path: string,
@@ -93,10 +93,10 @@ export async function createParents(
 export function toJson(value: unknown): string {
   const json: unknown = JSON.stringify(value)
   if (typeof json === 'string') return json
-  throw badArguments(`expected a value that JSON can express, not ${describe(value)}`)
+  throw badArguments(`the value to store must be serializable as JSON, not ${describe(value)}`)
 }
 
-/** True if the znode still exists. Also true if the read fails, as during a repair of the local state. */
+/** True if the znode still exists. Also true if the read fails, as during the repair of a diverged replica. */
 export function isThere(session: Session, path: string, czxid: number): boolean {
   try {
     return session.existsSync(path)?.czxid === czxid

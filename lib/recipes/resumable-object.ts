@@ -9,13 +9,13 @@ import type { Session } from '../session/session.js'
 import { retryWhileOverloaded } from './requests.js'
 import { endOf } from './life.js'
 
-/** Identifies a recipe object. A new object replaces only one of the same kind at the same path. */
+/** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
 export interface Place {
   readonly kind: string
   readonly path: string
   /** The czxid of the session's root znode. It distinguishes namespaces. */
   readonly root: number | undefined
-  /** A group member's name or metadata. A new object with equal text replaces the old one even after it has resumed. */
+  /** A group member's name or metadata. A `join` with the same text replaces a lost membership, even a renewed one. */
   readonly text?: string
 }
 
@@ -25,8 +25,8 @@ export class ResumableObject {
   readonly #place: Place
   readonly #replica: ReplicaHandle
   /**
-   * A session's id is a zxid. If the program creates a new object with a session whose id is greater than `#after` and
-   * less than `#before`, the new object replaces this one.
+   * Two zxids: when this object lost its session, and when it resumed. A new recipe object replaces this object if its
+   * session was opened in between. (A session's id is the zxid of its creation.)
    */
   #after: number
   #before = Infinity
@@ -38,7 +38,7 @@ export class ResumableObject {
   /** Called when a new object replaces this one. */
   readonly end: () => void | Promise<void>
 
-  /** Create the object right after the session has ended or its lease has lapsed. */
+  /** Call this right after the recipe object's session has ended or its lease has lapsed. */
   constructor({ replica }: Session, place: Place, end: () => void | Promise<void>) {
     this.#replica = replica
     this.#place = place
@@ -49,7 +49,8 @@ export class ResumableObject {
   }
 
   /**
-   * Returns the old recipe objects that a new object replaces if it is created at `wanted` with the given session.
+   * Returns the recipe objects that lost their session and must end, because the application is creating their
+   * replacement with the given session. `wanted` identifies the new object.
    *
    * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
@@ -69,16 +70,16 @@ export class ResumableObject {
   }
 
   /**
-   * Call it when the object continues in another session. An object made with a session that is opened later does not
-   * replace this one.
+   * Records that the recipe object has resumed. Objects that use a session opened after this call normally do not count
+   * as its replacement.
    */
   markResumed(): void {
     this.#before = this.#replica.status().lastZxid
   }
 
   /**
-   * Call it when the application learns that the session has ended or its lease has lapsed. A new object then replaces
-   * this one, even if the new object's session was opened before the loss.
+   * Records that the application knows of the lost session or lease. A new recipe object then counts as the replacement
+   * of the old one, even if its session was opened before the loss.
    */
   markLossKnown(): void {
     this.#after = 0

@@ -8,7 +8,7 @@ import { placeOf, sessionAfter, ResumableObject } from './resumable-object.js'
 import type { Place } from './resumable-object.js'
 
 export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
-  /** The name of the recipe. Only an object of the same kind can replace this one (resumable-object.ts). */
+  /** The name of the recipe. After an expiry, only a new object of the same recipe can replace the watch's owner. */
   readonly kind: string
   /**
    * The session has ended. After an expiry, `onResume` follows. If there is no next session, `onEnd` is called again.
@@ -16,7 +16,7 @@ export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
    * @returns true if the application has an `end` listener on the recipe object.
    */
   readonly onEnd: (error: Error) => boolean
-  /** The watch continues in this session. Use this session for reads from now on. */
+  /** Called with the new session after an expiry. Use that session for all further reads. */
   readonly onResume: (session: Session) => void
   /** Closes the recipe object that owns this watch. Called when the application has created a replacement. */
   readonly close: () => void

@@ -46,7 +46,7 @@ export class Retries {
       throw badArguments("option 'retryDelay' needs the option 'attempts'")
     }
     if (!Number.isInteger(attempts) || attempts < 1) {
-      throw badArguments(`option 'attempts' must be an integer from 1, not ${describe(attempts)}`)
+      throw badArguments(`option 'attempts' must be a positive integer, not ${describe(attempts)}`)
     }
     if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, DELAY_MS_MAX)
     return new Retries(session, attempts, retryDelay ?? DELAY_MS)
@@ -75,13 +75,13 @@ export class Retries {
       this.#keep(item, this.#delayBefore(item.attempt + 1))
     } catch (failure) {
       await item.requeue()
-      // The item was deleted by another client, or the local state is being repaired. In these cases the failure is not
-      // counted.
+      // Do not count the failure if another client has deleted the item (NO_NODE), or if the replica has diverged and
+      // refuses reads (CONNECTION_LOSS).
       if (codeOf(failure) !== 'NO_NODE' && codeOf(failure) !== 'CONNECTION_LOSS') throw failure
     }
   }
 
-  /** Unlocks all items that wait for their delay. The next process that takes one waits for the rest of its delay. */
+  /** Unlocks all items that await a retry. The next process that takes such an item waits for the rest of its delay. */
   end(): void {
     this.#ending.abort()
   }
@@ -111,7 +111,7 @@ export function historyOf(
     const stat = session.existsSync(item)
     if (stat !== null) return { failures: stat.version, idleMs: Math.max(ctime - stat.mtime, 0) }
   } catch {
-    // The local state is being repaired, or the session has ended. The item counts as new.
+    // The read failed: the replica has diverged, or the session has ended. Assume that the item has never failed.
   }
   return { failures: 0, idleMs: 0 }
 }

@@ -30,13 +30,13 @@ const SKEW_MS = 5000
  * longer than 24 days.
  */
 const SLEEP_MS_MAX = 60_000
-/** Pause before the next read while the local state is being repaired. */
+/** Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired. */
 const REPAIR_MS = 100
 
 export type MissedRuns = 'once' | 'skip'
 
 export interface ScheduleOptions {
-  /** Ends the schedule in this process. `schedule` rejects with `signal.reason` when a running job has ended. */
+  /** Ends the schedule in this process. `schedule` rejects with `signal.reason` once no job runs any more. */
   readonly signal?: AbortSignal | undefined
   /** The IANA name of the time zone of the expression, such as `Europe/Berlin`. Default: `UTC`. */
   readonly timeZone?: string | undefined
@@ -58,7 +58,7 @@ export interface ScheduledRun extends SingletonRun {
   readonly time: Date
 }
 
-/** @param signal Aborted when this process loses its turn, before another process can start a run. */
+/** @param signal Aborted when this process loses the right to run the job, before another process can start a run. */
 export type ScheduledJob = (signal: AbortSignal, run: ScheduledRun) => unknown
 
 /**
@@ -117,8 +117,8 @@ interface Plan {
 }
 
 /**
- * Runs the job at its times while this process has the turn. Always rejects in the end. If the process has lost its
- * turn, the error is the reason of the signal.
+ * Runs the job at the scheduled times while this process is elected to do so. Never resolves. Rejects with
+ * `signal.reason` if the process loses that role.
  */
 async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Promise<never> {
   const { path, cron, missed } = plan
@@ -179,7 +179,7 @@ async function run(
   try {
     await job(signal, given)
   } catch (error) {
-    // If the signal was aborted, an error of the job is its normal end and not a failure.
+    // Ignore an error after an abort, because throwing is a normal way for an aborted job to stop.
     if (!signal.aborted) onError(error, given)
   }
 }
@@ -204,7 +204,7 @@ function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string 
  * Reads the state from this process's copy of the tree. If the copy is stale, the next write fails with `BAD_VERSION`.
  * By then the copy has caught up, and the caller reads again.
  *
- * @returns `undefined` while the local state is being repaired.
+ * @returns `undefined` while a diverged replica is being repaired.
  */
 function read(session: Session, { path, cron }: Plan): State | undefined {
   const found = tryRead(session, path)
@@ -231,7 +231,7 @@ function tryRead(session: Session, path: string): { data: string; stat: Stat } |
   }
 }
 
-/** @returns The zxid of the write; `undefined` if another process was faster. */
+/** Writes the schedule's state. Returns the zxid of the write; `undefined` if another process wrote first. */
 async function settle(
   session: Session,
   path: string,

@@ -48,5 +48,7 @@ function nearest(permits: number) {
 function checkPermits(session: Session, path: string, expected: string): void {
   const { data } = session.getDataSync(path, { encoding: 'utf8' })
   if (data === expected) return
-  throw badArguments(`the semaphore ${path} has ${describe(data)} permits, not ${expected}`)
+  throw badArguments(
+    `the semaphore ${path} has ${describe(data)} permits, not ${expected}: all processes must use the same number`,
+  )
 }

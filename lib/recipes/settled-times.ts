@@ -10,8 +10,8 @@ import { dateOf } from './time.js'
 export type Range = readonly [from: number, to: number]
 
 /**
- * `with` keeps at most this many ranges on each side of the time that it adds. Several are needed because the wall
- * clocks of the processes differ.
+ * The method `with` keeps at most this many ranges before the added time, and as many after it. Several are needed
+ * because the wall clocks of the processes differ.
  */
 const RANGES_MAX = 8
 

@@ -92,7 +92,7 @@ interface Parts {
   readonly session: Session
   readonly group: GroupMembership
   readonly membership: Membership
-  /** The path below which the owners' znodes are. */
+  /** The parent of the ephemeral znodes that mark the owner of each shard. */
   readonly owners: string
   readonly count: number
   readonly job: ShardJob
@@ -169,7 +169,7 @@ class Share {
     const quota = Math.ceil((count - rank) / members.length)
     const staying = [...this.#own.values()].filter(({ signal }) => !signal.aborted)
     for (const job of staying.slice(Math.max(quota, 0))) {
-      job.abort(new DOMException('the shard goes to another process', 'AbortError'))
+      job.abort(new DOMException('this shard is being reassigned to another process', 'AbortError'))
     }
     let missing = quota - staying.length
     // Each member begins its search at a different shard, so that two members seldom try to take the same one.

@@ -18,7 +18,7 @@ import { endOf } from './life.js'
 import type { Stat } from './observe.js'
 import { LABEL } from './znode-names.js'
 
-/** A process waits this many round trips per addition queued ahead of its own, then applies the queue itself. */
+/** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
 const PATIENCE_ROUNDS = 3
 /** The greatest number of additions in one transaction. */
 const ADDITIONS_MAX = 500
@@ -29,7 +29,7 @@ const ADDITIONS_MAX = 500
 const SUM = '='
 const REFUSED = '!'
 
-/** The number in the local state. */
+/** The counter's value in this process's copy of the tree. */
 export interface Count {
   readonly value: number
   /** The stat of the number's znode; `null` if it does not exist. */
@@ -38,9 +38,9 @@ export interface Count {
 
 export interface SharedNumber {
   readonly session: Session
-  /** The path of the number. */
+  /** The path of the counter's znode. */
   readonly path: string
-  /** The czxid of the number's znode. A later znode at the same path is another number. */
+  /** The czxid of the counter's znode. It distinguishes the counter from a later one at the same path. */
   readonly czxid: number
   readonly read: () => Count
 }
@@ -76,7 +76,9 @@ export async function addThroughQueue(
 }
 
 export function unsafe(value: number, n: number): Error {
-  return badArguments(`the sum of ${value} and ${n} is not a safe integer`)
+  return badArguments(
+    `cannot add ${n} to the counter's value ${value}: the sum is not a safe integer`,
+  )
 }
 
 async function add(tally: SharedNumber, n: number): Promise<number | undefined> {
@@ -100,7 +102,10 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
   } catch (error) {
     const end = endOf(session)
     if (end === undefined || codeOf(error) === 'BAD_ARGUMENTS') throw error
-    throw outcomeUnknown('the session ended, but the queued addition may have been applied', end)
+    throw outcomeUnknown(
+      'the session ended, but the addition to the counter may have been applied',
+      end,
+    )
   } finally {
     leave(session, own).catch(() => undefined)
   }
@@ -110,7 +115,7 @@ function queueOf(czxid: number): string {
   return `/counters/${czxid}`
 }
 
-/** @returns The path of the addition; `undefined` if an ACL forbids it. */
+/** Queues the addition of `n`. Returns the path of its znode; `undefined` if an ACL or a quota forbids the create. */
 async function writeAddition(
   session: Session,
   queue: string,
@@ -127,7 +132,10 @@ async function writeAddition(
 
 /** Returns the data of the addition's znode. */
 function answerTo(session: Session, own: string): string {
-  if (session.existsSync(own) === null) throw outcomeUnknown(`${own} was deleted`)
+  if (session.existsSync(own) === null)
+    throw outcomeUnknown(
+      `the counter addition queued at ${own} was deleted; it may have been applied`,
+    )
   return session.getDataSync(own, { encoding: 'utf8' }).data
 }
 

@@ -58,7 +58,8 @@ function contest(session: Session, path: string): Contest {
   return {
     contend: async (signal, take) => {
       const taken = await tries(signal, (made) => ({ value: take(made) }), true)
-      if (taken === undefined) throw endOf(session) ?? new Error('waiting ended without a result')
+      if (taken === undefined)
+        throw endOf(session) ?? new Error('acquire() must get the lock or throw')
       return taken.value
     },
     contendNow: (signal, take) => tries(signal, take, false),
@@ -100,7 +101,7 @@ function goneOrAborted(session: Session, path: string, signal: AbortSignal): Pro
   return new Promise((resolve, reject) => {
     let isOver = false
     const check = (): void => {
-      // Removing the watch calls the listener too.
+      // Ignore calls after the wait has ended: removing the watch calls this listener once more.
       if (isOver) return
       try {
         if (session.existsSync(path, { watch: check }) === null) finish(resolve)

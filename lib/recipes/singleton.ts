@@ -84,7 +84,7 @@ async function start<T>(
 /** @param what The subject of the error message for an invalid `name`, such as "a schedule's name". */
 export function checkJob(what: string, name: unknown, job: unknown): void {
   if (typeof name !== 'string' || name === '' || name.includes('/')) {
-    throw badArguments(`${what} must be one component of a path, not ${describe(name)}`)
+    throw badArguments(`${what} must be a non-empty string without slashes, not ${describe(name)}`)
   }
   if (typeof job !== 'function')
     throw badArguments(`a job must be a function, not ${describe(job)}`)

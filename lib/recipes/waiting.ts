@@ -13,13 +13,13 @@ import { enter, leave } from './entry.js'
 import type { EntryOptions, Entry } from './entry.js'
 import { endOf, onAliveChange } from './life.js'
 
-/** The rules of a queue. */
+/** The rules by which contenders (for a lock, a permit or leadership) get their turn. */
 export interface Queue extends EntryOptions {
   /** The labels (name parts such as `lock-`) of the znodes in this queue. Default: only `label`. */
   readonly labels?: readonly string[]
   /**
-   * Returns the contenders that block `contenders[index]`; an empty list if that contender may proceed. The contender
-   * checks again only when a returned blocker is deleted, so its turn must not come while all of them exist.
+   * Returns the contenders that `contenders[index]` must watch; an empty list if it may proceed. Only the deletion of a
+   * watched contender wakes it. So the list must be such that it cannot proceed before one of them is deleted.
    */
   blockers(contenders: readonly Contender[], index: number): readonly Contender[]
   /** Throws if this contender must not enter the queue. */
@@ -127,7 +127,7 @@ class Waiting<T> {
       if (!this.#queue.session.alive) return
       this.#finish(() => this.#resolve({ kind: 'taken', value: this.#take(this.#entry) }))
     } catch (error) {
-      // CONNECTION_LOSS: the local state is being repaired. The session's next state event calls this function again.
+      // CONNECTION_LOSS: the replica has diverged. The session's next state event calls this function again.
       if (codeOf(error) !== 'CONNECTION_LOSS') this.#fail(endOf(this.#queue.session) ?? error)
     }
   }
@@ -167,7 +167,7 @@ function contendersIn({ session, path, label, labels = [label] }: Queue): Conten
   return contendersOf(session, path, labels)
 }
 
-/** True if a new contender would have to wait, by the local state. */
+/** True if a new contender would have to wait, according to this process's copy of the tree. */
 function isTaken(queue: Queue): boolean {
   try {
     const contenders = contendersIn(queue)

@@ -1,5 +1,5 @@
 /**
- * The names of the recipes' znodes. Other releases use the same names, and the console recognizes recipes by them
+ * The names of the recipes' znodes. All Vivarium releases share them, and the console recognizes recipes by them
  * (lib/admin/recipe-znodes.ts).
  */
 
