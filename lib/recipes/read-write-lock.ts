@@ -102,7 +102,8 @@ async function downgrade(
     const create = op.create(reader, undefined, { ephemeral: true })
     const results = await session.multi([op.delete(writer.path), create])
     const [, created] = results
-    if (created?.kind !== 'create') throw new Error('the second result of a downgrade's multi must be a create')
+    if (created?.kind !== 'create')
+      throw new Error('the second result of the multi in downgrade() must be a create')
     return adopt({ path: reader, czxid: created.stat.czxid }, writer.token)
   } catch (error) {
     leave(session, writer.path).catch(() => undefined)
