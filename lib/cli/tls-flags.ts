@@ -49,5 +49,6 @@ function tlsOf(flags: TlsFlags): TlsOptions | undefined {
   ] as const
   const given = names.find((name) => flags[name] !== undefined)
   if (given === undefined) return undefined
-  throw usageFailure(`--${given} needs --tls-cert and --tls-key`)
+  const missing = (['tls-cert', 'tls-key'] as const).filter((name) => flags[name] === undefined)
+  throw usageFailure(`--${given} needs --${missing.join(' and --')}`)
 }

@@ -56,7 +56,7 @@ test('incomplete options for TLS are wrong usage', async (t) => {
   const dir = temporaryDirectory(t)
   const half = await vivarium(['serve', '--dir', dir, '--tls-cert', cert])
   t.is(half.code, 2)
-  t.regex(half.stderr, /--tls-cert needs --tls-cert and --tls-key/)
+  t.regex(half.stderr, /--tls-cert needs --tls-key/)
   const missing = await vivarium(['ls', '/', '--tls-ca', '/nowhere.pem'])
   t.is(missing.code, 2)
   t.regex(missing.stderr, /--tls-ca cannot be read: ENOENT/)
