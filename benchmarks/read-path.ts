@@ -11,9 +11,12 @@ import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { setImmediate as turn } from 'node:timers/promises'
 import { types } from 'node:util'
-import { join, op } from '../lib/index.js'
+import type * as Library from '../lib/index.js'
 import type { Session } from '../lib/index.js'
+import { PUBLISHED } from './host-process.js'
 import { machineLine, median, printTable } from './report.js'
+
+const { join, op }: typeof Library = await import(PUBLISHED)
 
 const SIZES = [1_000, 10_000, 100_000, 1_000_000]
 const CHILDREN_PER_PARENT = 10

@@ -39,11 +39,13 @@ export function decodeData(
   content: Content,
   encoding: Encoding | undefined,
 ): Decoded[Encoding] {
-  if (encoding === undefined || encoding === 'buffer') return Buffer.from(content.data ?? EMPTY)
-  const decoded = (content.decoded ??= { text: undefined, json: undefined })
-  if (encoding === 'utf8') return (decoded.text ??= decodeText(path, content.data))
-  if (decoded.json === undefined) decoded.json = decodeJson(path, content.data)
-  return decoded.json
+  if (encoding === 'json') {
+    if (content.json === undefined) content.json = decodeJson(path, content.data)
+    return content.json
+  }
+  if (encoding !== 'utf8') return Buffer.from(content.data ?? EMPTY)
+  if (content.text === undefined) content.text = decodeText(path, content.data)
+  return content.text
 }
 
 function decodeText(path: string, data: Uint8Array | undefined): string {

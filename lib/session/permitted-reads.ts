@@ -17,7 +17,7 @@ import type { Znode } from '../tree/znode.js'
 
 type Auth = readonly Identity[]
 /** The data of a znode, and the cache of that data decoded as text and JSON. */
-export type Content = Pick<Znode, 'data' | 'decoded'>
+export type Content = Pick<Znode, 'data' | 'text' | 'json'>
 
 const NO_CHILDREN: ReadonlySet<string> = new Set()
 
@@ -54,7 +54,7 @@ export function dataOf(
   const znode = readable(tree, path, auth, shown)
   const usage = quotaStatsData(tree, path)
   if (usage === undefined) return { content: znode, stat: znode.stat }
-  const content = { data: usage, decoded: undefined }
+  const content = { data: usage, text: undefined, json: undefined }
   return { content, stat: shownStat(tree, path, znode, usage) }
 }
 

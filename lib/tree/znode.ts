@@ -14,20 +14,15 @@ import { DivergenceError } from './divergence-error.js'
 import type { ZnodeRecord } from './record.js'
 import type { CreateTxn, Digest } from './txn.js'
 
-/** Cached decoded forms of a znode's data; `undefined` until requested. */
-export interface DecodedData {
-  text: string | undefined
-  json: unknown
-}
-
 export class Znode {
   // The fields that reads use come first. So they are close together in memory, which makes reads among a million
   // znodes faster.
   /** The access control list. The default is the object {@link OPEN_ACL} itself. */
   acl: readonly Acl[]
   #stat: Stat | undefined = undefined
-  /** Caches the decoded forms of `data`. `setData` discards this object. */
-  decoded: DecodedData | undefined = undefined
+  /** `data` as a JSON value and as text. Each is `undefined` until a read has decoded it. */
+  json: unknown = undefined
+  text: string | undefined = undefined
   data: Uint8Array | undefined
   readonly czxid: Zxid
   readonly ctime: number
@@ -80,7 +75,9 @@ export class Znode {
 
   /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
   get stat(): Stat {
-    return (this.#stat ??= Object.freeze(this.toStat()))
+    // `??=` would look into the stat object, which costs a cache miss in a large tree.
+    if (this.#stat === undefined) this.#stat = Object.freeze(this.toStat())
+    return this.#stat
   }
 
   /** Builds a new `Stat`. Unlike `stat`, the result is neither frozen nor cached. */
@@ -143,7 +140,8 @@ export class Znode {
 
   setData(data: Uint8Array | undefined, version: number, zxid: Zxid, time: number): void {
     this.data = data
-    this.decoded = undefined
+    this.json = undefined
+    this.text = undefined
     this.version = version
     this.mzxid = zxid
     this.mtime = time
