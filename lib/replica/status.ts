@@ -109,7 +109,7 @@ export class Reports {
 /** Ticks between two reports while txns are logged. */
 const BUSY_TICKS = 5
 /** Ticks between two reports while nothing changes. */
-const QUIET_TICKS = 20
+const QUIET_TICKS = 40
 
 interface OwnIdentity {
   readonly clusterId: string

@@ -182,7 +182,7 @@ test('a replica whose state differs tells its Views so, and that it has no leade
   t.is(statusOf(follower).counters['reloads'], 1)
 })
 
-test('a status comes at least every half second while txns are logged, otherwise every two seconds', (t) => {
+test('a status comes at least every half second while txns are logged, otherwise every four seconds', (t) => {
   const { cluster, leader, follower } = three()
   const session = cluster.openSession(follower.id, 1, 3_600_000)
   const statusesOf = (node: Node): ReplicaStatus[] => {
@@ -193,7 +193,7 @@ test('a status comes at least every half second while txns are logged, otherwise
   cluster.run(10_000)
   for (const node of [leader, follower]) {
     const { length } = statusesOf(node)
-    t.true(length >= 4 && length <= 6, `${length}`)
+    t.true(length >= 2 && length <= 3, `${length}`)
   }
   // The writes come between two of the regular reports.
   for (let cxid = 1; cxid <= 5; cxid += 1) {
