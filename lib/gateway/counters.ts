@@ -29,17 +29,6 @@ export class Counters {
     this.#most = Math.max(this.#most, latencyMs)
   }
 
-  copy(): Counters {
-    const copy = new Counters()
-    copy.received = this.received
-    copy.sent = this.sent
-    copy.#count = this.#count
-    copy.#total = this.#total
-    copy.#least = this.#least
-    copy.#most = this.#most
-    return copy
-  }
-
   reset(): void {
     this.received = 0
     this.sent = 0

@@ -36,7 +36,7 @@ export function snapshotOf(connection: ConnectionReport): ConnectionReport {
   const { establishedAt, counters, last } = connection
   const paths = [...connection.watchedPaths()]
   const client = { remoteAddress, remotePort, sessionId, timeoutMs, establishedAt }
-  const load = { outstanding, isPaused, counters: counters.copy(), last: { ...last } }
+  const load = { outstanding, isPaused, counters, last: { ...last } }
   return { ...client, ...load, watchedPaths: () => paths }
 }
 

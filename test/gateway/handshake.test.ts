@@ -180,9 +180,10 @@ test('a too long connect request is refused as soon as its length has arrived', 
   t.is(gateway.refusals()['FRAME_TOO_LARGE'], 1)
 })
 
-test('the report of a connection does not share its counters with the connection', async (t) => {
+test('the counters in the report of a connection are live, as in the last release', async (t) => {
   const gateway = await gatewayOver(t, new FakeSessions())
   await client(t, gateway.port)
-  gateway.connections()[0]?.counters.reset()
   t.is(gateway.connections()[0]?.counters.received, 1)
+  gateway.connections()[0]?.counters.reset()
+  t.is(gateway.connections()[0]?.counters.received, 0)
 })

@@ -200,7 +200,7 @@ test('closing a session deletes exactly its own ephemerals, in one txn', (t) => 
   t.deepEqual(scene.model.closeSession(scene.zxid + 1, other).closed, ['/p/theirs'])
 })
 
-test('a deleted ephemeral no longer belongs to its session, whoever deleted it', (t) => {
+test('a deleted ephemeral no longer belongs to its session, also if another session deleted it', (t) => {
   const scene = new Scene()
   const other = scene.open()
   scene.ask(ephemeral('/e'))
