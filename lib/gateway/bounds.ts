@@ -9,11 +9,11 @@ const KIB = 1024
 const MIB = 1024 * KIB
 
 /**
- * The greatest limit that can be set for one frame in bytes. A frame contains the data and paths of one request. Nearly
- * all of it may be the data of one znode.
+ * The upper bound of the option `frameBytesMax`. A frame holds the data and paths of one request, and the data of one
+ * znode may fill nearly the whole frame.
  */
 export const FRAME_BYTES_LIMIT: number = REQUEST_BYTES_MAX
-/** The limit for the first frame of a connection in bytes. A connect request has 45 bytes and a password. */
+/** The limit for the first frame of a connection in bytes. A connect request with a 16-byte password has 45 bytes. */
 export const CONNECT_BYTES_MAX: number = KIB
 /**
  * The limit for the answer to one multiRead, in bytes of data and names. To read more, a client must send several

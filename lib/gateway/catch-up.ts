@@ -1,6 +1,6 @@
 /**
  * Sets the watches of a client that has reconnected with its session. Changes that happened meanwhile are reported at
- * once. The other znodes are watched again.
+ * once. Watches on unchanged znodes are set again.
  *
  * One-shot watches work exactly as in ZooKeeper (DataTree.setWatches). For persistent and recursive watches, ZooKeeper
  * loses the changes that happened meanwhile. Here the client gets the changes that can be inferred from the znodes'

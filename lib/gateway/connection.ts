@@ -92,7 +92,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     socket.on('drain', () => this.#turnLater())
     socket.on('error', (error) => {
       log('%s: %s', this.name, error.message)
-      // Without this call, a TLS socket would stay open after a wrong record, and keep all further input in memory.
+      // Without this call, a TLS socket would stay open after an invalid TLS record, and buffer all further input.
       socket.destroy()
     })
     socket.once('close', () => this.#onClosed())
@@ -162,7 +162,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.#processor.lose()
     const why = ENDS[reason]
     if (why === undefined) this.end()
-    else this.refuse(why, `the session is ${reason}`)
+    else this.refuse(why, `the connection lost its session (${reason})`)
   }
 
   write(append: (writer: JuteWriter) => void): void {
@@ -233,7 +233,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   sweep(now: number): void {
     const lasted = now - this.#since
     if (this.#phase === 'greeting' && lasted > GREETING_MS_MAX) {
-      this.refuse('GREETING_TIMEOUT', 'no complete request came')
+      this.refuse('GREETING_TIMEOUT', 'the client sent no complete connect request in time')
     } else if (this.#phase === 'ending' && lasted > LINGER_MS_MAX) {
       this.#socket.destroy()
     } else if (this.#writes > 0 && now - this.#progressAt > STALLED_MS_MAX) {
@@ -333,8 +333,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
 
   #open(asked: ConnectRequest, session: RemoteSession): void {
     if (this.#phase !== 'opening') {
-      // The connection has ended while its session was being opened. A new session is closed, because its client does
-      // not know it. An existing one stays for its client.
+      // The connection ended while its session was being opened. A new session is closed, because the client never got
+      // its id. An existing session stays open, so that the client can reconnect to it.
       if (asked.sessionId === 0 && !session.isReadOnly)
         session.request({ kind: 'closeSession' }, () => undefined)
       else session.detach()

@@ -47,25 +47,28 @@ export class DigestMd5Login {
 
   #check(token: Uint8Array): LoginStep {
     const answer = token.length > TOKEN_BYTES_MAX ? undefined : parseDirectives(token)
-    if (answer === undefined) return refused('the response is not a list of directives')
+    if (answer === undefined)
+      return refused('the login response is too long or is not a list of name=value pairs')
     const user = answer.get('username') ?? ''
     const expected = { realm: REALM, nonce: this.#nonce, nc: '00000001', 'digest-uri': SERVICE }
     for (const [name, value] of Object.entries(expected)) {
-      if (answer.get(name) !== value) return refused(`the response has a wrong ${name}`)
+      if (answer.get(name) !== value)
+        return refused(`the login response has a wrong or missing '${name}'`)
     }
-    if (!answer.has('cnonce')) return refused('the response has no cnonce')
+    if (!answer.has('cnonce')) return refused("the login response has no 'cnonce' (client nonce)")
     if ((answer.get('qop') ?? 'auth') !== 'auth')
-      return refused('the client asks for more than authentication')
+      return refused('the client must use qop=auth: signing and encryption are not supported')
     if ((answer.get('authzid') ?? user) !== user)
       return refused('the client asks to act as another user')
     const password = this.#users.get(user)
-    if (password === undefined) return refused(`there is no user ${JSON.stringify(user)}`)
+    if (password === undefined)
+      return refused(`there is no user ${JSON.stringify(user)} in saslUsers`)
     for (const encoding of ENCODINGS) {
       const secret = secretOf(answer, user, password, encoding)
       if (!isSame(answer.get('response') ?? '', proofOf(answer, secret, 'AUTHENTICATE'))) continue
       return { kind: 'proved', user, token: Buffer.from(`rspauth=${proofOf(answer, secret, '')}`) }
     }
-    return refused(`wrong password of ${JSON.stringify(user)}`)
+    return refused(`wrong password for user ${JSON.stringify(user)}`)
   }
 }
 

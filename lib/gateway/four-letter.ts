@@ -121,7 +121,7 @@ function environmentText(version: string): string {
   return `${lines.join('\n')}\n`
 }
 
-/** userInfo() throws if the system has no entry for the user. */
+/** The name of the OS user, or `<NA>` if the system has no entry for the user. */
 function userName(): string {
   try {
     return userInfo().username
@@ -130,7 +130,7 @@ function userName(): string {
   }
 }
 
-/** process.cwd() throws if the working directory has been removed. */
+/** The working directory, or `<NA>` if it has been removed. */
 function workingDirectory(): string {
   try {
     return process.cwd()

@@ -1,4 +1,4 @@
-/** The listener for clients and their connections. */
+/** The gateway's server: it accepts ZooKeeper clients and keeps track of their connections. */
 import createDebug from 'debug'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
@@ -179,7 +179,7 @@ export class Gateway {
     for (const connection of this.#connections) {
       if (connection.isReadOnly && !isReadOnly) connection.end()
       else if (this.#isLost && connection.isGreeted && !connection.isReadOnly)
-        connection.refuse('NOT_SERVING', 'no leader for a tick')
+        connection.refuse('NOT_SERVING', 'this replica has had no leader for longer than tickTime')
       connection.sweep(now)
     }
   }

@@ -51,16 +51,21 @@ export async function admit(
   if (!sessions.isServing) return admitReader(asked, timeoutMs, gateway, client)
   if (sessionId === 0) return sessions.open(timeoutMs, client)
   if (!isOurs(sessionId)) throw expired(`session ${sessionId} does not belong to this ensemble`)
-  if (asked.password === undefined) throw expired('the client sent no password')
+  if (asked.password === undefined) throw expired('the client sent a session id without a password')
   // The password is copied. Otherwise it would keep the whole received chunk in memory.
   const password = Uint8Array.from(asked.password)
   // A session id is the zxid of the txn that created the session, so this replica must have reached that zxid too.
   const newest = Math.max(sessionId, Number(asked.lastZxidSeen))
   if (newest > sessions.lastZxid) {
     await sessions.catchUp()
-    if (!client.isGreeted) throw new ConnectRefused('SESSION_UNAVAILABLE', 'the client has left')
-    // This ensemble has never had that zxid, so the client was connected to another ensemble.
-    if (newest > sessions.lastZxid) throw expired(`no txn of this ensemble has zxid ${newest}`)
+    if (!client.isGreeted)
+      throw new ConnectRefused(
+        'SESSION_UNAVAILABLE',
+        'the client disconnected during the handshake',
+      )
+    // The client is still ahead after this replica has caught up, so its session comes from another ensemble.
+    if (newest > sessions.lastZxid)
+      throw expired(`the client has seen zxid ${newest}, which this ensemble has not reached`)
   }
   return sessions.attach(sessionId, password, client)
 }
@@ -72,7 +77,8 @@ function admitReader(
   { sessions, isReadOnly }: GatewayReport,
   client: ConnectingClient,
 ): RemoteSession {
-  if (!isReadOnly || asked.readOnly !== true) throw new ConnectRefused('NOT_SERVING', 'no leader')
+  if (!isReadOnly || asked.readOnly !== true)
+    throw new ConnectRefused('NOT_SERVING', 'this replica has no leader or is being repaired')
   const { sessionId, lastZxidSeen, password = NO_PASSWORD } = asked
   if (lastZxidSeen > sessions.lastZxid) {
     const detail = `the client has seen zxid ${lastZxidSeen}, and this replica only ${sessions.lastZxid}`

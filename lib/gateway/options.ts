@@ -148,7 +148,7 @@ function checkWords(names: readonly string[]): ReadonlySet<Word> {
     if (name === '*') for (const word of WORDS) words.add(word)
     else if (typeof name === 'string' && isWord(name)) words.add(name)
     else if (typeof name === 'string' && isKnownWord(name)) continue
-    else throw bad(`whitelist: ${JSON.stringify(name)} is not a four-letter word`)
+    else throw bad(`whitelist: ${JSON.stringify(name)} is not one of ZooKeeper's four-letter words`)
   }
   return words
 }
@@ -174,7 +174,7 @@ function checkSchemes(schemes: readonly string[], hasUsers: boolean): ReadonlySe
   if (!Array.isArray(schemes)) throw bad('requiredAuth must be a list of schemes')
   for (const scheme of schemes as readonly unknown[]) {
     if (scheme === 'sasl' && !hasUsers)
-      throw bad('requiredAuth names sasl, but there are no saslUsers')
+      throw bad("requiredAuth contains 'sasl', so saslUsers must have at least one user")
     if (scheme !== 'ip' && scheme !== 'digest' && scheme !== 'sasl')
       throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ip, digest, sasl`)
   }

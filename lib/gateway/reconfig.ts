@@ -20,7 +20,7 @@ import type { Answer } from './reads.js'
 const ATTEMPTS_MAX = 40
 const PAUSE_MS = 50
 
-/** A version that the list of voters never has, because no txn has this zxid. */
+/** Replaces an invalid config version from the client. It never matches: versions are zxids, and no txn has zxid 1. */
 const NO_VERSION = 1
 
 export interface Changing {
@@ -29,7 +29,7 @@ export interface Changing {
   readonly voterIds: readonly number[]
   /** False once the client's connection no longer has the session. Then the remaining changes are not made. */
   isWaiting(): boolean
-  /** Called once, while a txn is being applied. */
+  /** Answers the client's `reconfig` request. Called once, while the replica applies a txn. */
   answer(outcome: Outcome, answer: Answer): void
 }
 
@@ -59,8 +59,8 @@ function change(
     if (isPassing && next.add !== undefined && attempt < ATTEMPTS_MAX) {
       setTimeout(() => change([next, ...rest], changing, attempt + 1), PAUSE_MS).unref()
     } else if (code === 'RECONFIG_DISABLED' && next.remove !== undefined && next.remove < highest) {
-      // A shared directory can remove only its highest voter. Other ensembles keep the client's order, because a dead
-      // voter may have to leave first.
+      // Replicas that share a directory can remove only the voter with the highest id, so retry with the highest id
+      // first. The client's order was tried first, because other ensembles may need to remove a dead voter first.
       const later = [
         { ...NOTHING, remove: next.remove },
         ...rest.filter(({ remove }) => remove !== highest),
@@ -79,7 +79,7 @@ function answerOf(session: RemoteSession, outcome: Outcome): Answer {
 
 const NOTHING = { kind: 'reconfigure', version: -1 } as const
 
-/** Returns the changes one by one, new voters first. The list is empty if the request is invalid. */
+/** Splits the request into changes of one voter each, additions first. Returns an empty list for an invalid request. */
 function changesOf(
   { joiningServers, leavingServers, newMembers }: ReconfigRequest,
   known: readonly ListedVoter[],

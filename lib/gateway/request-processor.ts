@@ -107,7 +107,7 @@ export class RequestProcessor {
     return this.#isClosing
   }
 
-  /** True while the voters are being changed for this client. Its next request must wait. */
+  /** True while a `reconfig` request of this client is in progress. The client's next request must wait. */
   get isChanging(): boolean {
     return this.#isChanging
   }
@@ -131,7 +131,7 @@ export class RequestProcessor {
     session?.detach()
   }
 
-  /** Called when the session has ended, or another connection has attached it. */
+  /** Called when the session has ended or has moved to another connection. */
   lose(): void {
     this.#forget()
   }
@@ -304,7 +304,7 @@ export class RequestProcessor {
     }
     this.#isClosing = true
     this.#answer(pending, NO_ZXID, refusal(ERRNO.AUTH_FAILED))
-    this.#link.refuse('AUTH_FAILED', `scheme ${JSON.stringify(scheme)}`)
+    this.#link.refuse('AUTH_FAILED', `authentication failed for scheme ${JSON.stringify(scheme)}`)
   }
 
   /** Processes one step of a SASL login. Like `auth` it takes effect for all later requests. */
@@ -379,7 +379,7 @@ export class RequestProcessor {
 
 /** The zxid in an answer that does not depend on the znodes, such as the answer to `auth`. */
 const NO_ZXID: Zxid = 0
-/** The zxid in the answer to an unknown request (zookeeper: Request.zxid). */
+/** The zxid in the answer to a request with an unknown opcode (see `Request.zxid` in ZooKeeper). */
 const UNPREPARED: Zxid = -1
 
 function answered(answer: () => Answer): Answer {

@@ -21,7 +21,7 @@ export const WORDS = [
 
 export type Word = (typeof WORDS)[number]
 
-/** Further words of ZooKeeper. The gateway does not answer them, and the whitelist cannot contain them. */
+/** Four-letter words of ZooKeeper that the gateway always refuses, even if the whitelist names them. */
 const REFUSED: ReadonlySet<string> = new Set(['gtmk', 'stmk'])
 
 export function isWord(text: string): text is Word {

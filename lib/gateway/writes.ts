@@ -113,8 +113,8 @@ function operationOf(request: WriteOperation): Operation {
 }
 
 /**
- * Returns the operation for a create. The opcode and the flags must fit together. In ZooKeeper the opcode decides the
- * checks, and the flags decide the effect.
+ * Converts a create request to an operation for the leader. Returns `REFUSED` if the flags do not fit the opcode.
+ * (ZooKeeper validates a create by its opcode, but takes the kind of znode from the flags.)
  */
 function createOf(request: CreateRequest | CreateTtlRequest): CreateOperation {
   const { path, data, flags } = request

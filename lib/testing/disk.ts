@@ -27,7 +27,7 @@ export class Disk {
   incarnation = 0
   base: Zxid = 0
   entries: Entry<Txn>[] = []
-  /** The log is known to be decided up to here. */
+  /** All txns up to this zxid are known to be committed. */
   decided: Zxid = 0
   snapshot: Snapshot | undefined
   /** Damage that `recover` will find when it next opens the database. */
@@ -37,7 +37,7 @@ export class Disk {
   readonly #random: Random
   #open = new Map<number, (readonly ZnodeRecord[])[]>()
   #nextSnapshot = 1
-  /** The reason why the former database was replaced. Kept until the new database may vote. */
+  /** Describes the damage for which the previous database was discarded. Cleared once the new database may vote. */
   #damage: string | undefined
 
   /** A new disk, whose database gets its own id. */
@@ -77,7 +77,7 @@ export class Disk {
     return this.reload(this.#random.uint32())
   }
 
-  /** Reads the disk again, without a new incarnation. */
+  /** Returns the stored state. Unlike `recover`, it does not count as a restart: `incarnation` stays the same. */
   reload(incarnationKey: number): Recovered {
     const { meta, incarnation, base, decided, snapshot } = this
     return {
@@ -96,12 +96,21 @@ export class Disk {
   write(writes: readonly Write[]): void {
     for (const write of writes) this.#execute(write)
     if (this.snapshot === undefined) {
-      assert(this.base === 0, 'a log without a snapshot begins with the first txn')
+      assert(this.base === 0, 'a log without a snapshot must begin with the first txn')
       return
     }
-    assert(this.snapshot.tail.start >= this.base, 'the log reaches back to the snapshot')
-    assert(this.snapshot.tail.end <= this.lastZxid, 'the log reaches the end of the snapshot')
-    assert(this.meta.currentEpoch >= epochOf(this.lastZxid), 'a logged epoch is durable')
+    assert(
+      this.snapshot.tail.start >= this.base,
+      'the log must reach back to the zxid at which the snapshot began',
+    )
+    assert(
+      this.snapshot.tail.end <= this.lastZxid,
+      'the log must reach the zxid at which the snapshot ended',
+    )
+    assert(
+      this.meta.currentEpoch >= epochOf(this.lastZxid),
+      'currentEpoch must be at least the epoch of the last logged txn',
+    )
   }
 
   #execute(write: Write): void {
@@ -112,7 +121,7 @@ export class Disk {
         this.decided = write.decided ?? this.decided
         return this.#append(write.entries)
       case 'truncate':
-        assert(write.after >= this.base, 'a truncation stays inside the log')
+        assert(write.after >= this.base, 'a log must not be truncated to before its start')
         this.entries = this.entries.filter(({ zxid }) => zxid <= write.after)
         return
       case 'resetLog':
@@ -142,8 +151,8 @@ export class Disk {
   }
 
   #setMeta(meta: Meta): void {
-    assert(meta.acceptedEpoch >= this.meta.acceptedEpoch, 'an accepted epoch never goes back')
-    assert(meta.currentEpoch >= this.meta.currentEpoch, 'an adopted epoch never goes back')
+    assert(meta.acceptedEpoch >= this.meta.acceptedEpoch, 'acceptedEpoch must not decrease')
+    assert(meta.currentEpoch >= this.meta.currentEpoch, 'currentEpoch must not decrease')
     this.meta = meta
     if (meta.voter) this.#damage = undefined
   }
@@ -166,7 +175,7 @@ export class Disk {
       const last = this.lastZxid
       const isNext = entry.zxid === last + 1
       const isFirst = epochOf(entry.zxid) > epochOf(last) && counterOf(entry.zxid) === 1
-      assert(isNext || isFirst, 'a log has no gap')
+      assert(isNext || isFirst, 'an appended txn must directly follow the last txn of the log')
       this.entries.push(entry)
     }
   }

@@ -17,8 +17,8 @@ export interface EnsembleOptions {
   /** A safe integer. The same seed and the same calls give the same run. Default: random. */
   readonly seed?: number | undefined
   /**
-   * `'virtual'` (default): time passes only while some code waits, as fast as the machine allows. `'real'`: the
-   * machine's clock.
+   * `'virtual'` (default): simulated time, which runs as fast as possible while the test waits for the ensemble.
+   * `'real'`: time follows the real clock.
    */
   readonly time?: 'virtual' | 'real' | undefined
   /** Timeout of the sessions that `join` opens, ms. Default: 10,000. */
@@ -89,24 +89,26 @@ export function checkEnsembleOptions(options: unknown): CheckedEnsemble {
     trace,
   } = given
   if (!isInteger(size) || size < 1 || size > SIZE_MAX) {
-    throw badArguments(`option 'size' is an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`)
+    throw badArguments(
+      `option 'size' must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`,
+    )
   }
   if (!isInteger(observers) || observers < 0 || observers > SIZE_MAX) {
     throw badArguments(
-      `option 'observers' is an integer from 0 to ${SIZE_MAX}, not ${describe(observers)}`,
+      `option 'observers' must be an integer from 0 to ${SIZE_MAX}, not ${describe(observers)}`,
     )
   }
   if (!isInteger(seed)) {
-    throw badArguments(`option 'seed' is a safe integer, not ${describe(seed)}`)
+    throw badArguments(`option 'seed' must be a safe integer, not ${describe(seed)}`)
   }
   if (time !== 'virtual' && time !== 'real') {
-    throw badArguments(`option 'time' is 'virtual' or 'real', not ${describe(time)}`)
+    throw badArguments(`option 'time' must be 'virtual' or 'real', not ${describe(time)}`)
   }
   if (typeof sameMachine !== 'boolean') {
-    throw badArguments(`option 'sameMachine' is a boolean, not ${describe(sameMachine)}`)
+    throw badArguments(`option 'sameMachine' must be a boolean, not ${describe(sameMachine)}`)
   }
   if (!isTrace(trace)) {
-    throw badArguments(`option 'trace' is a function, not ${describe(trace)}`)
+    throw badArguments(`option 'trace' must be a function, not ${describe(trace)}`)
   }
   const sessionTimeoutMs = checkTimeout(given.sessionTimeout) ?? SESSION_TIMEOUT_MS_DEFAULT
   const networkLatencyMs = checkLatency('networkLatency', given.networkLatency)
@@ -146,7 +148,7 @@ export function checkUntilOptions(options: unknown): number {
 /** Checks an argument that is a duration. */
 export function checkMs(name: string, value: unknown): asserts value is number {
   if (typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER) return
-  throw badArguments(`${name} takes a number of ms, not ${describe(value)}`)
+  throw badArguments(`${name}() needs a non-negative number of ms, not ${describe(value)}`)
 }
 
 function checkTimeout(value: unknown): number | undefined {

@@ -31,7 +31,7 @@ const realNow: () => number = performance.now.bind(performance)
 
 /** `ensemble()` rejects if no leader is elected within this time. */
 const LEADER_MS_MAX = 60_000
-/** When no code waits, virtual time runs on for twice the longest session timeout (at most IDLE_MS_MAX) plus this. */
+/** Virtual time keeps running after a request or fault, for IDLE_MS + min(2 × longest session timeout, IDLE_MS_MAX). */
 const IDLE_MS = 5000
 const IDLE_MS_MAX = 120_000
 /**
@@ -129,7 +129,7 @@ export class Ensemble {
       const { timeout = this.#options.sessionTimeoutMs, signal } = checkReplicaJoinOptions(options)
       if (replica.isJoined) {
         throw new Error(
-          `replica ${id} was already joined. Use its replica.openSession() for further sessions`,
+          `join(${id}) was already called; open further sessions with session.replica.openSession()`,
         )
       }
       signal?.throwIfAborted()
@@ -138,9 +138,8 @@ export class Ensemble {
   }
 
   /**
-   * Ends the replica's process, like `kill -9`. Its sessions are `failed` at once. The ensemble ends them after
-   * their timeout or, on the same machine, when it notices the death. Writes in progress may be on the disk or
-   * not.
+   * Ends the replica's process, like `kill -9`. Its sessions are `failed` at once. The ensemble ends them after their
+   * timeout or, with `sameMachine`, as soon as it notices that the process died. Unfinished disk writes may be lost.
    */
   async kill(id: number): Promise<void> {
     this.#kill(this.#replica(id), `the process of replica ${id} was killed`)
@@ -149,7 +148,8 @@ export class Ensemble {
   /** Starts a new process on the disk of a replica that was killed or closed. It has no sessions: `join` it again. */
   async restart(id: number): Promise<void> {
     this.#check(id)
-    if (this.#replicas.has(id)) throw new Error(`replica ${id} is running`)
+    if (this.#replicas.has(id))
+      throw new Error(`replica ${id} is running; call kill(${id}) before restart(${id})`)
     this.#start(id)
     this.#flow.wake()
   }
@@ -213,9 +213,7 @@ export class Ensemble {
     })
   }
 
-  /**
-   * Lets exactly this much time pass. Then everything that was due by then has happened, and nothing that is due later.
-   */
+  /** Advances time by exactly `ms`. Resolves after all events due by then have run, and before any later event. */
   advance(ms: number): Promise<void> {
     return this.#waiting(() => {
       checkMs('advance', ms)
@@ -233,7 +231,7 @@ export class Ensemble {
       const replica = this.#replica(id)
       checkMs('blockMainThread', ms)
       replica.block()
-      // A separate event ends the block, so that code that awaits this promise runs first.
+      // `unblock` resumes the thread in a later event, so the code that awaits this promise runs before the thread.
       return this.#flow.pass(ms).finally(() => replica.unblock())
     })
   }
@@ -244,7 +242,7 @@ export class Ensemble {
   until(condition: () => boolean, options?: UntilOptions): Promise<void> {
     return this.#waiting(() => {
       if (typeof condition !== 'function') {
-        throw badArguments(`until needs a function, not ${describe(condition)}`)
+        throw badArguments(`until() needs a function, not ${describe(condition)}`)
       }
       const ms = checkUntilOptions(options)
       return this.#flow.until(condition, ms, () =>
@@ -282,7 +280,7 @@ export class Ensemble {
   #start(id: number): void {
     const process = this.#world.start(this.#world.machine(id))
     const [viewHost] = process.views
-    if (viewHost === undefined) throw new Error('the process has no View')
+    if (viewHost === undefined) throw new Error('a newly started process must have a View')
     const replica = new InMemoryReplica(process, viewHost, {
       wake: () => this.#flow.wake(),
       opening: (timeoutMs) => {
@@ -340,7 +338,7 @@ export class Ensemble {
     const isMine =
       replica instanceof InMemoryReplica && this.#machines.includes(replica.process.machine)
     if (isMine) return replica
-    throw badArguments(`expire needs a session of this ensemble, not ${describe(session)}`)
+    throw badArguments(`expire() needs a session of this ensemble, not ${describe(session)}`)
   }
 
   get #machines(): World['machines'] {
@@ -360,11 +358,12 @@ export class Ensemble {
     const groupOf = new Map<number, number>()
     for (const [index, group] of groups.entries()) {
       if (!Array.isArray(group)) {
-        throw badArguments(`partition needs arrays of ids, not ${describe(group)}`)
+        throw badArguments(`partition() needs arrays of replica ids, not ${describe(group)}`)
       }
       for (const id of group) {
         this.#check(id)
-        if (groupOf.has(id)) throw badArguments(`replica ${id} is in two groups`)
+        if (groupOf.has(id))
+          throw badArguments(`replica ${id} must appear only once in the groups of partition()`)
         groupOf.set(id, index)
       }
     }
@@ -416,7 +415,7 @@ function isOver({ state }: Session): boolean {
   return state !== 'connected' && state !== 'suspended'
 }
 
-/** The world has the limits and intervals of production. Messages are encoded to bytes, and clocks have no drift. */
+/** Creates the simulation with production limits and intervals. Messages are encoded to bytes; clocks do not drift. */
 function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
   const { seed, size, observers, time, sameMachine, networkLatencyMs, diskLatencyMs } = options
   const world = new World(

@@ -14,9 +14,9 @@ export const clearTimeout: typeof timers.clearTimeout = timers.clearTimeout
 export const EVENTS_PER_TURN = 1000
 
 export interface Flow {
-  /** Keeps time running for a while, even if no code waits. Must be called after each request of a session. */
+  /** Keeps time running for `idleMs`, even if no caller waits. Must be called after each request of a session. */
   wake(): void
-  /** Resolves when exactly this time has passed, after all events due by then and before any later one. */
+  /** Resolves after exactly `ms`: when all events due by then have run, and before any later event. */
   pass(ms: number): Promise<void>
   /**
    * Resolves as soon as the condition holds. It is checked after each event.
@@ -32,13 +32,13 @@ export interface FlowOptions {
   readonly scheduler: Scheduler
   /** The number of pending requests of sessions. */
   readonly pending: () => number
-  /** How long virtual time continues after the last wait has ended, ms. */
+  /** How long virtual time keeps running after a `wake` call or a session's request, even if no caller waits, ms. */
   readonly idleMs: () => number
   /** Called if an event throws, which shows a defect. */
   readonly onFailure: (error: unknown) => void
 }
 
-/** A piece of code that waits for a time or a condition. */
+/** A pending call of `Flow.pass` or `Flow.until`. */
 interface Wait {
   readonly at: number
   readonly condition: (() => boolean) | undefined
@@ -60,7 +60,7 @@ export class Waits {
     return this.#waits.size
   }
 
-  /** The time at which the first wait ends; Infinity if there is none. */
+  /** The earliest deadline of the pending `pass` and `until` calls; Infinity if no call is pending. */
   get nextAt(): number {
     let next = Infinity
     for (const { at } of this.#waits) next = Math.min(next, at)
@@ -73,12 +73,12 @@ export class Waits {
       const at = this.#scheduler.now + ms
       this.#waits.add({ at, condition, resolve, reject, late })
     })
-    // The promise counts as handled, so that closing a world never causes an unhandled rejection.
+    // Marks the promise as handled, so that closing the ensemble never causes an unhandled rejection.
     promise.catch(() => undefined)
     return promise
   }
 
-  /** Ends the waits whose condition holds. */
+  /** Resolves each pending `until` call whose condition is now true. */
   askConditions(): void {
     for (const wait of this.#waits) {
       if (wait.condition === undefined) continue
@@ -90,7 +90,7 @@ export class Waits {
     }
   }
 
-  /** Ends the waits whose time has come. A wait for a condition has then timed out, and rejects. */
+  /** Settles the calls whose deadline has come: a `pass` call resolves, and an `until` call rejects as timed out. */
   endDue(): void {
     const { now } = this.#scheduler
     for (const wait of this.#waits) {

@@ -17,7 +17,7 @@ import type { ViewHost, ViewOwner } from './view-host.js'
 
 /** The ensemble's interface for its replicas. */
 export interface ReplicaHost {
-  /** Called after each request, so that time passes. */
+  /** Called after each request of a session. Keeps simulated time running, so that the request gets answered. */
   wake(): void
   /** Called when a session with that timeout was requested. */
   opening(timeoutMs: number): void
@@ -145,7 +145,7 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
     this.view.fail(error)
   }
 
-  /** Called when the world was closed. */
+  /** Called when the ensemble was closed. */
   ended(): void {
     this.view.close()
   }

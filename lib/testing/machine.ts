@@ -10,7 +10,7 @@ import type { Process } from './process.js'
 export interface DiskTrouble {
   readonly kind: 'fsync' | 'full'
   readonly isWritten: boolean
-  /** ms after which the disk can be loaded again; `undefined` if the replica gives up before that. */
+  /** How long the fault lasts, ms. `undefined` for a permanent fault, which makes the replica fail. */
   readonly passesAfterMs: number | undefined
   /** Called when the fault has happened. */
   readonly onFailed: () => void
@@ -25,9 +25,9 @@ export class Machine {
   process: Process | undefined
   /** The number of processes started here. */
   lives = 0
-  /** True time (ms) at which the slow disk is fast again. */
+  /** Disk writes are slow until this simulation time, ms. */
   slowUntil = 0
-  /** True time (ms) before which no write ends. */
+  /** No disk write completes before this simulation time, ms. */
   stalledUntil = 0
   trouble: DiskTrouble | undefined
   /** If set, this function changes messages on their way to this replica. */
@@ -39,7 +39,7 @@ export class Machine {
   wallOffset: number
   /** The value at which the wall clock stands still; `undefined` while it runs. */
   frozenWall: number | undefined
-  /** Rate of this machine's monotonic clock relative to true time. */
+  /** Speed of this machine's monotonic clock relative to simulation time; 1 means no drift. */
   readonly rate: number
   readonly #offset: number
 
@@ -86,7 +86,7 @@ export class Machine {
     return this.frozenWall ?? Math.floor(now) + this.wallOffset
   }
 
-  /** True time at which the monotonic clock shows `mono`. */
+  /** Returns the simulation time at which this machine's monotonic clock shows `mono`. */
   trueTime(mono: number): number {
     return (mono - this.#offset) / this.rate
   }

@@ -1,8 +1,7 @@
 /**
- * Simulated links between processes, with latency and lanes: a message may overtake others as replica/lane.ts allows.
- * When a link breaks, each direction loses some of its last messages. Then it is dialled again, perhaps before the
- * other end has noticed the break. A blocked direction keeps its messages until it is unblocked, like a network without
- * a connection.
+ * Simulated links between processes, with latency. A message may overtake other messages where replica/lane.ts allows
+ * it. When a link breaks, each direction loses some of its last messages. The link is then dialled again, perhaps
+ * before the other end has noticed the break. A blocked direction holds its messages back until it is unblocked.
  */
 import type { Random } from '../base/random.js'
 import type { Member } from '../protocol/member.js'
@@ -18,7 +17,7 @@ export interface Endpoint {
   readonly isAlive: boolean
   /** False while the replica has not loaded its disk. Then it refuses all links. */
   readonly isLoaded: boolean
-  /** Observers link to voters only. */
+  /** False for an observer, which links only to voters unless the voters can change. */
   readonly isVoter: boolean
   /** Returns the identity that the replica currently sends in handshakes. */
   member(): Member
@@ -30,7 +29,7 @@ export interface Endpoint {
 type Item =
   | { readonly kind: 'up'; readonly member: Member }
   | { readonly kind: 'message'; readonly message: Message; readonly lane: number }
-  /** The end of the link. It is delivered at `at` (true time, ms) or later. */
+  /** Tells the receiver that the link is down. Delivered no earlier than `at` (simulation time, ms). */
   | { readonly kind: 'down'; readonly at: number }
 
 /** One direction of a link. */
@@ -229,7 +228,7 @@ export class Network {
     this.#release(way)
   }
 
-  /** Lets held items arrive, unless another fault still holds them. */
+  /** Delivers the items that a block or stall held back, unless this direction is still blocked or stalled. */
   #release(way: Way): void {
     if (this.#isStuck(way)) return
     const { held } = way

@@ -24,13 +24,13 @@ import { ViewHost } from './view-host.js'
 import type { World } from './world.js'
 import { WriteQueue } from './write-queue.js'
 
-/** Makes a process die between two effects of one step. */
+/** A crash that kills the process after it has executed only some effects (sends, writes) of one replica step. */
 export interface PlannedCrash {
   /** The number of steps left before the step in which the process dies. Only steps with more than one effect count. */
   steps: number
   /** The fraction of the final step's effects that are executed before the crash, in [0, 1). */
   readonly part: number
-  /** Ends the process after it has executed `after` of the step's `of` effects. */
+  /** Kills the process. `after` is the number of effects already executed, and `of` is the step's total. */
   readonly strike: (after: number, of: number) => void
 }
 
@@ -48,8 +48,8 @@ export class Process implements Endpoint {
   /** The process that runs this replica: `this`, or another process that took the replica over (`World.adopt`). */
   readonly host: Process
   /**
-   * The identity that the operating system gives the process; `undefined` if the simulation has no way to notice
-   * deaths.
+   * The OS identity (pid) by which peers detect that this process has died; `undefined` if the simulation has no such
+   * detection.
    */
   readonly identity: ProcessIdentity | undefined
   readonly actor: Actor = new Actor()
@@ -70,7 +70,7 @@ export class Process implements Endpoint {
   readonly #random: Random
   #writes: WriteQueue
   readonly #watched = new Map<number, Effect & { readonly kind: 'watchProcess' }>()
-  /** The highest number of a View. As in production, no number is used twice. */
+  /** The number given to the most recently started View. As in production, View numbers are never reused. */
   #newestView = 0
   /** The peer of each link, including links that are down. */
   readonly #peers = new Map<number, number>()
@@ -79,7 +79,7 @@ export class Process implements Endpoint {
   #inbox: Input[] = []
   #timerAt = Infinity
   #establishedEpoch = 0
-  /** The loaded replica at the last call of `#observe`. */
+  /** The value of `replica.loaded` that `#observe` last saw. A different value means that the replica has reloaded. */
   #loaded: LoadedReplica | undefined
 
   constructor(world: World, machine: Machine, random: Random, host: Process | undefined) {
@@ -335,7 +335,10 @@ export class Process implements Endpoint {
         return this.#reload(effect.reason)
       case 'failed':
         if (effect.code === 'MEMBER_REMOVED') return this.fail(effect.code, effect.reason)
-        return world.listener.failed('failed', `replica ${this.id} gave up: ${effect.reason}`)
+        return world.listener.failed(
+          'failed',
+          `replica ${this.id} stopped unexpectedly: ${effect.reason}`,
+        )
       case 'voters':
       case 'status':
     }
@@ -364,7 +367,10 @@ export class Process implements Endpoint {
     const { listener, trace, now } = this.#world
     trace.add(now, 'reload', [this.id], () => line(this.name, `has to load again: ${reason}`))
     if (!this.machine.isWrong(this.#loaded?.history))
-      listener.failed('reload', `replica ${this.id} had to load again: ${reason}`)
+      listener.failed(
+        'reload',
+        `replica ${this.id} unexpectedly reloaded its state from disk: ${reason}`,
+      )
     this.#writes.crash()
     this.#loadAfter(this.#random.integer(LOAD_MS))
   }

@@ -1,4 +1,4 @@
-/** Real time: the events of the world run by the machine's clock until the world is closed. */
+/** Runs the simulated events in real time, with Node's timers, until the ensemble is closed. */
 import { clearTimeout, EVENTS_PER_TURN, setTimeout, Waits } from './flow.js'
 import type { Flow, FlowOptions } from './flow.js'
 
@@ -40,7 +40,7 @@ export class RealFlow implements Flow {
     this.#waits.stop(error)
   }
 
-  /** Sets a timer for the next event. It keeps the process alive only while some code waits for the world. */
+  /** Sets a timer for the next event. The timer keeps Node alive only while a request, `pass` or `until` is pending. */
   #arm(): void {
     const { scheduler, pending } = this.#options
     clearTimeout(this.#timer)

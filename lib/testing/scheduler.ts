@@ -67,7 +67,7 @@ export class Scheduler {
 
   /** Advances virtual time without running an event. */
   passUntil(time: number): void {
-    assert(time <= this.nextAt, 'events run in the order of their times')
+    assert(time <= this.nextAt, 'time must not advance past the next scheduled event')
     this.#now = Math.max(this.#now, time)
   }
 

@@ -18,7 +18,7 @@ export class Trace {
   readonly #print: ((line: string) => void) | undefined
   #hash = 0x811c_9dc5
 
-  /** @param print  Gets each line at once. Without it, and without `isKept`, only the hash is computed. */
+  /** @param print  Called with each new line. Without `print` and `isKept`, the trace only computes its hash. */
   constructor(isKept = false, print?: (line: string) => void) {
     this.#isKept = isKept
     this.#print = print
@@ -50,7 +50,7 @@ export function line(who: string, what: string): string {
   return `${who.padEnd(15)}  ${what}`
 }
 
-/** One direction of a link: `from→to` and the link's number, because a pair may have two links for a while. */
+/** Formats one direction of a link as `from→to#link`. The number is needed: two replicas may briefly have two links. */
 export function arrow(from: number, to: number | undefined, link: number): string {
   return `${from}→${to ?? '?'}#${link}`
 }

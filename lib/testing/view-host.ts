@@ -17,7 +17,7 @@ import type { Due } from './scheduler.js'
 import { describeViewInput, line } from './trace.js'
 import type { World } from './world.js'
 
-/** The owner of a View's sessions. It gets the callbacks that the View makes to the replica's handle in production. */
+/** Receives the callbacks of a simulated View. In production the replica's handle, which owns the sessions, does so. */
 export interface ViewOwner {
   onStatus(status: ReplicaStatus): void
   onDivergence(zxid: Zxid): void
@@ -99,7 +99,10 @@ export class ViewHost implements ViewPort, Clock {
   send(outputs: readonly ViewOutput[]): void {
     for (const output of outputs) {
       if (output.kind !== 'diverged') continue
-      this.#world.listener.failed('view divergence', `${this.name} differs at ${output.zxid}`)
+      this.#world.listener.failed(
+        'view divergence',
+        `the tree of ${this.name} diverged at zxid ${output.zxid}`,
+      )
     }
     const wanted = this.owner === undefined ? outputs : this.owner.onOutputs(outputs)
     this.actor.deliver(() => this.#ship(wanted))
@@ -123,7 +126,7 @@ export class ViewHost implements ViewPort, Clock {
     this.#handler = () => undefined
   }
 
-  /** Takes an input from the replica. All inputs of one step arrive together. */
+  /** Queues an input from the replica for the View. The inputs from one step of the replica arrive as one batch. */
   give(input: ViewInput): void {
     this.#inputs.push(input)
     if (this.#inputs.length > 1) return

@@ -93,7 +93,7 @@ export class VirtualFlow implements Flow {
     return false
   }
 
-  /** Runs one event, or ends a wait for a time. */
+  /** Runs the next event, or settles the `pass` and `until` calls with the next deadline if that comes earlier. */
   #step(): void {
     const { scheduler } = this.#options
     const { nextAt } = this.#waits

@@ -17,7 +17,7 @@ import type { ViewHost } from './view-host.js'
 export interface WorldListener {
   /** A replica has handled an input. Its effects are not executed yet. */
   stepped(process: Process, input: Input, effects: readonly Effect[]): void
-  /** A replica has applied the next txn after `after`. */
+  /** A replica has applied `entry`. `after` is the zxid of the preceding txn. */
   applied(process: Process, after: Zxid, entry: Entry<Txn>): void
   /** Reports the current tree of a replica or View. `where` names that replica or View. */
   state(where: string, tree: Tree): void

@@ -30,7 +30,7 @@ export interface WorldOptions {
   readonly sameMachine: boolean
   /** True if messages are encoded to bytes and decoded again. */
   readonly throughWire: boolean
-  /** Error of the monotonic clocks, relative to true time. */
+  /** The maximum rate error of a machine's monotonic clock, as a fraction: 0.01 is 1 % fast or slow. */
   readonly drift: number
   readonly viewsPerProcess: number
   /** True if the voters can change. Observers then link to each other too. */
@@ -47,7 +47,7 @@ export class World {
   readonly machines: readonly Machine[]
   readonly #random: Random
 
-  /** @param scheduler  Default: one with virtual time. */
+  /** @param scheduler  Runs the simulated events. The default scheduler uses virtual time. */
   constructor(
     options: WorldOptions,
     listener: WorldListener,
@@ -98,7 +98,7 @@ export class World {
     return this.machines.slice(0, this.options.size).map(({ id }) => id)
   }
 
-  /** A process is listed once for each replica that it runs. */
+  /** The current process of each machine. A process that runs several replicas has one entry per replica. */
   get processes(): Process[] {
     return this.machines.flatMap(({ process }) => (process === undefined ? [] : [process]))
   }
@@ -110,7 +110,7 @@ export class World {
 
   machine(id: number): Machine {
     const machine = this.machines[id - 1]
-    if (machine === undefined) throw new Error(`no machine ${id}`)
+    if (machine === undefined) throw new Error(`the simulation has no machine with id ${id}`)
     return machine
   }
 

@@ -17,7 +17,7 @@ export interface PendingWrite {
 export interface WriteEvents {
   /** Called when the transaction is on the disk. The replica may not know it yet. */
   written(writes: readonly Write[]): void
-  /** Called when everything up to this ticket is certainly on the disk. */
+  /** Called when all writes up to the one numbered `ticket` are durable. */
   persisted(ticket: number): void
   /**
    * Called after a failed write. The disk can be loaded again after `passesAfterMs`, or never if that is `undefined`.
@@ -74,7 +74,7 @@ export class WriteQueue {
       return
     }
     const oldest = this.#pending.shift()
-    assert(oldest !== undefined, 'each write ends once')
+    assert(oldest !== undefined, 'a disk write must be pending when its completion event runs')
     if (trouble?.isWritten !== false) {
       disk.write(oldest.writes)
       this.#events.written(oldest.writes)

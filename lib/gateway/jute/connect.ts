@@ -25,7 +25,7 @@ export interface ConnectResponse {
   readonly timeoutMs: number
   readonly sessionId: Long
   readonly password: Uint8Array | undefined
-  /** `undefined` for a client that did not send the field. */
+  /** True if the server is in read-only mode. `undefined` if the client's request had no `readOnly` field. */
   readonly readOnly: boolean | undefined
 }
 

@@ -25,7 +25,7 @@ const LOWER_Z = 0x7a
  * twice. The memory depends on the number of received bytes, not on the length in the header.
  */
 export class FrameCutter {
-  /** May be changed between two frames. */
+  /** The size limit for a frame. The caller may change it between two frames. */
   frameBytesMax: number
   /** The chunks that are not processed yet. The first one begins at `#offset`. */
   readonly #chunks: Uint8Array[] = []
@@ -54,8 +54,8 @@ export class FrameCutter {
   }
 
   /**
-   * Returns the four lower-case letters at the start of the stream, if there are any. They need not be a known word.
-   * Bytes after them have no meaning. Call it in a server before the first {@link next}.
+   * Returns the first four bytes of the stream as text if all are lower-case letters, even if they are no known
+   * command. Later bytes have no meaning. A server must call this method before the first {@link next}.
    *
    * @returns `undefined` if the stream begins with a frame, or too few bytes have arrived.
    */
@@ -83,11 +83,11 @@ export class FrameCutter {
 
   #checkedLength(): number {
     const length = this.#header.readInt32BE(0)
-    if (length < 0) throw new JuteError('BAD_LENGTH', `a frame of ${length} bytes`)
+    if (length < 0) throw new JuteError('BAD_LENGTH', `a frame has the negative length ${length}`)
     if (length <= this.frameBytesMax) return length
     throw new JuteError(
       'FRAME_TOO_LARGE',
-      `a frame of ${length} bytes where ${this.frameBytesMax} are allowed`,
+      `a frame of ${length} bytes exceeds the limit of ${this.frameBytesMax} bytes`,
     )
   }
 

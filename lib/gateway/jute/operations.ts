@@ -118,7 +118,7 @@ export function writeWatchingRead(writer: JuteWriter, request: WatchingReadReque
   writer.bool(request.watch)
 }
 
-/** Reads the operations of a `multi`, up to its end. A read in it is an error, because no client can send one. */
+/** Decodes all operations of a `multi`. Throws for a read operation, because no client can put a read in a `multi`. */
 export function readWrites(reader: JuteReader): WriteOperation[] {
   return readOperations(reader, readWriteOperation)
 }
@@ -170,7 +170,7 @@ function readWriteOperation(reader: JuteReader, type: number): WriteOperation {
     case 'setData':
       return readSetData(reader)
     default:
-      throw new JuteError('BAD_VALUE', `an operation of type ${type} in a multi`)
+      throw new JuteError('BAD_VALUE', `opcode ${type} is not allowed in a multi`)
   }
 }
 
@@ -181,6 +181,6 @@ function readReadOperation(reader: JuteReader, type: number): ReadOperation {
     case 'getChildren':
       return readWatchingRead(reader, kind)
     default:
-      throw new JuteError('BAD_VALUE', `an operation of type ${type} in a multiRead`)
+      throw new JuteError('BAD_VALUE', `opcode ${type} is not allowed in a multiRead`)
   }
 }

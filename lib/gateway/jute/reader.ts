@@ -69,8 +69,7 @@ export class JuteReader {
   }
 
   /**
-   * Returns a string. Null becomes the empty string. For paths, schemes and names both are invalid, so the difference
-   * does not matter.
+   * Reads a string, and returns null as ''. The difference does not matter: neither is a valid path, scheme or name.
    */
   text(): string {
     return this.ustring() ?? ''
@@ -85,7 +84,10 @@ export class JuteReader {
     const count = this.int()
     if (count === -1) return []
     if (count < 0 || count * itemBytesMin > this.rest) {
-      throw new JuteError('BAD_LENGTH', `invalid item count ${count}: ${this.rest} bytes are left`)
+      throw new JuteError(
+        'BAD_LENGTH',
+        `a list cannot have ${count} items: the frame has ${this.rest} bytes left`,
+      )
     }
     const items: T[] = []
     for (let index = 0; index < count; index++) items.push(readItem(this))
@@ -100,7 +102,8 @@ export class JuteReader {
 
   /** Call it after the last field. @throws JuteError if more bytes follow. */
   end(): void {
-    if (this.rest !== 0) throw new JuteError('TRAILING_BYTES', `${this.rest} bytes too many`)
+    if (this.rest !== 0)
+      throw new JuteError('TRAILING_BYTES', `the frame has ${this.rest} bytes after its last field`)
   }
 
   #length(): number | undefined {
@@ -118,7 +121,10 @@ export class JuteReader {
   #advance(length: number): number {
     const at = this.#at
     if (length > this.rest) {
-      throw new JuteError('TRUNCATED', `${length} bytes expected, ${this.rest} left`)
+      throw new JuteError(
+        'TRUNCATED',
+        `a field needs ${length} bytes, but the frame has only ${this.rest} left`,
+      )
     }
     this.#at = at + length
     return at

@@ -37,7 +37,7 @@ export interface WireIdentity {
 export interface MultiHeader {
   readonly type: number
   readonly done: boolean
-  /** −1 before an operation, 0 before a result, and the code of the error before an error. */
+  /** −1 in a request. In a reply: 0 if a normal result follows this header, or the error code if an error follows. */
   readonly err: number
 }
 
@@ -117,7 +117,8 @@ export function readMultiHeader(reader: JuteReader): MultiHeader {
   const type = reader.int()
   const done = reader.bool()
   const err = reader.int()
-  if (done && type !== END.type) throw new JuteError('BAD_VALUE', `a multi ends with ${type}`)
+  if (done && type !== END.type)
+    throw new JuteError('BAD_VALUE', `the end marker of a multi must have type -1, not ${type}`)
   return { type, done, err }
 }
 

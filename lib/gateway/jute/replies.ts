@@ -131,8 +131,7 @@ export function writeNotification(
 }
 
 /**
- * Decodes only the header. Its xid tells the caller to which request the reply belongs, and so the kind for
- * `decodeReply`.
+ * Decodes only the header. The caller uses the xid to find the request, whose kind `decodeReply` needs.
  *
  * @throws JuteError
  */
@@ -156,7 +155,8 @@ export function decodeNotification(frame: Uint8Array): Notification {
   const { zxid } = readHeader(reader)
   const number = reader.int()
   const type = eventTypeName(number)
-  if (type === undefined) throw new JuteError('BAD_VALUE', `an event of type ${number}`)
+  if (type === undefined)
+    throw new JuteError('BAD_VALUE', `a watch event has the unknown type ${number}`)
   const state = reader.int()
   const path = reader.text()
   reader.end()

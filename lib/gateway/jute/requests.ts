@@ -374,5 +374,5 @@ type Each<Record, Kind> = Record extends { readonly kind: infer Own }
 /** The requests of these kinds. */
 export type RequestOf<Kind extends ClientRequest['kind']> = Each<ClientRequest, Kind>
 
-/** Any request. The values are those of `ClientRequest`, but each kind has its own type. */
+/** The same requests as `ClientRequest`, but as a union with exactly one member per `kind`. */
 export type OneRequest = RequestOf<ClientRequest['kind']>

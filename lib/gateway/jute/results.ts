@@ -65,7 +65,7 @@ function readResult(reader: JuteReader, type: number): OperationResult {
     case 'error':
       return { kind, err: reader.int() }
     default:
-      throw new JuteError('BAD_VALUE', `a result of type ${type}`)
+      throw new JuteError('BAD_VALUE', `a multi result has the invalid opcode ${type}`)
   }
 }
 
