@@ -1,6 +1,6 @@
 /**
  * Watches for the death of processes that own sessions but have no link to the leader. A closed link does not prove a
- * death, because the network may be broken. Only the shell (see effect.ts) can see whether a process has ended, and
+ * death, because the network may be broken. Only the host (see effect.ts) can see whether a process has ended, and
  * only on its own machine. In other cases the sessions end by their timeout.
  */
 import type { ProcessIdentity } from '../protocol/member.js'

@@ -1,6 +1,6 @@
 /**
- * All effects that a replica asks its shell to execute, in the given order. The shell is the code that drives a replica
- * and does its I/O: the host (lib/host/) or the simulator.
+ * All effects that a replica asks its host to execute, in the given order. The host drives the replica and does its I/O
+ * (lib/host/, or the simulator in tests).
  */
 import type { ProcessIdentity } from '../protocol/member.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
@@ -16,7 +16,7 @@ export type Write = ZabWrite<Txn> | SnapshotWrite
 
 export type Effect =
   | { readonly kind: 'send'; readonly link: LinkNumber; readonly message: Message }
-  /** Writes in one transaction. The shell answers with one `persisted` or `diskFailed`. Tickets ascend. */
+  /** Writes in one transaction. The host answers with one `persisted` or `diskFailed`. Tickets ascend. */
   | { readonly kind: 'persist'; readonly ticket: Ticket; readonly writes: readonly Write[] }
   | { readonly kind: 'view'; readonly view: number; readonly input: ViewInput }
   | { readonly kind: 'closeLink'; readonly link: LinkNumber; readonly reason: string }
@@ -36,7 +36,7 @@ export type Effect =
       readonly databaseId: string
       readonly empty: boolean
     }
-  /** The state in memory may be wrong. The shell must load the disk again and answer with `start`. */
+  /** The state in memory may be wrong. The host must load the disk again and answer with `start`. */
   | { readonly kind: 'reload'; readonly reason: string }
   /** The decided list of voters has changed, or was loaded from the disk. Not sent before the first change. */
   | {

@@ -13,14 +13,14 @@ export type Ticket = number
 export type Input =
   /** The content of the disk. This is the first input, and comes again each time after the disk was loaded again. */
   | { readonly kind: 'start'; readonly recovered: Recovered }
-  /** The time `deadline` has passed. The shell must first pass on all other waiting inputs. */
+  /** The time `deadline` has passed. The host must first pass on all other waiting inputs. */
   | { readonly kind: 'timeout' }
   | { readonly kind: 'linkUp'; readonly link: LinkNumber; readonly member: Member }
   | { readonly kind: 'linkDown'; readonly link: LinkNumber }
   | { readonly kind: 'message'; readonly link: LinkNumber; readonly message: Message }
   /**
-   * A part of a large message has arrived, here or at the peer. So the link is slow, but not silent. Comes at most a
-   * few times a second.
+   * A part of a large message has crossed the link, in either direction, so the link is alive. The host sends this
+   * input at most a few times a second.
    */
   | { readonly kind: 'heard'; readonly link: LinkNumber }
   /** The writes of that ticket and of all earlier ones are on disk. */
@@ -38,12 +38,12 @@ export type Input =
     }
   | { readonly kind: 'viewDetached'; readonly view: number }
   | { readonly kind: 'view'; readonly view: number; readonly output: ViewOutput }
-  /** The process that made this incarnation has certainly ended. */
+  /** The process that ran this incarnation (one start) of the replica has certainly ended. */
   | { readonly kind: 'processGone'; readonly replica: number; readonly incarnationKey: number }
-  /** The shell closes this replica. It may also stop without this input. */
+  /** The host closes this replica. The host may also stop without sending this input. */
   | { readonly kind: 'close' }
 
-/** The clocks, read by the shell once per input. */
+/** The clocks, read by the host once per input. */
 export interface Instant {
   /** Monotonic ms since an arbitrary moment of this process. */
   readonly mono: number

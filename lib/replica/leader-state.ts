@@ -48,7 +48,7 @@ export class LeaderState {
   }
 
   begin(now: Instant, role: Leading<Txn>, tree: Tree): void {
-    assert(this.#proposer === undefined, 'a replica stops leading before it leads again')
+    assert(this.#proposer === undefined, 'a replica must stop leading before it leads again')
     checkDigest(tree, this.#zab.history)
     const { id, process } = this.#options
     const voterChanges = new VoterChanges(this.#zab, role, this.#options)

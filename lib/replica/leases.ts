@@ -9,7 +9,7 @@ import { assert } from '../base/assert.js'
 import type { SessionId } from '../protocol/request.js'
 import type { LinkNumber } from '../zab/links.js'
 
-/** Where a confirmation goes: to a link, or to this replica's own Views. */
+/** The origin of a heartbeat report, which also gets the confirmation: a link, or this replica's own Views. */
 export type ReportSource = LinkNumber | 'self'
 
 interface Lease {
@@ -48,11 +48,11 @@ export class Leases {
   #reports: Report[] = []
 
   open(now: number, session: SessionId, timeoutMs: number): void {
-    assert(timeoutMs > 0, 'a session has a timeout')
+    assert(timeoutMs > 0, 'a session timeout must be positive')
     this.#leases.set(session, { timeoutMs, since: now, isClosing: false, isConfirmed: false })
   }
 
-  /** Extends a lease after a sign of life other than a report. */
+  /** Restarts the session's timeout after a sign of life other than a heartbeat, such as an attach request. */
   touch(now: number, session: SessionId): void {
     const lease = this.#leases.get(session)
     if (lease !== undefined && !lease.isClosing) lease.since = Math.max(lease.since, now)
@@ -62,7 +62,7 @@ export class Leases {
     this.#leases.delete(session)
   }
 
-  /** @param pings  Number of the latest ping. */
+  /** Records a session's heartbeat. `pings` is the number of the leader's latest ping. */
   report(
     now: number,
     session: SessionId,
@@ -85,8 +85,8 @@ export class Leases {
   }
 
   /**
-   * True if the session's owner waits for the confirmation of its next heartbeat. Either this leader has confirmed none
-   * yet, or the owner was silent for so long that its lease has ended or will end soon.
+   * True if the session's next heartbeat should be confirmed at once. Either this leader has confirmed no heartbeat of
+   * the session yet, or the session was silent for more than half of its timeout.
    */
   isAwaited(now: number, session: SessionId): boolean {
     const lease = this.#leases.get(session)

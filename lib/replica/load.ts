@@ -60,7 +60,7 @@ function treeOf(recovered: Recovered, preload: Preload | undefined): Tree {
   const tree = new Tree()
   if (needsSnapshot === true) return tree
   if (snapshot === undefined)
-    assert(base === 0, 'a log without a snapshot begins with the first txn')
+    assert(base === 0, 'a log without a snapshot must begin with the first txn')
   else loadSnapshot(tree, base, snapshot, entries, preload)
   const rest = between(entries, tree.lastZxid, decided)
   for (let at = 0; at < rest.length; at += PRELOADED_TXNS)
@@ -82,14 +82,14 @@ function loadSnapshot(
   preload?: Preload,
 ): void {
   const { tail } = snapshot
-  assert(tail.start >= base, 'the log reaches back to the snapshot')
+  assert(tail.start >= base, 'the log must reach back to the start of the snapshot')
   try {
     load(tree, snapshot, between(entries, tail.start, tail.end), preload)
   } catch (error) {
     if (!(error instanceof InvariantError)) throw error
     throw new DivergenceError(tail.end, tail.digest, tree.digest)
   }
-  assert(tree.lastZxid === tail.end, 'the log reaches the end of the snapshot')
+  assert(tree.lastZxid === tail.end, 'the log must reach the end of the snapshot')
 }
 
 function load(

@@ -56,7 +56,7 @@ export class LoadedReplica {
   /** Link to the leader that serves this replica. */
   #leaderLink: LinkNumber | undefined
   #tickAt: number
-  /** The next report to the leader is sent at this time or later (monotonic ms). */
+  /** The earliest time for the next heartbeat report to the leader (monotonic ms). */
   #reportAt = 0
   #effects: Effect[] = []
   #removal: Ticket | undefined
@@ -116,8 +116,8 @@ export class LoadedReplica {
   }
 
   /**
-   * True if the session of the request has ended, so that the request gets no answer. The View learns the reason from
-   * the state.
+   * True if the request's session has ended or moved to another View. The request then gets no answer: the View sees in
+   * its own tree what happened to the session.
    */
   hasEnded(request: Request): boolean {
     return hasEnded(this.#tree, request)
@@ -254,7 +254,7 @@ export class LoadedReplica {
     return this.#removal !== undefined && this.#journal.isDurable(this.#removal)
   }
 
-  /** Ends a turn. `carryOut` must have been called after each of its inputs. */
+  /** Ends a batch of inputs and returns its effects. `carryOut` must have been called after each input. */
   finish(now: Instant): Effect[] {
     this.carryOut(now)
     this.#report(now)
@@ -348,7 +348,7 @@ export class LoadedReplica {
     }
     assert(
       leader === this.#options.id || this.#leaderLink !== undefined,
-      'a leader is reached by a link',
+      'a serving learner must have a link to its leader',
     )
     this.#tickAt = this.#nextTick(now)
     const { currentEpoch: epoch } = this.history.meta
@@ -371,10 +371,12 @@ export class LoadedReplica {
     this.#tickAt = this.#nextTick(now)
   }
 
-  /** Passes the Views' heartbeats to the leader, over a link at most once a tick. Without a leader they are kept. */
+  /**
+   * Passes the Views' heartbeats to the leader, or keeps them until there is one. A learner sends at most once a tick.
+   */
   #report(now: Instant): void {
     if (!this.#views.hasHeartbeats) return
-    // The heartbeats of a leader's own sessions also need the pongs of a quorum.
+    // Even heartbeats from the leader's own Views are confirmed only after a quorum has answered a ping.
     if (this.#leader.proposer !== undefined) {
       this.#leader.proposer.report(now.mono, this.#views.takeHeartbeats(), 'self')
       return
@@ -406,7 +408,7 @@ export class LoadedReplica {
     if (this.#leader.proposer !== undefined)
       return this.#leader.proposer.receive(now.mono, requests)
     const link = this.#leaderLink
-    assert(link !== undefined, 'requests are passed to a leader')
+    assert(link !== undefined, 'a replica must have a link to its leader to forward requests')
     this.count('forwardsSent', requests.length)
     const leader = this.#zab.links.get(link)?.member.protocol ?? PROTOCOL_VERSION
     for (const message of this.#forwards.messages(requests, this.#tree, leader))
@@ -424,19 +426,22 @@ export class LoadedReplica {
     if (this.history.length > length) this.count('proposals', this.history.length - length)
     if (isDone) return
     const { role } = this.#zab
-    assert(role instanceof Leading, 'only a leader proposes')
+    assert(role instanceof Leading, 'only a leader may propose txns')
     this.count('rollovers', 1)
     role.resign('the counter of its epoch is used up')
   }
 
   /**
-   * Makes the received snapshot the state. This happens in the step that stores the epoch and the log after the
-   * snapshot, and so in the same transaction.
+   * Replaces the tree with the received snapshot. The snapshot is installed in the same disk transaction that stores
+   * the new epoch and the log entries after the snapshot.
    */
   #installSnapshot(now: Instant): void {
     const { tree, tail } = this.#snapshots.install()
     for (const entry of this.history.between(tail.start, tail.end)) tree.apply(entry, 'fuzzy')
-    assert(tree.lastZxid === this.history.committed, 'the state contains exactly the decided txns')
+    assert(
+      tree.lastZxid === this.history.committed,
+      'the tree must contain exactly the decided txns',
+    )
     this.#tree = tree
     this.#snapshots.installed(now, tree, tail.start)
   }

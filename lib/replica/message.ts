@@ -56,7 +56,7 @@ export interface SnapEndMessage {
   readonly tail: SnapshotTail
 }
 
-/** Learner → leader: the learner's state differs from the txns at this zxid. */
+/** Learner → leader: the learner's tree failed the consistency check for the txn at this zxid. */
 export interface DivergenceMessage {
   readonly kind: 'divergence'
   readonly zxid: Zxid

@@ -24,8 +24,8 @@ export interface ReplicaOptions {
   /** Addresses of these voters, as far as they are known. */
   readonly addresses?: ReadonlyMap<number, string> | undefined
   /**
-   * True if the members share a directory, and its lowest-numbered slots are the voters. Such voters have no addresses,
-   * and a removed voter continues as an observer.
+   * True if the members share a directory, where each occupies a numbered set of files (a slot). The lowest-numbered
+   * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.
    */
   readonly areVotersSlots?: boolean | undefined
   /** `undefined` if the platform cannot identify processes. Then their deaths are noticed by timeouts only. */

@@ -68,14 +68,14 @@ export class PendingRequests {
       return true
     }
     if (ownerOf(newest) > ownerOf(request)) return false
-    assert(newest.cxid < request.cxid, 'the cxids of a session ascend')
+    assert(newest.cxid < request.cxid, 'the cxids of a session must ascend')
     requests.push(request)
     return true
   }
 
   /**
-   * Settles the requests that this txn answers. After a load from the disk old txns are applied again. Some may answer
-   * requests of a session's former View, whose cxids do not count for the present View.
+   * Drops the pending requests that this txn answers. After a reload from disk, old txns are applied again. A txn that
+   * answers a session's former View must not settle requests of the session's present View.
    */
   applied(zxid: Zxid, txn: Txn, tree: Tree): void {
     const { body, origin } = txn
@@ -86,14 +86,14 @@ export class PendingRequests {
     }
     if (body.kind === 'attachSession') {
       this.#onCreated(zxid, originKey(body.origin))
-      // From here on, leaders ignore the requests of the former View, and all other requests to attach the session that
-      // were made before.
+      // The session has moved to another View. Leaders now ignore the former View's requests and all older attach
+      // requests for the session, so these requests are dropped.
       this.#ended(body.session, zxid)
     }
     if (body.kind === 'closeSession') this.#ended(body.session, Infinity)
     if (body.kind === 'register')
       for (const { session } of body.closed) this.#ended(session, Infinity)
-    assert(zxid > 0, 'a txn has a zxid')
+    assert(zxid > 0, 'the zxid of a txn must be positive')
   }
 
   /** Called when that View has applied everything up to `zxid`. */
@@ -112,7 +112,7 @@ export class PendingRequests {
    */
   reopen(view: number, tree: Tree): void {
     for (const { zxid, request } of this.#created.get(view) ?? []) {
-      // An attach cannot be repeated. The View learns its result from the state.
+      // A request to attach an existing session is not repeated. The View sees the result in its own tree.
       if (request.attach !== undefined) continue
       if (zxid <= tree.lastZxid && !tree.sessions.has(zxid)) this.add(request)
     }
@@ -128,14 +128,14 @@ export class PendingRequests {
   }
 
   /**
-   * Settles the requests that the session table answers. Call it when a leader is established and everything decided
-   * before is applied. Until then, a tree that was reloaded from disk may lack sessions that are alive.
+   * Drops the pending requests that the session table shows as done or obsolete. Call it only when a leader is
+   * established and all earlier decided txns are applied. Until then, a reloaded tree may lack live sessions.
    */
   reconcile(tree: Tree): void {
     for (const [session, { first: oldest }] of this.#requests) {
       const known = tree.sessions.get(session)
-      // A session that has ended or belongs to another View has no pending requests. Its View learns that from the
-      // state.
+      // Drops the requests of a session that has ended or moved to another View. The requesting View sees in its own
+      // tree what happened to the session.
       if (known === undefined || known.attached !== (oldest && ownerOf(oldest)))
         this.#requests.delete(session)
       else this.#settle(session, known.lastCxid)

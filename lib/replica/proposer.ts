@@ -98,8 +98,11 @@ export class Proposer {
     { bounds, compact }: Pick<ReplicaOptions, 'bounds' | 'compact'>,
     voterChanges: VoterChanges,
   ) {
-    assert(history.committed === history.lastZxid, 'all txns of an established leader are decided')
-    assert(tree.lastZxid === history.committed, 'a leader has applied all decided txns')
+    assert(
+      history.committed === history.lastZxid,
+      'the whole log of a newly established leader must be decided',
+    )
+    assert(tree.lastZxid === history.committed, 'a new leader must have applied all decided txns')
     this.#leading = leading
     this.#history = history
     this.#tree = tree
@@ -136,7 +139,7 @@ export class Proposer {
     while (taken < this.#intake.length && room > 0) {
       if (!this.#leading.canPropose) return false
       const work = this.#intake[taken]
-      assert(work !== undefined, 'every task up to the last one exists')
+      assert(work !== undefined, 'the task queue of the leader must have no gap')
       const zxid = this.#leading.nextZxid
       const txn = this.#prepare(work, zxid, now)
       // This leader is about to be removed, or has handed over. The waiting requests will be sent again to the next
@@ -156,7 +159,7 @@ export class Proposer {
   applied(now: number, { zxid, txn: { body } }: Entry<Txn>): void {
     this.#overlay.prune(zxid)
     if (body.kind === 'createSession') this.#opened(now, zxid, body)
-    // An attach extends the lease: no View could report heartbeats for the session until the attach was committed.
+    // Moving a session to a View extends its lease, because the View could send no heartbeats before this commit.
     if (body.kind === 'attachSession') this.#leases.touch(now, body.session)
     if (body.kind === 'closeSession') this.#leases.close(body.session)
     if (body.kind === 'register') for (const { session } of body.closed) this.#leases.close(session)
@@ -202,7 +205,7 @@ export class Proposer {
     }
   }
 
-  /** The number of deletions since the last call. */
+  /** Returns how many expired containers and TTL znodes were deleted since the last call. */
   takeCleaned(): Cleaned {
     const cleaned = this.#cleaned
     this.#cleaned = NOTHING_CLEANED
@@ -219,8 +222,8 @@ export class Proposer {
   }
 
   /**
-   * Registers a member's incarnation if it is not known. With `vote`, also gives its database the vote of its id, unless that
-   * voter is removed before this task has its turn.
+   * Queues a txn that registers a member's new incarnation. With `vote`, the txn also grants the member's database the
+   * right to vote, unless the member is removed from the voters before the txn is proposed.
    */
   register(member: NewMember, vote: boolean): void {
     const known = this.#tree.members.get(member.replicaId)
@@ -280,7 +283,10 @@ export class Proposer {
     this.#end(session)
   }
 
-  /** Opens a lease and schedules a ping, because followers on the first release report heartbeats only when pinged. */
+  /**
+   * Opens a lease and schedules a ping: followers that run the library's first release report heartbeats only when
+   * pinged.
+   */
   #open(now: number, session: SessionId, timeoutMs: number): void {
     this.#leases.open(now, session, timeoutMs)
     this.#leading.pingAt(now + pingPauseMs(timeoutMs))

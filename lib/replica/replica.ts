@@ -1,8 +1,8 @@
 /**
  * One member of the ensemble: consensus (zab/), the replicated state (tree/), and their connection.
  *
- * The shell (the host or the simulator) passes each input of a turn to `accept`, then calls `finish` once, and executes
- * the effects of all calls in the given order. `step` is a turn with one input. The shell answers each `persist` once
+ * The host (or the simulator) passes each input of a turn (a batch) to `accept`, then calls `finish` once, and executes
+ * the effects of all calls in the given order. `step` is a turn with one input. The host answers each `persist` once
  * with `persisted`, or sends `diskFailed`, or stops. It sends `timeout` when `deadline` has passed and all earlier
  * inputs are handled.
  *
@@ -58,7 +58,7 @@ export class Replica {
   constructor(options: ReplicaOptions, random: Random, giveNow?: GiveNow) {
     assert(
       options.voterIds.every((id, index, ids) => index === 0 || (ids[index - 1] ?? 0) < id),
-      'voter ids ascend',
+      'voter ids must be in ascending order',
     )
     this.#options = options
     this.#voterIds = options.voterIds
@@ -75,7 +75,7 @@ export class Replica {
     return this.#loaded?.status()
   }
 
-  /** The state in memory; `undefined` while it is being loaded. The shell and tests may only read it. */
+  /** The state in memory; `undefined` while it is being loaded. The host and tests may only read it. */
   get loaded(): LoadedReplica | undefined {
     return this.#loaded
   }
@@ -122,10 +122,7 @@ export class Replica {
   }
 
   #start(now: Instant, recovered: Recovered): readonly Effect[] {
-    assert(
-      this.#loaded === undefined,
-      'the former state is dropped before the disk is loaded again',
-    )
+    assert(this.#loaded === undefined, 'a replica must drop its state before it reloads its disk')
     this.#incarnationKey = recovered.incarnationKey
     this.#voterIds = voterIdsOf(recovered) ?? this.#options.voterIds
     const random = this.#random.fork(`core ${this.#loads}`)
@@ -142,8 +139,8 @@ export class Replica {
     this.#loaded.count('reloads', this.#loads)
     this.#loaded.count('refills', this.#refills)
     this.#loads += 1
-    // If the log now gives the right digests, only the memory was wrong. Otherwise this throws, and a leader's snapshot
-    // is needed.
+    // Checks the reloaded log after a divergence. If its digests match, only the memory was corrupt. Otherwise `tryOut`
+    // throws, and the replica needs a leader's snapshot.
     if (this.#divergence?.remedy === 'reload') tryOut(this.#loaded.tree, this.#loaded.history)
     this.#loaded.start(now)
     this.#loaded.carryOut(now)
@@ -243,7 +240,8 @@ export class Replica {
       this.#views.detach(input.view)
       this.#pendingRequests.detach(input.view)
     }
-    // The next `LoadedReplica` would not know this link. After the close the peer dials again.
+    // Closes a link that comes up during the load, because the next `LoadedReplica` would not know it. The peer
+    // redials.
     if (input.kind === 'linkUp') return [{ kind: 'closeLink', link: input.link, reason: 'loading' }]
     if (input.kind !== 'view') return []
     if (input.output.kind === 'requests')
@@ -304,7 +302,10 @@ export class Replica {
     return [...unloaded, { kind: 'reload', reason }]
   }
 
-  /** After a disk failure, a snapshot from the leader may be lost. So the state from the disk must be checked again. */
+  /**
+   * Unloads the replica. If it had diverged, the next load is checked again, because the leader's snapshot that
+   * repaired the state may not have reached the disk.
+   */
   #diskFailed(reason: string): Effect[] {
     if (this.#divergence !== undefined) this.#divergence = { ...this.#divergence, remedy: 'reload' }
     return this.#unload('its disk has failed', reason)

@@ -60,7 +60,7 @@ export class Restoration {
    */
   endSessions(wall: number, taken: number): Epoch {
     const { tree } = this
-    assert(!tree.isFuzzy, 'the log reaches the end of the snapshot')
+    assert(!tree.isFuzzy, 'the log of a backup must reach the end of its snapshot')
     const minutes = Math.min(Math.max(0, Math.floor((wall - taken) / MINUTE_MS)), MINUTES_MAX)
     const epoch = epochOf(tree.lastZxid) + EPOCHS_SKIPPED + minutes
     const overlay = new Overlay(tree)

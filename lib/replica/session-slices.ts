@@ -32,7 +32,7 @@ export function sliceSessions(sessions: readonly SessionRecord[]): SessionRecord
   return slices
 }
 
-/** Appends a slice to the earlier ones. */
+/** Appends the records in `slice` to `sessions`, and merges consecutive records of the same session. */
 export function joinSessions(sessions: SessionRecord[], slice: readonly SessionRecord[]): void {
   for (const record of slice) {
     const last = sessions.at(-1)
@@ -40,12 +40,15 @@ export function joinSessions(sessions: SessionRecord[], slice: readonly SessionR
       sessions.push(record)
       continue
     }
-    assert(last.lastCxid === record.lastCxid, 'the parts of a session agree on its other values')
+    assert(
+      last.lastCxid === record.lastCxid,
+      'all records of a session must have the same lastCxid',
+    )
     sessions[sessions.length - 1] = { ...last, outcomes: [...last.outcomes, ...record.outcomes] }
   }
 }
 
-/** Returns at least one part, which may be empty. */
+/** Splits a session's stored request outcomes into parts. Returns at least one part, which may be empty. */
 function sliceOutcomes(outcomes: readonly KeptOutcome[]): KeptOutcome[][] {
   const parts: KeptOutcome[][] = [[]]
   let bytes = 0

@@ -70,10 +70,10 @@ export class SnapshotReceiver {
     return acks
   }
 
-  /** Makes the snapshot the state, once the leader's history is complete. The caller replays the log up to its end. */
+  /** Installs the snapshot once NEWLEADER has arrived. The caller must then replay the log up to `tail.end`. */
   install(): { readonly tree: Tree; readonly tail: SnapshotTail } {
     const tail = this.#tail
-    assert(tail !== undefined, 'a snapshot is installed when it is complete')
+    assert(tail !== undefined, 'a snapshot must be complete before it is installed')
     this.#journal.write({ kind: 'snapshotComplete', snapshot: this.#number, tail })
     return { tree: this.#tree, tail }
   }

@@ -24,7 +24,7 @@ export class SnapshotSender {
 
   /** `tree` must hold exactly the txns committed up to `start`. */
   constructor(tree: Tree, start: Zxid, sliceBytes: number) {
-    assert(tree.lastZxid === start, 'a snapshot starts with the present state')
+    assert(tree.lastZxid === start, 'a snapshot must start at the last zxid of the tree')
     this.start = start
     this.#tree = tree
     this.#walk = tree.walk(start)
@@ -52,7 +52,7 @@ export class SnapshotSender {
   #nextMessage(): Message {
     const nodes = this.#walk.next(this.#sliceBytes)
     if (nodes.length > 0) return this.#slice(nodes, [])
-    assert(this.#walk.done, 'a walk without further znodes is at its end')
+    assert(this.#walk.done, 'a tree walk that returns no znodes must be finished')
     if (this.#tail === undefined) {
       this.#tail = this.#tree.tail(this.start)
       this.#sessions = sliceSessions(this.#tail.sessions)

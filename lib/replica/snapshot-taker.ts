@@ -83,10 +83,10 @@ export class SnapshotTaker {
   advance(tree: Tree, history: History<Txn>, pinned: Zxid): void {
     if (this.#running === undefined && this.#isDue(tree, history)) this.#begin(tree)
     const running = this.#running
-    // Trims entries that had to be kept when the last snapshot was complete, but are no longer needed.
+    // Between snapshots, trims the log entries that learners or Views still needed when the last snapshot ended.
     if (running === undefined) return this.#trim(history, Math.min(this.#lastStart, pinned))
     if (!this.#journal.isDurable(running.ticket)) return
-    assert(running.tree === tree, 'the tree stays the same during a snapshot')
+    assert(running.tree === tree, 'the tree must not be replaced while a snapshot is taken')
     const nodes = running.walk.next(this.#bounds.snapshotSliceBytes)
     if (nodes.length > 0) {
       running.ticket = this.#journal.write({
@@ -96,7 +96,7 @@ export class SnapshotTaker {
       })
       return
     }
-    assert(running.walk.done, 'a walk without further znodes is at its end')
+    assert(running.walk.done, 'a tree walk that returns no znodes must be finished')
     this.#complete(running, history, pinned)
   }
 
@@ -119,7 +119,7 @@ export class SnapshotTaker {
    */
   #complete({ number, tree, start }: Running, history: History<Txn>, pinned: Zxid): void {
     const tail = tree.tail(start)
-    assert(tail.end === history.committed, 'a snapshot ends with the newest decided txn')
+    assert(tail.end === history.committed, 'a snapshot must end with the newest decided txn')
     this.#journal.write({ kind: 'snapshotComplete', snapshot: number, tail })
     this.#running = undefined
     this.#lastStart = start

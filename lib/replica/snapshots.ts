@@ -77,7 +77,7 @@ export class Snapshots {
     this.#taker.advance(tree, history, needed)
     if (this.#taker.isRunning) this.#takingSince ??= now
     if (this.#taker.taken === taken) return
-    assert(this.#takingSince !== undefined, 'a snapshot is taken in more than one step')
+    assert(this.#takingSince !== undefined, 'a finished snapshot must have a start time')
     this.#report(this.#takingSince, now, 'taken', undefined, tree)
     this.#takingSince = undefined
   }
@@ -104,7 +104,7 @@ export class Snapshots {
 
   /** Begins to receive a snapshot from the leader. */
   receive(now: Instant, link: LinkNumber, start: Zxid): void {
-    assert(this.#receiving === undefined, 'one snapshot is received at a time')
+    assert(this.#receiving === undefined, 'only one snapshot may be received at a time')
     const receiver = new SnapshotReceiver(link, start, this.#taker.reserve(), this.#journal)
     this.#receiving = { receiver, since: now }
   }
@@ -117,7 +117,7 @@ export class Snapshots {
     if (message.kind === 'snapNodes') return receiver.onNodes(message)
     if (!receiver.onEnd(message.tail)) return false
     const { role } = this.#zab
-    assert(role instanceof Following, 'a snapshot comes to a follower')
+    assert(role instanceof Following, 'only a follower or observer may receive a snapshot')
     role.snapshotReceived(message.tail.end)
     return true
   }
@@ -133,16 +133,16 @@ export class Snapshots {
     this.#receiving = undefined
   }
 
-  /** Makes the received snapshot the state. The caller must apply the log up to its end. */
+  /** Installs the received snapshot. The caller must then replay the log up to `tail.end`. */
   install(): { readonly tree: Tree; readonly tail: SnapshotTail } {
-    assert(this.#receiving !== undefined, 'a snapshot is received before it is installed')
+    assert(this.#receiving !== undefined, 'a snapshot must be received before it is installed')
     return this.#receiving.receiver.install()
   }
 
   /** Called when the received tree has replaced the old one. */
   installed(now: Instant, tree: Tree, start: Zxid): void {
     const receiving = this.#receiving
-    assert(receiving !== undefined, 'a snapshot is received before it is installed')
+    assert(receiving !== undefined, 'a snapshot must be received before it is installed')
     this.#report(receiving.since, now, 'received', receiving.receiver.link, tree)
     this.#receiving = undefined
     this.#taker.abandon(start)

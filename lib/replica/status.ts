@@ -21,7 +21,7 @@ import type { Snapshots } from './snapshots.js'
 import type { PeerStatus, ReplicaStatus } from './view-message.js'
 import type { Views } from './views.js'
 
-/** Reports of a replica to its Views and its shell, and the counters in them. */
+/** Reports of a replica to its Views and its host, and the counters in them. */
 export class Reports {
   readonly #zab: ZabMember<Txn>
   readonly #views: Views
@@ -106,9 +106,9 @@ export class Reports {
   }
 }
 
-/** Ticks between two reports while txns are logged. */
+/** Ticks between two status reports while txns are logged. */
 const BUSY_TICKS = 5
-/** Ticks between two reports while nothing changes. */
+/** Ticks between two status reports while nothing changes. */
 const QUIET_TICKS = 40
 
 interface OwnIdentity {
@@ -123,8 +123,8 @@ class StatusReporter {
   #reported: readonly unknown[] = []
   #reportedAt = -Infinity
   /**
-   * True if a change or a txn preceded the last report. That report lacks the acks that arrive afterwards, so the next
-   * report is due after `BUSY_TICKS`.
+   * True if the last status report followed a change or a txn. More acks may arrive after such a report, so the next
+   * report is due early, after `BUSY_TICKS`.
    */
   #isBusy = false
   #isStale = false
@@ -134,7 +134,7 @@ class StatusReporter {
     this.#tickMs = tickMs
   }
 
-  /** See `Reports.changed`. */
+  /** Marks the status as outdated, so that it is reported at the end of the step. */
   changed(): void {
     this.#isStale = true
   }
@@ -183,7 +183,7 @@ class StatusReporter {
     return true
   }
 
-  /** The data for handshakes, if it has changed. */
+  /** This member's identity for handshakes; `undefined` if it has not changed since the last call. */
   identityOf({
     meta: { clusterId, databaseId },
     isEmpty: empty,

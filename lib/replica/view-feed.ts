@@ -16,7 +16,7 @@ import type { History } from '../zab/history.js'
 import type { ReplicaBounds } from './options.js'
 import type { ViewInput } from './view-message.js'
 
-/** Bytes that each message costs in addition to its entries. So even messages without entries use credit. */
+/** Flow control charges each message this many bytes on top of its entries, so that no message is free. */
 const MESSAGE_BYTES = 64
 
 export class ViewFeed {
@@ -59,14 +59,14 @@ export class ViewFeed {
   }
 
   credit(messages: number): void {
-    assert(messages <= this.#inFlight.length, 'a View gives back no more credit than it used')
+    assert(messages <= this.#inFlight.length, 'a View must not confirm more messages than it got')
     for (const bytes of this.#inFlight.splice(0, messages)) this.#inFlightBytes -= bytes
     this.#isCreditWanted = false
   }
 
   /**
-   * Called when the replica has its whole state for the first time. A View that was attached before may lack so many txns
-   * that a snapshot takes less time.
+   * Called when the replica has caught up with a leader for the first time. If the View lacks more txns than the tree
+   * has znodes, the View gets a snapshot, which is faster.
    */
   served(tree: Tree, history: History<Txn>): void {
     if (this.#needsSnapshot || this.#sent < history.base) return
@@ -81,7 +81,8 @@ export class ViewFeed {
   }
 
   /**
-   * The messages that may be sent now. Each counts as sent. The tree must hold exactly the committed txns.
+   * Yields the messages that the View may get now. The caller must send all of them. The tree must hold exactly the
+   * committed txns.
    *
    * @throws DivergenceError if a bit of a znode has flipped.
    */
@@ -102,8 +103,8 @@ export class ViewFeed {
       if (input === undefined) break
       yield input
     }
-    // Asks the View to give credit back when half of it is used. Asking after every txn would wake two threads each
-    // time.
+    // Asks the View for a confirmation when half of its flow-control window is used. Asking after every txn would wake
+    // two threads each time.
     if (!this.#isCreditWanted && this.#inFlightBytes * 2 >= this.#bounds.viewCreditBytes) {
       this.#isCreditWanted = true
       yield { kind: 'creditWanted' }
@@ -121,7 +122,7 @@ export class ViewFeed {
     const decided =
       entries <= history.committed ? chunk : history.between(this.#sent, history.committed)
     const last = decided.at(-1)
-    assert(last !== undefined, 'decided txns are in the log')
+    assert(last !== undefined, 'the decided txns that a View lacks must be in the log')
     this.#charge(history.bytesBetween(this.#sent, last.zxid))
     this.#sent = last.zxid
     return { kind: 'txns', entries: decided }
@@ -140,7 +141,7 @@ export class ViewFeed {
       this.#charge(this.#bounds.snapshotSliceBytes)
       return { kind: 'snapshotNodes', nodes }
     }
-    assert(walk.done, 'a walk without further znodes is at its end')
+    assert(walk.done, 'a tree walk that returns no znodes must be finished')
     const tail = tree.tail(start)
     const entries = history.between(start, tail.end)
     this.#walk = undefined

@@ -105,7 +105,7 @@ export interface FsyncTrace extends Timed {
   readonly bytes: number
 }
 
-/** Timed events in a replica, for Views that ask for them. */
+/** A timed event in a replica. Traces are sent only to Views that ask for them. */
 export type Trace = ElectionTrace | SnapshotTrace | FsyncTrace
 export type TraceKind = Trace['kind']
 
@@ -131,17 +131,17 @@ export type ViewInput =
   | { readonly kind: 'txns'; readonly entries: readonly Entry<Txn>[] }
   /**
    * The replica now has an established leader. This message precedes the txns that the View lacks, so that the View can
-   * request its sessions before it applies those txns.
+   * send its createSession requests while it is still catching up.
    */
   | { readonly kind: 'served' }
-  /** Half of the credit is used. The View must give it back now, not only with its next output. */
+  /** Half of the flow-control window is used. The View must send `credit` now, without waiting for other output. */
   | { readonly kind: 'creditWanted' }
   /** Heartbeats confirmed by a quorum. */
   | { readonly kind: 'lease'; readonly sessions: SessionReport }
   | { readonly kind: 'status'; readonly status: ReplicaStatus }
   /**
-   * The replica's state differed from the leader's at that zxid, and it loads its disk again. The View's state is not
-   * affected.
+   * The replica's state differed from the leader's at `zxid`, so the replica reloads its state from disk. The View's
+   * state is not affected.
    */
   | { readonly kind: 'divergence'; readonly zxid: Zxid }
   /**
@@ -169,8 +169,8 @@ export type ViewOutput =
       readonly sessions: readonly SessionId[]
     }
   /**
-   * The View has applied everything sent up to this point. This gives the credit back. `messages` counts the ViewInputs
-   * with txns or parts of snapshots.
+   * Flow control: the View has applied everything that it received, so the replica may send more. `messages` is the
+   * number of applied ViewInputs that carried txns or parts of snapshots.
    */
   | {
       readonly kind: 'credit'

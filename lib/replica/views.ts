@@ -20,7 +20,7 @@ export class Views {
   readonly #bounds: ReplicaBounds
   readonly #giveNow: GiveNow | undefined
   readonly #feeds = new Map<number, ViewFeed>()
-  /** Views with less credit than the default (`viewCreditBytes`). `preload` skips them. */
+  /** Views with a smaller flow-control window than the default (`viewCreditBytes`). `preload` skips them. */
   readonly #slow = new Set<number>()
   /** The Views that want each kind of trace. */
   readonly #listening = new Map<TraceKind, readonly number[]>()
@@ -44,7 +44,7 @@ export class Views {
 
   /**
    * A function that passes the state to Views while the replica loads it from disk. It serves only Views that have no
-   * state yet and no reduced credit. `undefined` if there is no such View.
+   * state yet and at least the default flow-control window. `undefined` if there is no such View.
    */
   get preload(): Preload | undefined {
     const giveNow = this.#giveNow
@@ -90,8 +90,8 @@ export class Views {
   }
 
   /**
-   * Called when the replica has a leader and its whole state. Only the first call has an effect (see
-   * `ViewFeed.served`): later, Views are in use and must get every txn, so that their watches report every change.
+   * Called when the replica has caught up with a leader. On the first call, a View that lags far gets a snapshot. Later
+   * calls do nothing: by then Views are in use and need every txn, so that their watches report every change.
    */
   served(tree: Tree, history: History<Txn>): void {
     if (this.#hasServed) return
@@ -134,7 +134,7 @@ export class Views {
     return snapshots
   }
 
-  /** The messages that each View may be sent now. Each counts as sent. @throws DivergenceError */
+  /** Yields the messages that each View may get now. The caller must send all of them. @throws DivergenceError */
   *feed(tree: Tree, history: History<Txn>): Generator<Effect & { readonly kind: 'view' }> {
     // This replica's state is wrong until a leader's snapshot has arrived.
     if (history.needsSnapshot) return

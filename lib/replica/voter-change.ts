@@ -86,8 +86,8 @@ export class VoterChanges {
   }
 
   /**
-   * False if the change does not fit the kind of ensemble. In a shared directory, voters are numbered slots without
-   * addresses, and only the highest slot can be added or removed. In other ensembles a new voter needs an address.
+   * False if the change does not fit the kind of ensemble. Voters that share a directory have the ids 1 to n and no
+   * addresses: only n + 1 can be added, and only n removed. In other ensembles a new voter needs an address.
    */
   #isPossible({ add, remove }: ReconfigureOperation): boolean {
     const { areVotersSlots = false } = this.#options

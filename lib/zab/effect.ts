@@ -19,7 +19,7 @@ export type ZabEffect<T> =
    * Leader: this learner needs a snapshot. The replica calls `snapshotSent` after it has put the last part on the link.
    */
   | { readonly kind: 'snapshotWanted'; readonly link: LinkNumber; readonly start: Zxid }
-  /** Leader: this learner's synchronization is over, successful or not. */
+  /** Leader: the learner on this link was dropped. A snapshot that is being sent to it must be stopped. */
   | { readonly kind: 'learnerGone'; readonly link: LinkNumber }
   /** Learner: a snapshot from this leader begins. */
   | { readonly kind: 'snapshotBegins'; readonly link: LinkNumber; readonly start: Zxid }
@@ -31,7 +31,7 @@ export type ZabEffect<T> =
   | { readonly kind: 'serving'; readonly leader: number }
   /** This member was removed from the voters. `ticket` is the write that records the loss of its vote. */
   | { readonly kind: 'removed'; readonly ticket: Ticket }
-  /** There is no serving leader any more. */
+  /** This member has stopped serving: it has lost its leader or its own leadership. */
   | { readonly kind: 'suspended' }
   /** Leader: a learner is up to date and may forward requests. */
   | { readonly kind: 'learnerServing'; readonly link: LinkNumber }

@@ -8,8 +8,8 @@
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 
 /**
- * Registers an incarnation (one opening) of a replica's database. If `vote` is true, only this database votes for the
- * replica's id from now on. If false, the txn can only update the incarnation of the database that already votes.
+ * Registers an incarnation (one opening) of a replica's database. If `vote` is true, this database alone holds the
+ * replica's vote from now on. If false, the txn can only update the incarnation of the database that holds the vote.
  */
 export interface Registration {
   readonly replica: number
@@ -45,7 +45,7 @@ export interface RegistryRow {
   readonly incarnationKey: number
 }
 
-/** The voters, and which database votes for each, as of a position in the log. */
+/** The voter ids, and the database that holds the vote of each id, as of a position in the log. */
 export interface Registry {
   /** Registrations and changes at or before this zxid are included. */
   readonly asOf: Zxid
@@ -69,7 +69,7 @@ export interface Meta {
 /** The part of a member's disk that the consensus core needs at the start. */
 export interface RecoveredLog<T> {
   readonly meta: Meta
-  /** The number of this incarnation of the database. It is already on disk. */
+  /** Counts how often the database has been opened, including this time. The number is already on disk. */
   readonly incarnation: number
   readonly incarnationKey: number
   /** The zxid before the first entry: 0, or the point up to which the log was trimmed. */

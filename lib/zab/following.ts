@@ -75,8 +75,8 @@ export class Following<T> implements Role<T> {
 
   get deadline(): number {
     const { silenceMs, initMs } = this.#zab.options.timing
-    // The elected member may not know yet that it was elected. While it does not start discovery, its other messages
-    // extend the deadline only up to `initMs`.
+    // The elected member may not know yet that it has won. This member waits at most `initMs` for it to start
+    // discovery, even if other messages keep arriving from it.
     const heardAt = Math.max(this.#since, this.#leader.heardAt)
     if (this.#phase.kind === 'info') return Math.min(heardAt + silenceMs, this.#since + initMs)
     return heardAt + (this.isServing ? silenceMs : initMs)
@@ -144,8 +144,8 @@ export class Following<T> implements Role<T> {
 
   /** The replica has received the whole fuzzy snapshot. Replaying the log up to `end` makes it consistent. */
   snapshotReceived(end: Zxid): void {
-    assert(this.#phase.kind === 'snap', 'a snapshot ends after it began')
-    assert(end >= this.#phase.start, 'a snapshot ends after it began')
+    assert(this.#phase.kind === 'snap', 'the end of a snapshot must follow a SNAP message')
+    assert(end >= this.#phase.start, 'a snapshot must not end before its start zxid')
     this.#phase.end = end
   }
 
@@ -231,7 +231,7 @@ export class Following<T> implements Role<T> {
     const { history } = this.#zab
     assert(
       history.meta.acceptedEpoch >= this.#epoch,
-      'an epoch is accepted before it is acknowledged',
+      'an epoch must be accepted before it is acknowledged',
     )
     this.#zab.send(this.#leader.link, {
       kind: 'ackEpoch',
@@ -338,7 +338,7 @@ export class Following<T> implements Role<T> {
    */
   #adoptEpoch(message: NewLeaderMessage): Ticket {
     const { history } = this.#zab
-    assert(history.lastZxid === message.lastZxid, "the history equals the leader's")
+    assert(history.lastZxid === message.lastZxid, 'the log must end at the last zxid of NEWLEADER')
     const { meta } = history
     const mayVote = message.bootstrap && this.#zab.isConfiguredVoter
     return history.setMeta({
@@ -374,8 +374,8 @@ export class Following<T> implements Role<T> {
   }
 
   /**
-   * True if the leader's registry gives this member's vote to another database or to a later incarnation of this one, and
-   * this database still believes that it votes.
+   * True if this database still claims a vote, but the leader's registry gives that vote to another database, or shows
+   * that this database is an old copy.
    */
   #isReplaced({ registry }: NewLeaderMessage): boolean {
     const own = this.#zab.incarnation()

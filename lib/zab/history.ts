@@ -45,19 +45,28 @@ export class History<T> {
     this.#entries = []
     this.registry = new RegistryLog(recovered.meta.registry)
     this.#push(recovered.entries)
-    assert(committed <= this.lastZxid, 'a snapshot never holds more than the log')
-    assert(committed >= this.#base || this.#needsSnapshot, 'the log reaches back to the snapshot')
+    assert(committed <= this.lastZxid, 'a snapshot must not end after the last logged zxid')
+    assert(
+      committed >= this.#base || this.#needsSnapshot,
+      'the log must reach back to the snapshot',
+    )
     this.#committed = committed
     this.#durable = this.lastZxid
-    assert(epochOf(this.lastZxid) <= this.#meta.currentEpoch, 'a logged epoch was adopted')
-    assert(this.#meta.currentEpoch <= this.#meta.acceptedEpoch, 'an adopted epoch was accepted')
+    assert(
+      epochOf(this.lastZxid) <= this.#meta.currentEpoch,
+      'the epoch of the last logged txn must not exceed currentEpoch',
+    )
+    assert(
+      this.#meta.currentEpoch <= this.#meta.acceptedEpoch,
+      'currentEpoch must not exceed acceptedEpoch',
+    )
   }
 
   get meta(): Meta {
     return this.#meta
   }
 
-  /** `undefined` if the whole log was trimmed. */
+  /** The last log entry; `undefined` if the log has no entries, as after a complete trim. */
   get newest(): Entry<T> | undefined {
     return this.#entries.at(-1)
   }
@@ -126,7 +135,7 @@ export class History<T> {
 
   #storeMeta(change: Partial<Meta>): Ticket {
     const meta = { ...this.#meta, ...change }
-    assert(meta.currentEpoch <= meta.acceptedEpoch, 'an adopted epoch was accepted')
+    assert(meta.currentEpoch <= meta.acceptedEpoch, 'currentEpoch must not exceed acceptedEpoch')
     const ticket = this.#journal.write({ kind: 'meta', meta })
     if (meta.voter && !this.#meta.voter) this.#voterTicket = ticket
     this.#meta = meta
@@ -134,7 +143,7 @@ export class History<T> {
   }
 
   append(entries: readonly Entry<T>[]): Ticket {
-    assert(entries.length > 0, 'an append has entries')
+    assert(entries.length > 0, 'an append to the log must have at least one entry')
     this.#push(entries)
     const ticket = this.#journal.write({ kind: 'append', entries, decided: this.#committed })
     const newest = this.#pending.at(-1)
@@ -146,12 +155,12 @@ export class History<T> {
   /** Drops every entry above `after`, in memory and on disk. Such entries must not be decided. */
   truncate(after: Zxid): void {
     assert(after >= this.#committed, 'a decided txn is never truncated')
-    assert(after >= this.#base, 'a truncation stays inside the log')
+    assert(after >= this.#base, 'the log must not be truncated below its base zxid')
     if (after === this.lastZxid) return
     const length = this.indexAfter(after)
     assert(
       after === this.#base || this.#entries[length - 1]?.zxid === after,
-      'a truncation keeps the entry at its zxid',
+      'the log must be truncated at a zxid that it contains',
     )
     this.#entries.length = length
     this.#bytes.length = length
@@ -176,14 +185,14 @@ export class History<T> {
     // would never be acknowledged.
     this.#pending.push({ ticket, last: base })
     if (entries.length > 0) this.append(entries)
-    assert(committed <= this.lastZxid, 'the log reaches the end of the snapshot')
+    assert(committed <= this.lastZxid, 'the log must reach the end of the snapshot')
     this.#committed = committed
   }
 
   /** Drops entries up to `upTo`, which a durable snapshot covers. The caller trims the log on disk. */
   trim(upTo: Zxid): void {
-    assert(!this.#needsSnapshot, 'a wrong log is not trimmed')
-    assert(upTo <= this.#committed, 'only decided entries are trimmed')
+    assert(!this.#needsSnapshot, 'a corrupt log must not be trimmed')
+    assert(upTo <= this.#committed, 'only decided log entries may be trimmed')
     if (upTo <= this.#base) return
     const count = this.indexAfter(upTo)
     this.registry.fold(upTo)
@@ -197,8 +206,8 @@ export class History<T> {
 
   /** Marks everything up to `zxid` as decided. Returns the newly decided entries, oldest first. */
   commit(zxid: Zxid): readonly Entry<T>[] {
-    assert(!this.#needsSnapshot, 'no txn of a wrong log is delivered')
-    assert(zxid <= this.lastZxid, 'decided txns are in the log')
+    assert(!this.#needsSnapshot, 'txns must not be committed from a corrupt log')
+    assert(zxid <= this.lastZxid, 'a txn must be in the log before it is committed')
     if (zxid <= this.#committed) return []
     const entries = this.between(this.#committed, zxid)
     this.#committed = zxid
@@ -218,13 +227,13 @@ export class History<T> {
 
   /** Entries above `after`, up to and including `upTo`. */
   between(after: Zxid, upTo: Zxid): readonly Entry<T>[] {
-    assert(after >= this.#base, 'the log contains all entries after that zxid')
+    assert(after >= this.#base, 'a read of the log must not start below its base zxid')
     return this.#entries.slice(this.indexAfter(after), this.indexAfter(upTo))
   }
 
   /** Entries above `after`, up to `upTo`, until their size reaches `bytesMax`. Returns at least one if there is any. */
   chunk(after: Zxid, bytesMax: number, upTo: Zxid = this.lastZxid): readonly Entry<T>[] {
-    assert(after >= this.#base, 'the log contains all entries after that zxid')
+    assert(after >= this.#base, 'a read of the log must not start below its base zxid')
     const first = this.indexAfter(after)
     const last = this.indexAfter(upTo)
     const sumBefore = this.#bytes[first - 1] ?? (this.#bytes[first] ?? 0) - this.#sizeAt(first)
@@ -249,7 +258,7 @@ export class History<T> {
   /** @param index  0-based, below `length`. */
   zxidAt(index: number): Zxid {
     const entry = this.#entries[index]
-    assert(entry !== undefined, 'the index is inside the log')
+    assert(entry !== undefined, 'the index of an entry must be inside the log')
     return entry.zxid
   }
 
@@ -265,7 +274,7 @@ export class History<T> {
     while (low < high) {
       const middle = (low + high) >>> 1
       const entry = this.#entries[middle]
-      assert(entry !== undefined, 'a binary search stays inside the log')
+      assert(entry !== undefined, 'a binary search must stay inside the log')
       if (entry.zxid <= zxid) low = middle + 1
       else high = middle
     }
@@ -295,7 +304,7 @@ export class History<T> {
       assert(follows(last, entry.zxid), 'the log has no gap')
       assert(
         counterOf(entry.zxid) > 0 && counterOf(entry.zxid) <= COUNTER_MAX,
-        'a txn has a counter',
+        'the counter of a zxid must be between 1 and COUNTER_MAX',
       )
       this.#entries.push(entry)
       bytes += this.#sizeOf(entry.txn)

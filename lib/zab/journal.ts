@@ -14,7 +14,7 @@ import type { Entry, Meta } from './entry.js'
  * in order. A batch may also contain the snapshot writes of tree/record.ts.
  */
 export type ZabWrite<T> =
-  /** Replaces the row with the durable variables. */
+  /** Overwrites the one row that holds the member's durable variables. */
   | { readonly kind: 'meta'; readonly meta: Meta }
   /**
    * Appends entries to the log, in the order of their zxids. Everything up to `decided` is known to be decided. The
@@ -60,8 +60,8 @@ export class Journal<W> implements JournalWriter<W> {
   }
 
   persisted(ticket: Ticket): void {
-    assert(ticket < this.#next, 'only requested writes become durable')
-    assert(ticket > this.#durable, 'tickets become durable in their order, each once')
+    assert(ticket < this.#next, 'only a requested disk write may be reported durable')
+    assert(ticket > this.#durable, 'disk writes must be reported durable in order, each once')
     this.#durable = ticket
   }
 

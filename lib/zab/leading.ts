@@ -166,8 +166,8 @@ export class Leading<T> implements Role<T> {
 
   /** Appends the next txn to the log. Only while established, and only if `canPropose`. */
   propose(zxid: Zxid, txn: T, registration: Entry<T>['registration']): void {
-    assert(this.isEstablished, 'only an established leader proposes')
-    assert(zxid === this.nextZxid, 'a proposal takes the next zxid')
+    assert(this.isEstablished, 'a leader must be established before it proposes')
+    assert(zxid === this.nextZxid, 'a proposal must have the next zxid')
     const entry: Entry<T> = registration === undefined ? { zxid, txn } : { zxid, txn, registration }
     this.#zab.history.append([entry])
   }
@@ -206,7 +206,7 @@ export class Leading<T> implements Role<T> {
     }
   }
 
-  /** See `Broadcast.pinned`. */
+  /** The log after this zxid must be kept for lagging learners. */
   get pinned(): Zxid {
     return this.#broadcast.pinned
   }
@@ -220,7 +220,7 @@ export class Leading<T> implements Role<T> {
   snapshotSent(link: LinkNumber, start: Zxid): void {
     const learner = this.#learners.get(link)
     if (learner === undefined) return
-    assert(learner.phase === 'snapshot', 'a snapshot is sent only to a learner that needs one')
+    assert(learner.phase === 'snapshot', 'a snapshot must go only to a learner that needs one')
     if (start < this.#zab.history.base)
       return this.#refuse(
         learner,
@@ -253,7 +253,7 @@ export class Leading<T> implements Role<T> {
   #patienceMs(): number {
     const { silenceMs, initMs } = this.#zab.options.timing
     if (this.isEstablished) return Infinity
-    // The members that elected this one normally ask to follow at once, so a short time is enough.
+    // The electors normally send FOLLOWERINFO at once, so the `gathering` phase gets the shorter timeout.
     return this.#phase.kind === 'gathering' ? silenceMs : initMs
   }
 
@@ -337,7 +337,7 @@ export class Leading<T> implements Role<T> {
 
   #onAckEpoch(learner: Learner, message: AckEpochMessage): void {
     if (learner.phase !== 'epochSent' || message.epoch !== this.#epoch) {
-      return this.#refuse(learner, 'ACKEPOCH out of turn')
+      return this.#refuse(learner, 'ACKEPOCH out of turn or for another epoch')
     }
     learner.voter = message.voter
     learner.history = message
@@ -353,7 +353,7 @@ export class Leading<T> implements Role<T> {
 
   #onAckNewLeader(learner: Learner, message: AckNewLeaderMessage): void {
     if (learner.phase !== 'newLeaderSent' || message.epoch !== this.#epoch) {
-      return this.#refuse(learner, 'ACK of NEWLEADER out of turn')
+      return this.#refuse(learner, 'ACK of NEWLEADER out of turn or for another epoch')
     }
     learner.phase = 'synchronized'
     learner.voter = message.voter
@@ -365,9 +365,12 @@ export class Leading<T> implements Role<T> {
   #onAck(learner: Learner, message: AckMessage): void {
     if (!learner.isSynchronized) return this.#refuse(learner, 'ACK out of turn')
     if (message.zxid > learner.sent)
-      return this.#refuse(learner, 'an ACK of txns that were not sent')
+      return this.#refuse(learner, 'the learner acknowledged txns that it was never sent')
     if (message.zxid < learner.acked)
-      return this.#refuse(learner, 'an ACK with an older zxid than the one before it')
+      return this.#refuse(
+        learner,
+        'the learner acknowledged an older zxid than in its previous ACK',
+      )
     learner.acked = message.zxid
     learner.voter = message.voter
     this.#advance()
@@ -395,7 +398,7 @@ export class Leading<T> implements Role<T> {
     if (!isBootstrap && !this.#learners.isQuorum(() => true)) return
     const { history } = this.#zab
     this.#epoch = Math.max(history.meta.acceptedEpoch, this.#learners.acceptedEpoch) + 1
-    assert(this.#epoch < EPOCH_MAX, 'epochs are not used up')
+    assert(this.#epoch < EPOCH_MAX, 'a new epoch must be below EPOCH_MAX')
     this.#isBootstrap = isBootstrap
     this.#phase = { kind: 'discovery', ticket: history.setMeta({ acceptedEpoch: this.#epoch }) }
   }
@@ -423,7 +426,7 @@ export class Leading<T> implements Role<T> {
       return
     this.#phase = { kind: 'broadcast' }
     this.#isBootstrap = false
-    assert(history.lastZxid === initial, 'nothing is proposed before the leader is established')
+    assert(history.lastZxid === initial, 'a leader must not propose before it is established')
     this.#zab.count('establishments')
     this.#zab.deliver(initial)
     // This effect comes first, because it starts the part of the replica that serves learners (`LeaderState`).
@@ -462,7 +465,7 @@ export class Leading<T> implements Role<T> {
  */
 function bootstrapCluster<T>(zab: ZabMember<T>, learners: readonly Learner[]): void {
   const { history, options, random, voterIds } = zab
-  assert(history.isEmpty, 'only empty databases form a cluster')
+  assert(history.isEmpty, 'a leader that forms a new cluster must have an empty database')
   const own = { ...zab.incarnation(), replicaId: options.id }
   const voters = [own, ...learners.map((learner) => learner.link.member)]
     .filter((member) => voterIds.includes(member.replicaId))
@@ -470,7 +473,7 @@ function bootstrapCluster<T>(zab: ZabMember<T>, learners: readonly Learner[]): v
       return { replica: replicaId, databaseId, incarnation, incarnationKey }
     })
     .sort((a, b) => a.replica - b.replica)
-  assert(voters.length === voterIds.length, 'all voters form the cluster')
+  assert(voters.length === voterIds.length, 'all voters must take part in forming a cluster')
   const clusterId = [0, 0, 0, 0].map(() => random.uint32().toString(16).padStart(8, '0')).join('')
   history.setMeta({ clusterId, voter: true, registry: { asOf: history.lastZxid, voters } })
   zab.count('formations')

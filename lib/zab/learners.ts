@@ -84,16 +84,16 @@ export class Learners<T> {
     const { link } = learner.link
     assert(
       this.#zab.links.of(learner.id)?.link === link,
-      'a learner uses the newest link of its member',
+      'a learner must use the newest link of its member',
     )
     assert(
       this.all().every(({ id }) => id !== learner.id),
-      'one member is one learner, and has one vote',
+      'a member must not be added as a learner twice',
     )
     this.#byLink.set(link, learner)
   }
 
-  /** Returns the learner of that link, if any. */
+  /** Removes and returns the learner on `link`, if there is one. */
   remove(link: LinkNumber): Learner | undefined {
     const learner = this.#byLink.get(link)
     this.#byLink.delete(link)

@@ -15,7 +15,7 @@ export class Links {
   readonly #byNumber = new Map<LinkNumber, LinkState>()
 
   up(link: LinkNumber, member: Member, now: number): LinkState {
-    assert(!this.#byNumber.has(link), 'a link number is used once')
+    assert(!this.#byNumber.has(link), 'a link number must not be used twice')
     const state = { link, member, heardAt: now }
     this.#byNumber.set(link, state)
     return state

@@ -63,7 +63,7 @@ export class Looking<T> implements Role<T> {
       this.#repeatMs = Math.min(this.#repeatMs * 2, notificationMaxMs)
       this.#repeatAt = this.#zab.now + this.#repeatMs
       this.#tellAll()
-      // The time for which this member is no candidate may be over (`ZabMember.abstain`).
+      // Votes again, because this member may be a candidate again after a handover (`ZabMember.abstain`).
       if (this.#vote.leader === NOBODY) this.#revote(false)
     }
     if (this.#zab.now >= this.#finalizeAt) this.#decide()
@@ -87,7 +87,7 @@ export class Looking<T> implements Role<T> {
   onMessage(link: LinkState, message: ZabMessage<T>): void {
     if (message.kind === 'notification') return this.#onNotification(link, message)
     if (message.kind === 'followerInfo') return this.#onFollowerInfo(link, message)
-    // Other messages are answers to an earlier role of this member.
+    // All other messages are ignored: they were meant for this member's previous role.
   }
 
   onPersisted(): void {
@@ -120,7 +120,7 @@ export class Looking<T> implements Role<T> {
       ),
     ]
     if (history.needsSnapshot) words.push('a leader to refill it (its disk holds a wrong state)')
-    // The text states this rule, because a user who starts two of three processes may expect that a majority is enough.
+    // A first start needs all voters. The text says so, because users may expect that a majority is enough.
     const rule = `; a new ensemble begins when all ${voterIds.length} are there`
     if (words.length > 0) return words.join(', ') + (this.#isFirstStart() ? rule : '')
     if (!history.isVoter && !history.isEmpty) return 'an established leader'
@@ -232,8 +232,8 @@ export class Looking<T> implements Role<T> {
   }
 
   /**
-   * A request to follow counts as a vote in any round. The sender may have finished an earlier round with an older vote
-   * of this member.
+   * Counts each FOLLOWERINFO received so far as a vote for this member in the current round, even if its sender elected
+   * this member in an earlier round.
    */
   #countEarly(): void {
     for (const [number, { voter, empty }] of this.#early) {

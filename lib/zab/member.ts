@@ -51,7 +51,7 @@ export class ZabMember<T> {
   /** Why this member stopped leading, as a text for users. `undefined` once it leads or follows again. */
   lastResignation: string | undefined
   #role: AnyRole<T> | undefined
-  /** The newest epoch for which `logOffered` was reported. */
+  /** The newest epoch in which `offerLog` has requested a check of the undecided log entries. */
   #offeredIn: Epoch = 0
   #abstainsUntil = 0
   #effects: ZabEffect<T>[] = []
@@ -62,7 +62,7 @@ export class ZabMember<T> {
     journal: JournalWriter<ZabWrite<T>>,
     random: Random,
   ) {
-    assert(options.voterIds.length > 0, 'an ensemble has voters')
+    assert(options.voterIds.length > 0, 'an ensemble must have at least one voter')
     this.options = options
     this.history = history
     this.journal = journal
@@ -70,7 +70,7 @@ export class ZabMember<T> {
   }
 
   get role(): AnyRole<T> {
-    assert(this.#role !== undefined, 'a member is started before its role is read')
+    assert(this.#role !== undefined, 'a member must be started before its role is read')
     return this.#role
   }
 
@@ -102,7 +102,7 @@ export class ZabMember<T> {
   }
 
   start(now: number): void {
-    assert(this.#role === undefined, 'a member starts once')
+    assert(this.#role === undefined, 'a member must not be started twice')
     this.now = now
     // This member was removed from the voters. It starts as an observer.
     if (this.#isRemoved) this.history.setMeta({ voter: false })
@@ -151,7 +151,7 @@ export class ZabMember<T> {
     if (this.#role instanceof Leading) this.#role.flush()
   }
 
-  /** See `Broadcast.pinned`. Infinity if this member does not lead. */
+  /** The log after this zxid must be kept for lagging learners. Infinity if this member does not lead. */
   get pinned(): Zxid {
     return this.#role instanceof Leading ? this.#role.pinned : Infinity
   }
@@ -191,8 +191,8 @@ export class ZabMember<T> {
   }
 
   /**
-   * Reports that undecided entries of this log are about to be sent. One report per epoch is enough, because this
-   * leader creates all later entries itself.
+   * Asks the replica to check the undecided log entries before they are sent to a learner. One check per epoch is
+   * enough, because this leader creates all later entries itself.
    */
   offerLog(epoch: Epoch): void {
     if (this.#offeredIn === epoch) return
@@ -218,8 +218,8 @@ export class ZabMember<T> {
   }
 
   /**
-   * True if this database counts towards a quorum: it may vote, and this member's log gives the vote of its id to no
-   * other database.
+   * True if `member` counts towards a quorum: it is a listed voter, it claims the right to vote (`voter`), and the
+   * local log confirms that its database holds the vote of its id.
    */
   counts(member: Member, voter: boolean): boolean {
     if (!voter || !this.voterIds.includes(member.replicaId)) return false
@@ -272,9 +272,9 @@ export class ZabMember<T> {
   }
 
   /**
-   * Gives up this database's vote, because its promises are lost or no longer count. It takes a new id, so that nothing
-   * recorded about the old id applies to it. All links are closed, because their handshakes contained the old id. The
-   * role ends too, because it may have counted this database.
+   * Gives up this database's vote, because its promised epochs are lost or no longer count. The database takes a new
+   * id, so that no record of the old id applies to it. All links are closed, because their handshakes contained the old
+   * id. The current role ends too, because it may have counted this database towards a quorum.
    *
    * @param seed Makes the new id unique.
    */

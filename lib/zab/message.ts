@@ -92,7 +92,7 @@ export interface NewLeaderMessage {
   /** Last zxid of the leader's log. The learner's log must now end with it, too. */
   readonly lastZxid: Zxid
   readonly registry: Registry
-  /** True while the cluster is formed: storing this message gives every voter its vote. */
+  /** True if a new cluster is being formed. Each voter then gains its right to vote when it stores this message. */
   readonly bootstrap: boolean
 }
 

@@ -1,5 +1,5 @@
 /**
- * The voters, and the database that votes for each, according to the whole log, committed or not.
+ * The voter ids, and the database that holds the vote of each, according to the whole log, committed or not.
  *
  * A txn that gives a database its vote counts as soon as it is in this member's log. Otherwise a stale leader that
  * believes it is established could make a majority with a database that has been replaced. A change of the voters also
@@ -19,7 +19,7 @@ interface State {
 
 export class RegistryLog {
   #base: Registry
-  /** Changes after the base, ascending. */
+  /** Changes of the registry in the log after `#base`, ascending by zxid. */
   #tail: { readonly zxid: Zxid; readonly change: Change }[] = []
   #state: State
 
@@ -33,7 +33,7 @@ export class RegistryLog {
     return this.#state.voterIds
   }
 
-  /** True if a database votes for that id, or is about to. */
+  /** True if some database holds the vote of `replica`, even if `replica` has not joined the voters yet. */
   has(replica: number): boolean {
     return this.#state.rows.has(replica)
   }
@@ -46,7 +46,7 @@ export class RegistryLog {
   }
 
   /**
-   * If `incarnation` belongs to an old copy of the database that votes for `replica`, returns the newest known
+   * If `incarnation` belongs to an old copy of the database that holds the vote of `replica`, returns the newest known
    * incarnation of that database. Otherwise returns `undefined`.
    */
   newerThan(replica: number, incarnation: Incarnation): Incarnation | undefined {
@@ -61,8 +61,8 @@ export class RegistryLog {
   }
 
   /**
-   * Zxid of the txn that gave the database of this id its vote. If the log no longer has that txn: the zxid of the
-   * base.
+   * Zxid of the txn that granted the vote of `replica` to its current database. If `#base` already includes that txn,
+   * returns `#base.asOf`.
    */
   grantedAt(replica: number): Zxid {
     const grant = this.#tail.findLast(({ change }) => {
@@ -84,7 +84,7 @@ export class RegistryLog {
   add(zxid: Zxid, change: Change): void {
     // After a NEWLEADER, the leader's registry is the base. It may already include entries that are being logged now.
     if (zxid <= this.#base.asOf) return
-    assert((this.#tail.at(-1)?.zxid ?? 0) < zxid, 'registrations ascend')
+    assert((this.#tail.at(-1)?.zxid ?? 0) < zxid, 'registry changes must be logged in zxid order')
     this.#tail.push({ zxid, change })
     apply(this.#state, change)
   }
@@ -101,7 +101,7 @@ export class RegistryLog {
     this.#tail = this.#tail.filter(({ zxid }) => zxid > upTo)
   }
 
-  /** Takes a leader's registry as the base. Changes in later entries still apply. */
+  /** Replaces `#base` with a leader's registry. Changes in log entries after `base.asOf` still apply. */
   replace(base: Registry): void {
     this.#base = base
     this.#tail = this.#tail.filter(({ zxid }) => zxid > base.asOf)
@@ -138,7 +138,7 @@ function stateOf({ voters, voterIds }: Registry): State {
   return { rows: new Map(voters.map((row) => [row.replica, row])), voterIds }
 }
 
-/** Before the first change of the voters, the result has no `voterIds`. So earlier releases can read it. */
+/** Builds a `Registry`. Omits `voterIds` until the voters first change, so that earlier releases can read it. */
 function registryOf(asOf: Zxid, { rows, voterIds }: State): Registry {
   const voters = [...rows.values()].sort((a, b) => a.replica - b.replica)
   return voterIds === undefined ? { asOf, voters } : { asOf, voters, voterIds }
@@ -155,13 +155,13 @@ function register(rows: Map<number, RegistryRow>, registration: Registration): v
   const same = row?.databaseId === registration.databaseId
   // A registration that grants no vote can only update the incarnation of the database that holds the vote.
   if (!registration.vote && !same) return
-  // An old copy of the voting database changes nothing either.
+  // A registration without a vote is also ignored if it comes from an old copy of the database.
   if (!registration.vote && row !== undefined && isOldCopy(row, registration)) return
   const { replica, databaseId, incarnation, incarnationKey } = registration
   rows.set(replica, { replica, databaseId, incarnation, incarnationKey })
 }
 
-/** Compares two incarnations of one database. True if the second belongs to an old copy. */
+/** Compares two incarnations of one database. True if the second one was opened from an outdated copy of the file. */
 export function isOldCopy(
   newest: Incarnation,
   { incarnation, incarnationKey }: Incarnation,

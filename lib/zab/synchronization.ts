@@ -29,14 +29,14 @@ export interface NewEpoch {
 export function startSync<T>(zab: ZabMember<T>, learner: Learner, epoch: NewEpoch): void {
   const { history } = zab
   const asked = learner.history
-  assert(asked !== undefined, 'a learner sends ACKEPOCH before it is synchronized')
-  assert(learner.phase === 'epochAcked', 'a learner is synchronized once')
+  assert(asked !== undefined, 'a learner must send ACKEPOCH before it is synchronized')
+  assert(learner.phase === 'epochAcked', 'synchronization must start only once, after ACKEPOCH')
   const plan = planSync(history.epochEnds(), history.base, asked.epochEnds)
   const { link } = learner.link
   if (plan.kind === 'snap' || asked.needsSnapshot) {
     learner.phase = 'snapshot'
     zab.count('snapshotsSent')
-    // The snapshot holds decided state only. The leader's undecided entries follow as log.
+    // The snapshot holds decided state only. The leader's undecided entries follow as proposals.
     zab.send(link, { kind: 'snap', start: history.committed })
     zab.emit({ kind: 'snapshotWanted', link, start: history.committed })
     return
@@ -59,14 +59,14 @@ export function sendHistory<T>(
   const { link } = learner.link
   const isVoter = zab.voterIds.includes(learner.id)
   const end = isVoter ? history.lastZxid : Math.max(after, history.committed)
-  // Decided entries were applied here, so they are right. Undecided ones must be checked before they are sent.
+  // The leader checked the decided entries when it applied them. `offerLog` has the undecided ones checked too.
   if (end > Math.max(after, history.committed)) zab.offerLog(epoch.epoch)
   let sent = after
   while (sent < end) {
     const entries = history.chunk(sent, PROPOSAL_BYTES_MAX, end)
     zab.send(link, { kind: 'proposal', entries })
     const last = entries.at(-1)
-    assert(last !== undefined && last.zxid > sent, 'a chunk has entries')
+    assert(last !== undefined && last.zxid > sent, 'a chunk of the log must contain unsent entries')
     sent = last.zxid
   }
   zab.send(link, {
@@ -109,7 +109,7 @@ function planSync(
   learnerEnds: readonly Zxid[],
 ): SyncPlan {
   const learnerBase = learnerEnds[0]
-  assert(learnerBase !== undefined, 'a learner reports at least the base zxid of its log')
+  assert(learnerBase !== undefined, 'a learner must report at least the base zxid of its log')
   const from = sharedPoint(leaderEnds, learnerEnds)
   // A learner cannot truncate its log below the base. Older txns are decided, and exist only in its snapshot.
   if (from === undefined || from < leaderBase || from < learnerBase) return { kind: 'snap' }
