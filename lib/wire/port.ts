@@ -1,6 +1,6 @@
 /**
  * Encodes the messages between a replica and a View. All messages of one turn in one direction are in one
- * `ArrayBuffer`, which is transferred to the other thread. Both ends run the same version of this library, so no
+ * `ArrayBuffer`, which is posted to the other thread. Both ends run the same version of this library, so no
  * version or limit is checked.
  */
 import type {
