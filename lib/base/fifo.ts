@@ -1,7 +1,7 @@
-/** Taken items leave empty places in the array. It is compacted when there are this many, and they fill half of it. */
+/** `shift` leaves empty cells in the array. They are removed when there are this many and they make up half of it. */
 const TAKEN_MIN = 64
 
-/** A first-in, first-out queue. Unlike that of a long array, its `shift` takes constant time on average. */
+/** A first-in, first-out queue. `shift` takes amortized constant time, unlike `Array.shift` on a long array. */
 export class Fifo<T> {
   #items: (T | undefined)[] = []
   #taken = 0

@@ -43,7 +43,7 @@ export class Heap<T> {
     return first.value
   }
 
-  /** Moves the hole at `index` up until `entry` fits into it. */
+  /** Sifts up: stores `entry` at `index`, or nearer to the root if the heap order requires it. */
   #rise(index: number, entry: Entry<T>): void {
     let hole = index
     while (hole > 0) {
@@ -56,7 +56,7 @@ export class Heap<T> {
     this.#entries[hole] = entry
   }
 
-  /** Moves the hole at the top down until `entry` fits into it. */
+  /** Sifts down: stores `entry` at the root, or further down if the heap order requires it. */
   #sink(entry: Entry<T>): void {
     let hole = 0
     for (;;) {

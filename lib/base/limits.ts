@@ -17,11 +17,11 @@ export const EPHEMERAL_BYTES_MAX: number = 4 * MIB
 export const MULTI_OPERATIONS_MAX = 1000
 /** Bytes of data and paths in one request, a multi's operations together. */
 export const REQUEST_BYTES_MAX: number = 4 * MIB
-/** Entries of one access control list, after `auth` was expanded. */
+/** Maximum entries of one ACL, after entries of the scheme `auth` were replaced by the session's identities. */
 export const ACL_ENTRIES_MAX = 128
-/** Bytes of one access control list, after `auth` was expanded. Each create in a multi may have its own list. */
+/** Maximum bytes of one ACL, with entries of the scheme `auth` expanded. It applies to each create of a multi. */
 export const ACL_BYTES_MAX: number = 8 * KIB
-/** UTF-16 units of one identity. */
+/** Maximum length of one ACL identity, in UTF-16 code units. */
 export const IDENTITY_UNITS_MAX = 256
 /** Interval between a leader's checks of TTL znodes and, by default, of containers. */
 export const CLEANER_INTERVAL_MS = 1000
@@ -86,16 +86,25 @@ export const SESSIONS_RESERVED = 1000
 /** Events buffered by one watch iterator. */
 export const WATCH_EVENTS_BUFFERED_MAX = 10_000
 
-assert(EPHEMERAL_BYTES_MAX * 3 < FRAME_BYTES_MAX, 'a closeSession txn fits in a frame')
-assert(DATA_BYTES_MAX < REQUEST_BYTES_MAX, 'one znode fits in a request')
-assert(REQUEST_BYTES_MAX * 2 < FRAME_BYTES_MAX, 'a request fits in a frame')
+assert(EPHEMERAL_BYTES_MAX * 3 < FRAME_BYTES_MAX, 'a closeSession txn must fit in a frame')
+assert(DATA_BYTES_MAX < REQUEST_BYTES_MAX, 'one znode must fit in a request')
+assert(REQUEST_BYTES_MAX * 2 < FRAME_BYTES_MAX, 'a request must fit in a frame')
 assert(
   MULTI_OPERATIONS_MAX * ACL_BYTES_MAX + REQUEST_BYTES_MAX + PROPOSAL_BYTES_MAX < FRAME_BYTES_MAX,
-  'a multi fits in a frame with all its access control lists',
+  'a multi must fit in a frame with all its access control lists',
 )
-assert(LOG_BYTES_PINNED_MAX < LOG_BYTES_MAX, 'a slow snapshot receiver cannot block writes')
-assert(LOG_BYTES_MAX * 2 < LINK_QUEUE_BYTES_MAX, 'a whole log fits in the queue of a link')
-assert(FRAME_BYTES_MAX < LINK_QUEUE_BYTES_MAX, 'a frame fits in the queue of a link')
-assert(PROPOSAL_BYTES_MAX + REQUEST_BYTES_MAX < FRAME_BYTES_MAX, 'a proposal fits in a frame')
-assert(LEARNER_WINDOW_BYTES + FRAME_BYTES_MAX < LINK_QUEUE_BYTES_MAX, 'a window fits in the queue')
-assert(SNAPSHOT_SLICE_BYTES + DATA_BYTES_MAX < FRAME_BYTES_MAX, 'a slice fits in a frame')
+assert(
+  LOG_BYTES_PINNED_MAX < LOG_BYTES_MAX,
+  'the log kept for a slow snapshot receiver must stay below the size that blocks writes',
+)
+assert(LOG_BYTES_MAX * 2 < LINK_QUEUE_BYTES_MAX, 'a whole log must fit in the send queue of a link')
+assert(FRAME_BYTES_MAX < LINK_QUEUE_BYTES_MAX, 'a frame must fit in the send queue of a link')
+assert(PROPOSAL_BYTES_MAX + REQUEST_BYTES_MAX < FRAME_BYTES_MAX, 'a proposal must fit in a frame')
+assert(
+  LEARNER_WINDOW_BYTES + FRAME_BYTES_MAX < LINK_QUEUE_BYTES_MAX,
+  'the unacknowledged proposals for a learner must fit in the send queue of a link',
+)
+assert(
+  SNAPSHOT_SLICE_BYTES + DATA_BYTES_MAX < FRAME_BYTES_MAX,
+  'a snapshot slice must fit in a frame',
+)

@@ -68,7 +68,7 @@ export class Random {
 
   /** One element, each equally likely. The array must not be empty. */
   pick<T>(array: readonly T[]): T {
-    assert(array.length > 0, 'pick needs an array that is not empty')
+    assert(array.length > 0, 'the array to pick from must not be empty')
     return array[this.integer(array.length)] as T
   }
 

@@ -46,7 +46,7 @@ export class Admission {
   objectionTo(own: Member, peer: Member): string | undefined {
     const objection = judge(own, peer, this.#voterIds !== undefined)
     if (objection === undefined) this.#objections.delete(peer.replicaId)
-    // Only refusals of voters are kept. No replica waits for an observer, and any program could use an observer's id.
+    // Only refusals of voters are recorded: they can explain a missing quorum, and any program can claim to observe.
     else if (this.#isVoter(peer)) this.#objections.set(peer.replicaId, objection)
     return objection?.reason
   }

@@ -20,24 +20,23 @@ export interface AdoptionConditions {
   readonly size: number
   /** The number of free voting slots. */
   readonly free: number
-  /** The number of votes that this process already has, including its own. */
+  /** The number of voters that this process runs, adopted or its own. A configured observer counts as one. */
   readonly ownVotes: number
   /**
    * A number in [0, 1) that differs between processes. It decides which of several processes with the same number of
    * votes comes first.
    */
   readonly random: number
-  /** The time in ms without a leader and without an adoption; 0 while there is a leader. */
+  /** Time in ms since the leader was lost or, if later, since the last adoption; 0 while there is a leader. */
   readonly leaderlessMs: number
-  /** True if a restarted process gets time to take its slot back. */
+  /** True if adoption should wait `RESTART_MS`, so that the slot's previous process can restart and take it. */
   readonly isAwaited: boolean
 }
 
 /**
- * Returns how long to wait before adopting a free slot. Without a quorum, the delay is short. With a quorum, it may be
- * longer, and a process that already votes never adopts: two votes that fail together make the ensemble no safer.
- *
- * The number of held slots can only prove that there is no quorum. Only a leader proves that there is one.
+ * Returns how long to wait before adopting a free slot. The delay is short if a quorum seems to be missing: running
+ * processes hold no majority of the slots, or there has been no leader for `LEADERLESS_MS`. Otherwise a process that
+ * already votes never adopts, because two voters in one process fail together.
  */
 export function adoptionDelayMs({
   size,

@@ -58,12 +58,12 @@ export class Adoption {
   /** When the leader was lost or, if later, when a slot was last adopted; `undefined` while there is a leader. */
   #leaderlessSince: number | undefined = performance.now()
   #changedAt: number = performance.now()
-  /** True if a leader has served this replica before. */
+  /** True once this process's own replica has been in sync with a leader, or `onVacant` was called. */
   #hasServed = false
   /** The target number of voting slots while `replica.reconfigure` grows the ensemble; 0 at all other times. */
   #wantedSize = 0
   readonly #onVacant: () => void
-  /** True if the process that waits for a slot was already given one. */
+  /** True if no further slot should be handed back to the process that currently waits for a voting slot. */
   #isServed = false
   #timer: NodeJS.Timeout | undefined
   /** The running adoption or hand-over. There is only one at a time. */
@@ -120,8 +120,8 @@ export class Adoption {
   }
 
   /**
-   * The ids of the voters. Without a leader, no process can know the newest list: a quorum of each list in the logs may
-   * be necessary, and this process's own log may lack a change. So the result then has the voters of all known lists.
+   * The ids of the voters. With a leader, this is the decided list. Without a leader, it also has the voters in the
+   * logs of all replicas that this process runs, because an election may need a quorum of any of those lists.
    */
   get #voterIds(): readonly number[] {
     const decided = this.#slots.voterIds
@@ -226,8 +226,8 @@ export class Adoption {
   }
 
   /**
-   * Returns the slot to hand back, if a process waits for one and this process hosts the slot that must be given. All
-   * hosting processes compute the same slot: the first one that does not lead.
+   * Returns the adopted slot that this process must release for a waiting process, if any. All processes pick the same
+   * slot: the lowest offered id, avoiding the leader's. Only the process that hosts that slot releases it.
    */
   #toHandBack(): AdoptedSlot | undefined {
     const isWanted = isLocked(this.#slots.wantedPath)
@@ -254,14 +254,14 @@ export class Adoption {
       ownVotes,
       random: this.#random,
       leaderlessMs: now - (this.#leaderlessSince ?? now),
-      // Only a shared directory waits for a restarted process. In a rolling deployment of listed members, the next
-      // machine may restart at once, so this machine must get its vote back quickly.
+      // With `peers`, adoption does not wait for the slot's process to restart. A rolling deployment may stop the next
+      // machine at once, and the quorum then needs this machine's vote.
       isAwaited: this.#isShared,
     })
     return free.find((id) => {
       if (!this.#isLocal(id)) return false
-      // A process that has a vote adopts only slots that were used before. Slots without a database are for the first
-      // `size` processes.
+      // A process that already votes adopts only slots that have a database. Slots that were never used are left for
+      // processes that have yet to start.
       const isOrphan = ownVotes === 0 || existsSync(this.#slots.slot(id).path)
       const waitedMs = now - (this.#freeSince.get(id) ?? now)
       return isOrphan && waitedMs >= patience && now >= (this.#notBefore.get(id) ?? 0)
@@ -291,8 +291,8 @@ export class Adoption {
       if (slot === undefined) return
       log('replica %d hosts slot %d', this.#ownId, id)
       this.#adopted.set(id, slot)
-      // A process that still waits for a slot did not take this slot while it was free. That process must be blocked,
-      // so no slot is handed back to it.
+      // A process that still waits for a slot has missed this one while it was free, so that process is assumed to
+      // hang. Marking it as served prevents handing a slot back to it.
       this.#isServed = isLocked(this.#slots.wantedPath)
       if (this.#leaderlessSince !== undefined) this.#leaderlessSince = performance.now()
     } catch (error) {

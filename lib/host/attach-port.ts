@@ -58,7 +58,7 @@ export interface AttachPort extends Pick<Ticket, 'gone' | 'taken' | 'dir'> {
   readonly port: MessagePort
 }
 
-/** @param replica The connection to the replica's thread, which gets the other end of the port. */
+/** Creates a channel for a new View. Sends one end to the thread behind `replica`, and returns the other end. */
 export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): MessagePort {
   const { port1, port2 } = new MessageChannel()
   const taken = makeTally()
@@ -84,13 +84,13 @@ export function takeAttachPort(given: unknown): AttachPort | undefined {
   if (!isTicket(ticket)) return undefined
   throw new ZooKeeperError(
     'INSTALLATION',
-    `this thread has vivarium ${packageVersion()}, and the replica of this process has ${ticket.version}`,
+    `this thread has vivarium ${packageVersion()}, but the replica of this process has ${ticket.version}: use the same version in all threads`,
   )
 }
 
 /**
- * Transfers a port within this thread. Call it before any other use: in Node.js 20, receiving from a port that was
- * transferred before crashes the process.
+ * Transfers a port to this same thread and returns the new port object; `undefined` if that fails. This must be the
+ * first use of a port: Node.js 20 crashes when code reads from a port object that was already transferred away.
  */
 function moved(port: MessagePort): MessagePort | undefined {
   const { port1, port2 } = new MessageChannel()

@@ -14,8 +14,8 @@ import type { Port } from './thread-options.js'
 import { ViewSender } from './view-sender.js'
 
 /**
- * The number of turns that the host needs to request the end of the sessions. In the first one the replica learns that
- * a View is gone. In the second one it sends the requests to the leader, which may be the replica itself.
+ * The turns of the event loop that the host needs to request closing a detached View's sessions. In the first turn the
+ * replica learns that the View is gone. In the second it sends the requests to the leader, which may be itself.
  */
 const TURNS = 2
 
@@ -87,8 +87,8 @@ export class AttachedViews {
   }
 
   /**
-   * Closes the ports of the remaining Views after the replica has ended. Resolves when the end of their sessions was
-   * requested. So other clients need not wait for the session timeout.
+   * Detaches the remaining Views and closes their ports. Resolves after the host has had time to request closing their
+   * sessions, so that other clients need not wait for the session timeout.
    */
   async end(): Promise<void> {
     this.#isClosing = true

@@ -82,7 +82,7 @@ async function choose(
     if (performance.now() > end) {
       throw new ZooKeeperError(
         'CONNECTION_LOSS',
-        `replica ${best.client.id} did not catch up with the others in time`,
+        `replica ${best.client.id} did not catch up with the other replicas within ${CATCH_UP_MS_MAX / 1000} s, so no backup was made`,
       )
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
@@ -91,7 +91,7 @@ async function choose(
   return best.client
 }
 
-/** @returns `undefined` while the replica loads its disk, or if it has just ended. */
+/** Asks a replica for its status. Returns `undefined` while it loads its database, or if it has just ended. */
 export async function statusOf(client: QueryClient): Promise<StatusAnswer | undefined> {
   try {
     const answer = await client.ask({ ask: 'status' })

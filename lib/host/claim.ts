@@ -27,7 +27,7 @@ export function claimDirectory(dir: string): () => void {
   } catch (error) {
     release()
     if (!(error instanceof StorageError)) throw error
-    const message = `${dir} is open in this process already`
+    const message = `${dir} is open in this process already: use the replica that has it open, or close that replica first`
     throw new ZooKeeperError(error.code, message, { cause: error })
   }
 }
@@ -51,7 +51,10 @@ const KEY = Symbol.for('vivarium.slots')
 export function claimPath(realPath: string): () => void {
   const paths = claimedPaths()
   if (paths.has(realPath)) {
-    throw new StorageError('SLOT_TAKEN', `${realPath} is open in this process already`)
+    throw new StorageError(
+      'SLOT_TAKEN',
+      `${realPath} is open in this process already: use the replica that has it open, or close that replica first`,
+    )
   }
   paths.add(realPath)
   return () => {

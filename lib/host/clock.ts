@@ -1,6 +1,6 @@
 /** The machine's clocks. No other file of the replica's thread reads them. */
 import { performance } from 'node:perf_hooks'
-// Imported, because jsdom replaces the global timers by others that return numbers.
+// The timers are imported, because jsdom replaces the global `setTimeout` with one that returns a number.
 import { clearTimeout, setTimeout } from 'node:timers'
 import type { Instant } from '../replica/input.js'
 

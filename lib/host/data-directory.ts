@@ -36,7 +36,8 @@ export function makeDirectory(dir: string): string {
 function makeWithParents(path: string, mode: number): void {
   if (isMade(path, mode)) return
   makeWithParents(dirname(path), USUAL)
-  if (!isMade(path, mode)) throw new Error(`ENOENT: ${path} cannot be made`)
+  if (!isMade(path, mode))
+    throw new Error(`ENOENT: the file system refuses to create the directory ${path}`)
 }
 
 /** @returns false if a parent is missing; true if the directory was created or existed before. */

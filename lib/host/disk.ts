@@ -20,7 +20,7 @@ import type { Retry } from './retries.js'
 
 /** Approximate bytes of a znode in a snapshot, in addition to its path and data. */
 const ZNODE_BYTES = 100
-/** The time for maintenance in one idle turn. */
+/** Time limit of one step of storage maintenance, such as deleting old log entries. */
 const MAINTENANCE_MS = 4
 const MAINTENANCE_PAUSE_MS = 20
 /**
@@ -33,7 +33,7 @@ export interface DiskOptions {
   readonly storage: Storage
   /** Returns a new storage that is not open yet. Called for each load from the disk. */
   readonly create: () => Storage
-  /** Runs a function outside of a turn and handles its errors. */
+  /** Runs a timer's callback, and passes any exception to the host's error handling. */
   readonly guard: (run: () => void) => void
   /** Called when the delay after a disk error is over. It must call `Disk.reload`. */
   readonly load: () => void
@@ -96,7 +96,7 @@ export class Disk {
     const writes = this.#writes
     this.#writes = []
     this.#tickets = []
-    assert(this.#storage !== undefined, 'nothing is written to a disk that is closed')
+    assert(this.#storage !== undefined, 'the storage must be open when writes are flushed')
     const begun = instant()
     this.#storage.write(writes)
     const durationMs = instant().mono - begun.mono

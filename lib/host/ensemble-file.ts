@@ -36,7 +36,7 @@ const FILE = 'ensemble.json'
 const VERSION = 1
 /** The format version while the databases of the directory are incomplete. */
 const INCOMPLETE_VERSION = 2
-/** The format version after the size has changed. Earlier releases refuse it, as they cannot read such logs. */
+/** The format version after the number of voters has changed. It locks out releases without voter changes. */
 const RESIZED_VERSION = 3
 
 interface EnsembleFile {
@@ -82,7 +82,7 @@ export function markComplete(
   syncDirectory(join(dir, FILE))
 }
 
-/** Returns a function that puts the file back as it is now. */
+/** Remembers the current content of `ensemble.json`, and returns a function that restores it. */
 export function saveEnsembleFile(dir: string): () => void {
   const found = read(dir)
   return () => {
@@ -137,7 +137,7 @@ export function agreeOn(dir: string, size: number): string | undefined {
     write(dir, formatted({ ...found, ...place }), renameSync)
     return undefined
   }
-  // The file is read again, because the living process may have just written it.
+  // Reads `ensemble.json` again, because a process that holds a slot may have just rewritten it.
   return outsideOf(dir, read(dir))
 }
 
@@ -182,7 +182,7 @@ export function recordSize(dir: string, size: number, resizedAt: Zxid): number {
   return size
 }
 
-/** Returns the content of the file. The format of earlier releases is kept until the size first changes. */
+/** Returns the JSON for `ensemble.json`. It keeps the old format until the number of voters first changes. */
 function formatted({ formerSizes, resizedAt, ...common }: EnsembleFile): object {
   if (resizedAt === 0) return { version: VERSION, ...common }
   return { version: RESIZED_VERSION, ...common, formerSizes, resizedAt }
@@ -193,16 +193,15 @@ export function outsidePlaceOf(dir: string): string | undefined {
   try {
     return outsideOf(dir, read(dir))
   } catch {
-    // The file is damaged or has a newer format. The locks still show which slots are held.
+    // `ensemble.json` is damaged or too new. The caller can still detect running replicas by their lock files.
     return undefined
   }
 }
 
 /**
- * Returns the directory outside of `dir` where processes of an earlier release listen.
- *
- * @returns `undefined` if its name was made for another directory, because `dir` is a copy of that one. Also
- *   `undefined` if it does not exist, because it is in the temporary directory of another container.
+ * Returns the socket directory that an earlier release has recorded in `ensemble.json`, if it is outside of `dir`. The
+ * recorded path is ignored if it belongs to another data directory (`dir` is a copy), or if it does not exist (it is in
+ * another container).
  */
 function outsideOf(dir: string, file: EnsembleFile | undefined): string | undefined {
   if (file === undefined || file.inside) return undefined
@@ -236,7 +235,7 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
   if (ids[0] !== undefined && !ids.includes('1')) {
     throw new StorageError(
       'FOREIGN_REPLICA',
-      `${dir} belongs to member ${ids[0]} of a list of peers: only the directory of member 1 can be shared without \`peers\``,
+      `${dir} belongs to member ${ids[0]} of an ensemble that was configured with \`peers\`: pass that member's \`id\` and \`peers\` options, or use another directory`,
     )
   }
   try {
@@ -277,7 +276,7 @@ function read(dir: string): EnsembleFile | undefined {
   if (typeof version === 'number' && version > VERSION && !isKnown) {
     throw new StorageError(
       'NEWER_FORMAT',
-      `${path} has format ${version}, this version of Vivarium knows format ${RESIZED_VERSION}`,
+      `${path} has format ${version}, but this version of Vivarium reads only formats up to ${RESIZED_VERSION}: upgrade Vivarium`,
     )
   }
   const isWhole =
@@ -302,5 +301,8 @@ function parse(path: string, text: string): Record<string, unknown> {
 }
 
 function damaged(path: string, text: string): StorageError {
-  return new StorageError('DAMAGED', `${path} is damaged: ${text.slice(0, 100)}`)
+  return new StorageError(
+    'DAMAGED',
+    `${path} is damaged: expected the ensemble's settings as JSON, found: ${text.slice(0, 100)}`,
+  )
 }

@@ -70,7 +70,7 @@ const log = createDebug('vivarium:host')
 
 /** Node.js timers count whole milliseconds, and may fire this much too early. */
 const TIMER_EARLY_MS = 1
-/** Most messages postpone the replica's deadline a little. The timer is not reset for a delay shorter than this. */
+/** The timer is not reset if the replica's deadline moves later by less than this, as it does with most messages. */
 const TIMER_KEPT_MS = 100
 
 export class Host {
@@ -476,7 +476,7 @@ export class Host {
   #fail(code: ErrorCode, reason: string): void {
     if (this.#isOver) return
     this.#stop()
-    // Reported first, so that `session.alive` is false before another process can take the slot.
+    // Reports the failure before unlocking, so that `session.alive` is false before another process takes the slot.
     this.#options.failed(code, reason)
     this.#letGo()
     for (const view of this.#views.ids) {

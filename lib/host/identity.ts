@@ -4,7 +4,7 @@ import type { Member } from '../protocol/member.js'
 import type { Recovered } from '../replica/load.js'
 import type { ReplicaOptions } from '../replica/options.js'
 
-/** The fields that can change while the replica runs. */
+/** The fields of a member's handshake identity that can change while its replica runs. */
 export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'>
 
 /** Where the replica runs: its address and, for an adopted slot, the id of the replica whose process hosts it. */
@@ -26,8 +26,8 @@ export function identityOf(
     incarnation,
     incarnationKey,
     role: voterIds.includes(id) ? 'voter' : 'observer',
-    // The replica sets the actual value in its first step. Until then `false` prevents a link with a member of another
-    // cluster.
+    // A placeholder until the replica reports whether its database is empty. `false` is the safe value, because an
+    // empty replica may link with members of any cluster.
     empty: false,
     process,
     ...place,

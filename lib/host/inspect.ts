@@ -50,7 +50,7 @@ export interface DatabaseInspection {
   readonly database?: string | undefined
   /** Ids of all voters. */
   readonly voters?: readonly number[] | undefined
-  /** True if the database has a vote. */
+  /** True if this database holds the vote of its replica id, so that it counts in quorums. */
   readonly voter?: boolean | undefined
   /** The number of times that the database was opened. */
   readonly incarnation?: number | undefined
@@ -59,7 +59,7 @@ export interface DatabaseInspection {
   readonly registry?: readonly RegisteredVoter[] | undefined
   /** True if the database was closed cleanly; false after a crash. */
   readonly clean?: boolean | undefined
-  /** The reason why an earlier database of this replica was given up. */
+  /** The damage for which this replica replaced its previous database with a new one. */
   readonly damage?: string | undefined
   readonly damagedPath?: string | undefined
   readonly log?: LogFinding | undefined

@@ -55,7 +55,7 @@ export class KnownVoters {
   }
 }
 
-/** Returns the addresses for a handshake, as many as fit. */
+/** Returns the voters' addresses to send in a handshake, up to a total length of `TOLD_UNITS_MAX`. */
 export function voterAddressesOf(voters: readonly ListedVoter[]): Member['voterAddresses'] {
   let units = 0
   return voters.flatMap(({ id, address }) => {

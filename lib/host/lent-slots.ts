@@ -56,7 +56,7 @@ async function waitForFreeSlot(slots: Slots, end: number): Promise<void> {
   let isWaiting = false
   try {
     while (performance.now() < end && lentSlots(slots).length > 0) {
-      // Only one process waits with the lock. The next one waits until the first has its slot.
+      // Of several processes that want a voting slot, only the holder of the lock `wanted` may proceed.
       isWaiting ||= wanted.tryAcquire()
       if (isWaiting && slots.localVoterIds.some(isFree)) return
       await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))

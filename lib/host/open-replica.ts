@@ -62,8 +62,8 @@ async function openAnySlot(
   const voter = isObserver
     ? undefined
     : ((await open(slots.localVoterIds)) ?? (await openLentSlot(slots, open)))
-  // If the size grows, the observers with the lowest ids become voters. So a process that must not vote takes one of
-  // the last slots.
+  // When the `size` of the ensemble grows, the observers with the lowest ids become voters. So a process with
+  // `observer: true` takes the highest free id.
   const { observerIds } = slots
   const opened = voter ?? (await open(isObserver ? observerIds.toReversed() : observerIds))
   if (opened === undefined) throw new NoSlotError(slots.dir)

@@ -53,14 +53,18 @@ export async function openSlot(
     return new SqliteStorage({ path: slot.path, lockPath: slot.lockPath, lock, identity })
   }
   if (await isAnswered(slot.listen)) {
-    throw new StorageError('SLOT_TAKEN', `another process listens on ${realPathsIn(slot.listen)}`)
+    throw new StorageError(
+      'SLOT_TAKEN',
+      `replica ${id} cannot start: another process listens on ${realPathsIn(slot.listen)}`,
+    )
   }
   lock.acquire()
   const storage = create()
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
     const opened = { storage, recovered: storage.open() }
-    // After downtime, the options may name voters that the log lacks. Quorums must then use the database's list.
+    // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
+    // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
     const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
     // If the database is lost while the replica runs, the new one must be made for the same voters.
     identity = { ...identity, voterIds: counted }
@@ -103,7 +107,7 @@ export async function openSlot(
   }
 }
 
-/** True if a living process has the slot or its address. */
+/** True if the error says that another process holds the slot's lock or listens on its address. */
 export function isTaken(error: unknown): boolean {
   const isCoded = error instanceof StorageError || error instanceof TransportError
   return isCoded && (error.code === 'SLOT_TAKEN' || error.code === 'ADDRESS_IN_USE')

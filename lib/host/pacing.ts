@@ -15,11 +15,11 @@ import type { LinkNumber } from '../replica/input.js'
 import type { Message } from '../replica/message.js'
 import type { PeerBatch, Run } from './peer-batch.js'
 
-/** How long a message waits, unless the thread is busy. A longer pause between two proposals ends a burst. */
+/** The delay in ms of a message that is not urgent. A longer gap between two proposals ends a burst of writes. */
 export const PACE_MS = 5
 /** The number of proposals at the start of a burst that are never delayed. So occasional writes reach everybody at once. */
 export const BURST_PROPOSALS = 16
-/** After a request, its learner gets all messages at once for this time. */
+/** For this time after a learner has forwarded a request, the leader does not delay messages to that learner. */
 const REQUESTER_MS = 250
 /** A batch with this many txns is sent without further delay. */
 const TXNS_MAX = 32
@@ -78,7 +78,7 @@ export class Pacing {
     return !isRequester && isBroadcast && txns < TXNS_MAX
   }
 
-  /** Takes the messages for a peer that must not wait. */
+  /** Removes from a peer's batch the messages that must be sent now, and returns them. */
   takeUrgent(now: number, link: LinkNumber, batch: PeerBatch): readonly Run[] {
     if (!this.mayWait(now, link, batch)) return batch.take()
     return batch.txns > 0 && this.#isNeeded(link) ? batch.takeWithoutCommit() : []

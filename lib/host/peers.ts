@@ -56,7 +56,7 @@ export class Peers {
     return false
   }
 
-  /** Sends the messages that must not wait. */
+  /** Sends the queued messages, except those that `Pacing` delays for batching. */
   flushUrgent(): void {
     for (const { link, batch } of this.#peers.values()) {
       if (!batch.isEmpty) this.#send(link, this.#pacing.takeUrgent(mono(), link.number, batch))

@@ -41,7 +41,7 @@ export function isGone(identity: ProcessIdentity): boolean {
 
 function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
   try {
-    // If /proc belongs to another pid namespace, it shows other processes.
+    // A /proc that was mounted for another pid namespace is unusable, because its pids mean other processes.
     if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
     const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
     // The time namespace is included, because start times count from its boot time.

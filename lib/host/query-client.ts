@@ -10,7 +10,7 @@ import { querySocketNameOf } from './query-message.js'
 import type { Answer, Query } from './query-message.js'
 import { SharedDirectory } from './shared-directory.js'
 
-/** How long to wait for an answer. A replica answers between two writes to its disk. */
+/** How long to wait for an answer. The time is long because a replica cannot answer while it writes to its disk. */
 const SILENCE_MS_MAX = 30_000
 const LINE_END = 0x0a
 
@@ -62,11 +62,11 @@ export class QueryClient {
     this.#path = path
     this.#socket = socket
     socket.setTimeout(SILENCE_MS_MAX, () => {
-      if (this.#waiting.length > 0) this.#fail('it does not answer')
+      if (this.#waiting.length > 0) this.#fail('the replica does not answer')
     })
     socket.on('data', (bytes: Buffer) => this.#onData(bytes))
     socket.on('error', (error) => this.#fail(error.message))
-    socket.once('close', () => this.#fail('it has closed the connection'))
+    socket.once('close', () => this.#fail('the replica has closed the connection'))
   }
 
   /** @throws ZooKeeperError CONNECTION_LOSS */
@@ -87,8 +87,11 @@ export class QueryClient {
    */
   async *backup(): AsyncGenerator<Uint8Array> {
     const socket = await opened(this.#path)
-    if (socket === undefined) throw this.#lost('it has ended')
-    socket.setTimeout(SILENCE_MS_MAX, () => socket.destroy(this.#lost('it does not answer')))
+    if (socket === undefined)
+      throw this.#lost('the replica has ended before the backup could start')
+    socket.setTimeout(SILENCE_MS_MAX, () =>
+      socket.destroy(this.#lost('the replica does not answer')),
+    )
     socket.write(`${JSON.stringify({ ask: 'backup' } satisfies Query)}\n`)
     let head: Buffer | undefined = Buffer.alloc(0)
     for await (const chunk of socket as AsyncIterable<Buffer>) {

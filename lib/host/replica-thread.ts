@@ -12,7 +12,7 @@ import { ThreadSide } from './thread-side.js'
 import type { ThreadSideOptions } from './thread-side.js'
 
 async function run(): Promise<void> {
-  assert(parentPort !== null, 'this file is the entry of a worker thread')
+  assert(parentPort !== null, 'replica-thread.js must run in a worker thread')
   const port = parentPort
   const data: Pick<ThreadSideOptions, 'options' | 'flags' | 'taken'> = workerData
   const side = new ThreadSide({ ...data, port })

@@ -104,10 +104,13 @@ function checkEmpty(dir: string): void {
   throw new ZooKeeperError('NOT_EMPTY', message)
 }
 
-/** Throws if a replica still runs in `dir`, even with its database deleted. It would block the restored database. */
+/** Throws if a replica still runs in `dir`. Even if its database was deleted, that replica holds its lock. */
 function checkUnused(dir: string): void {
   if (!isInhabited(dir)) return
-  throw new ZooKeeperError('SLOT_TAKEN', `a living process uses ${dir}: close it first`)
+  throw new ZooKeeperError(
+    'SLOT_TAKEN',
+    `cannot restore into ${dir} while a running process uses it: stop that process first`,
+  )
 }
 
 async function load(file: string, { onProgress, signal }: RestoreOptions): Promise<Loaded> {
@@ -135,7 +138,8 @@ async function load(file: string, { onProgress, signal }: RestoreOptions): Promi
     throw coded(error)
   }
   const { tree } = restoration
-  if (origin === undefined || end === undefined) throw damaged(file, 'a part is missing')
+  if (origin === undefined || end === undefined)
+    throw damaged(file, 'the header or the end record of the backup is missing')
   if (tree.isFuzzy || tree.lastZxid !== end.zxid || tree.digest !== end.digest) {
     throw damaged(file, 'the restored state does not match the digest stored in the backup')
   }
@@ -177,14 +181,15 @@ async function writeDatabases(
   const databases: NewDatabase[] = []
   try {
     for (const lock of locks.values()) lock.acquire()
-    // Checks again with the locks held, because no replica can now create a database in these slots.
+    // A replica may have created a database since the first check. With the locks held, that cannot happen again.
     checkEmpty(dir)
     try {
       markIncomplete(dir, ids)
       removeDatabases(dir, ids)
       for (const id of voterIds) databases.push(createDatabase(dir, id, voterIds, locks.get(id)))
       const clusterId = await fill(databases, tree, epoch, signal)
-      // Records the ensemble's size, so that the `size` option of the first process to start does not decide it.
+      // Voters with the ids 1 to N can share the directory. N is then recorded as its size, so that a process with
+      // another `size` option is refused.
       const areSlots = voterIds.every((id) => id <= voterIds.length)
       markComplete(dir, areSlots ? voterIds.length : undefined)
       return clusterId
@@ -251,7 +256,10 @@ async function fill(
 /** Throws if the write-ahead log still exists. Closing merges that log into the database, unless the disk is full. */
 function checkWhole(path: string): void {
   if (!existsSync(walPathOf(path))) return
-  throw new ZooKeeperError('STORAGE', `${path} cannot be completed: make room on its disk`)
+  throw new ZooKeeperError(
+    'STORAGE',
+    `the restored database ${path} could not be written completely: make room on its disk, then restore again`,
+  )
 }
 
 /** Writes the state in the same way as a member stores a leader's snapshot. */

@@ -7,7 +7,7 @@
 const DELAY_MS_MIN = 100
 /** With doubling delays, these attempts take about six seconds. That is shorter than the default session timeout. */
 const ATTEMPTS_MAX = 6
-/** After this time without an error, the next error counts as the first again. */
+/** After this time without a disk error, the count of attempts is reset. */
 const LASTING_MS = 10_000
 
 export interface Retry {
@@ -18,7 +18,7 @@ export interface Retry {
 
 export class Retries {
   #attempt = 0
-  /** Monotonic time in ms of the last load; `undefined` while the disk is not loaded. */
+  /** Monotonic time in ms at which the database was last loaded; `undefined` while it is not loaded. */
   #loadedAt: number | undefined
 
   loaded(now: number): void {

@@ -35,7 +35,9 @@ export const LISTED_IDS = 0x1_0000
 const PORT_MIN = 49_152
 const PORT_MAX = 65_535
 
-/** One slot: its files and its address. */
+/**
+ * The files and address of one replica id in a data directory. One process at a time locks a slot and runs its replica.
+ */
 export interface Slot {
   readonly id: number
   readonly voterIds: readonly number[]
@@ -81,7 +83,7 @@ export interface Slots {
   /** The path of the lock that a process holds while it waits for a voting slot (lent-slots.ts). */
   readonly wantedPath: string
   slot(id: number): Slot
-  /** Call it after all slots are closed. */
+  /** Releases the directory. Must be called after the replicas of all slots are closed. */
   close(): void
 }
 
@@ -90,7 +92,7 @@ export class SharedSlots implements Slots {
   /** The name of the directory that contains the sockets. */
   readonly #sockets: string
   #size: number
-  /** zxid of the newest change of the size that was decided here; 0 before the first. */
+  /** zxid of the newest decided change of the number of voters that this replica has seen; 0 before the first. */
   #resizedAt: Zxid = 0
 
   /**
@@ -192,8 +194,8 @@ export class SharedSlots implements Slots {
 }
 
 /**
- * The slots in the directory of a listed member, or of an observer that is not in the list. Further processes of that
- * directory have slots too.
+ * The slots of a directory that is used with the `peers` option: one for the configured member (voter or observer), and
+ * one for each additional process that opens the same directory.
  */
 export class ListedSlots implements Slots {
   readonly dir: string
@@ -214,7 +216,10 @@ export class ListedSlots implements Slots {
     return this.voterIds.filter((id) => id === this.#id)
   }
 
-  /** This member's id if it does not vote, then ids for additional processes, which no other member can have. */
+  /**
+   * The ids for observers in this directory. The configured id comes first, unless it is a voter's. The other ids are
+   * for additional processes. They are derived from the configured id, so they are unique in the ensemble.
+   */
   get observerIds(): number[] {
     const own = this.voterIds.includes(this.#id) ? [] : [this.#id]
     const beside = Array.from({ length: SLOTS_MAX }, (_, index) => {
@@ -232,8 +237,7 @@ export class ListedSlots implements Slots {
     const port = randomInt(PORT_MIN, PORT_MAX + 1)
     const place = (address: string): string =>
       isBeside ? addressBeside(address, id, port) : address
-    // The address in the list has the host name by which other members know this machine. The member itself may listen
-    // on all addresses of the machine.
+    // Prefers the address in `peers`, which other members can dial. `listen` may be a wildcard such as 0.0.0.0.
     const known = this.#peers.get(this.#id) ?? this.#listen
     return {
       id,

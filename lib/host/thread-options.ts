@@ -33,7 +33,7 @@ export interface ThreadOptions {
   readonly timing: Partial<ReplicaTiming>
 }
 
-/** Indexes in the shared memory of the two threads. */
+/** Indexes of the flags that the application's thread and the replica's thread share in memory. */
 export const FLAG_GONE = 0
 export const FLAG_RELEASED = 1
 export const FLAGS = 2
@@ -51,7 +51,7 @@ export function countBatch(taken: Int32Array): void {
 /** A `MessagePort` or a `Worker`. */
 export type Port = Pick<MessagePort, 'postMessage'>
 
-/** Copying a shorter batch takes less time than transferring it. */
+/** A batch below this size is copied to the other thread, which is faster than transferring its buffer. */
 const TRANSFER_BYTES_MIN = 4096
 
 export function postBatch(port: Port, batch: ArrayBuffer): void {
@@ -74,7 +74,7 @@ export type FromThread =
   /** The replica cannot start. Its files and sockets are closed. */
   | { readonly kind: 'refused'; readonly code: ErrorCode; readonly reason: string }
   | { readonly kind: 'failed'; readonly code: ErrorCode; readonly reason: string }
-  /** The requested slot, which another process held, is free now, and this replica has not served yet. */
+  /** The slot that this process first asked for has become free, and its replica still waits for a leader. */
   | { readonly kind: 'vacant' }
   /** The voters in the log of a hosted replica, including changes that are not decided yet. */
   | { readonly kind: 'voters'; readonly voterIds: readonly number[] }

@@ -55,7 +55,7 @@ export class ThreadSide {
     })
   }
 
-  /** Opens a slot. Resolves also if that fails; the application gets a message in both cases. */
+  /** Waits until the replica is open, then posts `ready` to the application's thread; on failure, `refused`. */
   async open(): Promise<void> {
     try {
       const { id, host, slots } = await this.#opening
@@ -93,7 +93,7 @@ export class ThreadSide {
     this.#post({ kind: 'failed', code, reason })
   }
 
-  /** Ends all leases by the shared flag, and releases the database at once. */
+  /** Sets `FLAG_GONE`, which makes `session.alive` false in all threads. Then releases the database at once. */
   release(): void {
     Atomics.store(this.#flags, FLAG_GONE, 1)
     this.#host?.release()
@@ -118,7 +118,7 @@ export class ThreadSide {
   async #end(timeoutMs: number): Promise<void> {
     if (this.#isEnding) return
     this.#isEnding = true
-    // If the replica has failed, its Views know that already.
+    // Asks the Views to end their sessions, unless `FLAG_GONE` has already told them that the replica failed.
     if (Atomics.load(this.#flags, FLAG_GONE) === 0) await this.#attached.close(timeoutMs)
     // The flag is set first, so that `session.alive` is false before another process can take the slot.
     Atomics.store(this.#flags, FLAG_GONE, 1)

@@ -28,9 +28,9 @@ const RELEASE_MS_MAX = 2000
 export interface ThreadEvents {
   /** A batch of inputs for the View has arrived (wire/port.ts). */
   batch(batch: ArrayBuffer): void
-  /** The replica has stopped for good by itself. */
+  /** Called when the replica has failed and will not restart. */
   failed(error: ZooKeeperError): void
-  /** The requested slot, which another process held, is free now, and this replica has not served yet. */
+  /** Called if the slot that this process first asked for becomes free while its replica still waits for a leader. */
   vacant?(): void
   /** Only for the replica of an adopted slot: called with the voters in its log, including undecided changes. */
   voters?(voterIds: readonly number[]): void
@@ -69,7 +69,7 @@ export class ReplicaThread extends ViewChannel {
     this.ended = new Promise((resolve) => {
       this.port.once('exit', () => {
         exitHook.delete(this)
-        this.#fail('REPLICA_FAILED', 'the thread of the replica has ended')
+        this.#fail('REPLICA_FAILED', 'the thread of the replica has ended unexpectedly')
         resolve()
       })
     })

@@ -24,7 +24,7 @@ export function loggedCodeOf(refusal: ChangeRefusal): TxnErrorCode {
   return LOGGED.get(refusal) ?? (refusal as TxnErrorCode)
 }
 
-/** The code that the requester gets for a code in the log. */
+/** Converts the code that the log stores for a refused voter change to the code that the caller gets. */
 export function refusalOf(logged: TxnErrorCode): ErrorCode {
   return REFUSALS.get(logged) ?? logged
 }

@@ -21,7 +21,7 @@ export const ERRNO = {
   SESSION_EXPIRED: -112,
   INVALID_ACL: -114,
   AUTH_FAILED: -115,
-  /** The session was attached by another connection. */
+  /** Another connection has taken over the session. */
   SESSION_MOVED: -118,
   /** There is no such watch to remove. */
   NO_WATCHER: -121,

@@ -15,11 +15,11 @@ export interface ProcessIdentity {
 export interface Incarnation {
   /** Random id, created with the database file. */
   readonly databaseId: string
-  /** Increased durably at each opening. */
+  /** A counter in the database that increases each time the database is opened. */
   readonly incarnation: number
   /**
-   * Random uint32 of this opening. It distinguishes openings of two copies of the same file, which can have the same
-   * `incarnation`.
+   * A random uint32, drawn when the database is opened. It tells apart two copies of one database file, which can have
+   * the same `incarnation`.
    */
   readonly incarnationKey: number
 }
@@ -40,7 +40,7 @@ export interface Member extends Incarnation {
    * start and may be replaced.
    */
   readonly empty: boolean
-  /** `undefined` if the platform cannot identify processes (other than Linux). */
+  /** The process that runs this member; `undefined` if it cannot be identified, as on systems other than Linux. */
   readonly process: ProcessIdentity | undefined
   /**
    * The address at which peers can dial this member if it is not in their lists: `tcp://host:port` or `unix:/path`.

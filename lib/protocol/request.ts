@@ -16,9 +16,9 @@ export type SessionId = Zxid
 
 /** What a create can set besides the data and the owner. Requests, txns and snapshots have the same properties. */
 export interface ZnodeProperties {
-  /** Absent: open to everybody. */
+  /** The znode's ACL. If absent, everybody has all permissions. */
   readonly acl?: readonly Acl[] | undefined
-  /** Absent: kept until it is deleted. Not allowed for an ephemeral. */
+  /** Makes the znode a container or gives it a TTL. If absent, it is neither. Not allowed for an ephemeral. */
   readonly retention?: Retention | undefined
 }
 
@@ -87,9 +87,9 @@ export interface CloseSessionOperation {
 export interface ReconfigureOperation {
   readonly kind: 'reconfigure'
   readonly add?: ListedVoter | undefined
-  /** The id of the voter. */
+  /** The id of the voter to remove. */
   readonly remove?: number | undefined
-  /** zxid of the txn that made the current list; −1 matches any. */
+  /** The expected version of the voter list: the zxid of the txn that last changed it. −1 matches any version. */
   readonly version: number
 }
 
@@ -109,7 +109,7 @@ export interface SessionRequest {
   readonly session: SessionId
   /** Sequence number of the request in its session: 1, 2, 3 … without a gap. */
   readonly cxid: number
-  /** The View has settled all requests up to this cxid, so their outcomes can be dropped. */
+  /** The View has received the outcomes of all requests up to this cxid, so replicas need not store them any more. */
   readonly settled: number
   readonly body: RequestBody
   /** The identities of the requester besides `world:anyone`. */
@@ -122,8 +122,8 @@ export interface SessionRequest {
 }
 
 /**
- * The View's request that created or attached a session. It identifies the request before the session has an id, so
- * that one request creates only one session.
+ * Identifies the request with which a View created a session or took it over. A new session has no id yet, so a
+ * repeated request is recognized by these fields and creates no second session.
  */
 export interface SessionOrigin {
   readonly replica: number
@@ -148,12 +148,12 @@ export interface CreateSessionRequest {
 }
 
 /**
- * Names the remote session to attach, and the session's latest attachment as the requesting View knows it. If the
- * session has been attached again since then, the request is ignored.
+ * Moves the session of a gateway's client to the requesting View. This is a compare-and-set: the request is ignored if
+ * the session has moved again since the txn `from`.
  */
 export interface Attachment {
   readonly session: SessionId
-  /** zxid of the txn that made this attachment. */
+  /** zxid of the txn that last attached the session to a View, as far as the requester knows. */
   readonly from: Zxid
 }
 

@@ -43,7 +43,7 @@ export function decodeVoterList(data: Uint8Array | undefined): ListedVoter[] {
   return voters.sort((a, b) => a.id - b.id)
 }
 
-/** False if two addresses are certainly different places. A host name and an IP address may mean the same one. */
+/** False if two addresses certainly name different endpoints. A host name may be an alias of an IP address. */
 export function mayBeSame(one: string, other: string): boolean {
   const [a, b] = [one, other].map((address) => /^tcp:\/\/(.*):(\d+)$/.exec(address))
   if (!a || !b) return one === other

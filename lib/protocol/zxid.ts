@@ -22,8 +22,14 @@ export const EPOCH_MAX: Epoch = 2 ** 21
 export const COUNTER_MAX: number = COUNTERS - 1
 
 export function makeZxid(epoch: Epoch, counter: number): Zxid {
-  assert(Number.isInteger(epoch) && epoch >= 0 && epoch < EPOCH_MAX, 'an epoch is below 2^21')
-  assert(Number.isInteger(counter) && counter >= 0 && counter < COUNTERS, 'a counter is a uint32')
+  assert(
+    Number.isInteger(epoch) && epoch >= 0 && epoch < EPOCH_MAX,
+    'the epoch of a zxid must be an integer in [0, 2^21)',
+  )
+  assert(
+    Number.isInteger(counter) && counter >= 0 && counter < COUNTERS,
+    'the counter of a zxid must be a uint32',
+  )
   return epoch * COUNTERS + counter
 }
 
