@@ -326,7 +326,7 @@ export class ZooKeeperClient {
     if (xid === XID.ping) return this.#see(decodeReply(frame, 'ping').zxid)
     const pending = xid === XID.auth ? this.#pendingAuth[0] : this.#nextPending(xid)
     if (pending === undefined) {
-      throw new JuteError('BAD_VALUE', `an answer to request ${xid} out of turn`)
+      throw new JuteError('BAD_VALUE', `an answer to request ${xid} out of order`)
     }
     // The request is removed only after its answer was decoded. If decoding throws, the request is still pending, so
     // `#fail` rejects it.

@@ -17,7 +17,7 @@ interface Ticket {
   readonly kind: 'vivarium ticket'
   /** The version of this package. Another version may not understand the messages. */
   readonly version: string
-  /** Shared memory. Element 0 becomes 1 when the replica has released its database. */
+  /** Shared memory. Element 0 becomes 1 when the replica has stopped, before it releases its database. */
   readonly gone: Int32Array
   /** Shared memory. It counts the batches that this View has received. */
   readonly taken: Int32Array

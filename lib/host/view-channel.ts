@@ -12,7 +12,7 @@ import type { Port } from './thread-options.js'
 export const UNREADABLE = 'the thread of the replica sent a message that cannot be decoded'
 
 export abstract class ViewChannel {
-  /** Shared memory. Element 0 becomes 1 when the replica has released its database or its thread has ended. */
+  /** Shared memory. Element 0 becomes 1 when the replica has stopped or its thread has ended. */
   abstract readonly gone: Int32Array
   /** The directory of the replica's files. */
   abstract readonly dir: string

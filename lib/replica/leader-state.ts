@@ -84,7 +84,7 @@ export class LeaderState {
     for (const effect of this.#deaths.watch(owners, this.#zab.links)) this.#emit(effect)
   }
 
-  /** Registers the incarnation of a learner, and gives its database a vote if it has none. */
+  /** Registers the incarnation of a learner. If the learner is a listed voter, its database also gets the vote. */
   learnerServing(link: LinkNumber): void {
     const state = this.#zab.links.get(link)
     const { role } = this.#zab

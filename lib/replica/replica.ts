@@ -274,7 +274,7 @@ export class Replica {
     const tried = this.#divergence?.zxid === zxid ? this.#divergence.remedy : undefined
     if (tried === 'refill')
       return this.#fail(
-        `${message}, again after a leader refilled it: suspect this machine’s memory`,
+        `${message}, even after a snapshot from the leader replaced its state; this machine’s memory may be faulty`,
       )
     const given = this.#loaded?.unsentToViews ?? []
     if (tried === undefined) {

@@ -43,7 +43,7 @@ import { ViewSessions } from './view-sessions.js'
 export interface ViewOptions {
   readonly port: ViewPort
   readonly clock: Clock
-  /** Shared memory. Element 0 becomes nonzero when the replica has released its database. */
+  /** Shared memory. Element 0 becomes nonzero when the replica has stopped. */
   readonly gone?: Int32Array | undefined
   /** If true, the View answers asynchronous reads and opens sessions even without a leader. */
   readonly readOnly?: boolean | undefined

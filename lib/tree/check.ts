@@ -141,10 +141,7 @@ function checkQuotas(tree: Tree): void {
 }
 
 function checkSession(tree: Tree, session: SessionState): void {
-  assert(
-    session.id <= tree.lastZxid,
-    'a session id must not exceed the tree’s last zxid',
-  )
+  assert(session.id <= tree.lastZxid, 'a session id must not exceed the tree’s last zxid')
   assert(
     tree.sessionByOrigin(session.origin) === session,
     'a session must be indexed by the request that opened it',

@@ -382,7 +382,10 @@ export class Tree implements Store {
   }
 
   endSession(session: SessionState): void {
-    assert(session.ephemerals.size === 0, 'the ephemerals of a session are deleted before it ends')
+    assert(
+      session.ephemerals.size === 0,
+      'the ephemerals of a session must be deleted before it ends',
+    )
     this.#sessionsByOrigin.delete(originKey(session.origin))
     this.#sessions.delete(session.id)
     this.#bytes -= ZNODE_BYTES

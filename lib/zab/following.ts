@@ -204,7 +204,8 @@ export class Following<T> implements Role<T> {
   }
 
   #onLeaderInfo({ epoch }: LeaderInfoMessage): void {
-    if (this.#phase.kind !== 'info') return this.#abandon('a second epoch on one link')
+    if (this.#phase.kind !== 'info')
+      return this.#abandon('the leader announced a second epoch on the same link')
     const { history } = this.#zab
     const { acceptedEpoch: accepted, currentEpoch } = history.meta
     // A leader with an epoch below `currentEpoch` is stale. `acceptedEpoch` is enforced at NEWLEADER (`#isPromised`).
@@ -247,18 +248,19 @@ export class Following<T> implements Role<T> {
   }
 
   #onDiff({ from }: DiffMessage): void {
-    if (this.#phase.kind !== 'epochAcked') return this.#abandon('DIFF out of turn')
+    if (this.#phase.kind !== 'epochAcked') return this.#abandon('DIFF arrived in the wrong phase')
     const { history } = this.#zab
-    if (history.needsSnapshot) return this.#abandon('a DIFF, although this log needs a snapshot')
+    if (history.needsSnapshot)
+      return this.#abandon('the leader sent a DIFF, but this replica needs a snapshot')
     // Decided txns are never truncated, so the leader must be wrong.
-    if (from < history.committed) return this.#abandon('a DIFF that would truncate decided txns')
+    if (from < history.committed) return this.#abandon('the DIFF would truncate decided txns')
     if (from > history.lastZxid || !history.has(from))
-      return this.#abandon('a DIFF from a zxid that is not in this log')
+      return this.#abandon('the DIFF starts at a zxid that is not in this log')
     this.#phase = { kind: 'diff', from, entries: [] }
   }
 
   #onSnap(start: Zxid): void {
-    if (this.#phase.kind !== 'epochAcked') return this.#abandon('SNAP out of turn')
+    if (this.#phase.kind !== 'epochAcked') return this.#abandon('SNAP arrived in the wrong phase')
     this.#phase = { kind: 'snap', start, end: undefined, entries: [] }
     this.#zab.emit({ kind: 'snapshotBegins', link: this.#leader.link, start })
   }
@@ -269,11 +271,11 @@ export class Following<T> implements Role<T> {
     if (phase.kind === 'snap') return this.#collect(phase.entries, phase.start, entries)
     const isLogging =
       phase.kind === 'synchronized' || phase.kind === 'acked' || phase.kind === 'broadcast'
-    if (!isLogging) return this.#abandon('a proposal out of turn')
+    if (!isLogging) return this.#abandon('a proposal arrived in the wrong phase')
     let last = this.#zab.history.lastZxid
     for (const { zxid } of entries) {
-      if (!follows(last, zxid)) return this.#abandon('a gap in the proposals')
-      if (epochOf(zxid) !== this.#epoch) return this.#abandon('a proposal of another epoch')
+      if (!follows(last, zxid)) return this.#abandon('the proposals skip a zxid')
+      if (epochOf(zxid) !== this.#epoch) return this.#abandon('a proposal has the wrong epoch')
       last = zxid
     }
     this.#zab.history.append(entries)
@@ -282,7 +284,8 @@ export class Following<T> implements Role<T> {
   #collect(collected: Entry<T>[], from: Zxid, entries: readonly Entry<T>[]): void {
     for (const entry of entries) {
       const last = collected.at(-1)?.zxid ?? from
-      if (!follows(last, entry.zxid)) return this.#abandon('a gap in the synchronization')
+      if (!follows(last, entry.zxid))
+        return this.#abandon('the txns of the synchronization skip a zxid')
       collected.push(entry)
     }
   }
@@ -290,28 +293,32 @@ export class Following<T> implements Role<T> {
   #onNewLeader(message: NewLeaderMessage): void {
     const phase = this.#phase
     if (phase.kind !== 'diff' && phase.kind !== 'snap')
-      return this.#abandon('NEWLEADER out of turn')
-    if (message.epoch !== this.#epoch) return this.#abandon('NEWLEADER of another epoch')
+      return this.#abandon('NEWLEADER arrived in the wrong phase')
+    if (message.epoch !== this.#epoch) return this.#abandon('NEWLEADER has the wrong epoch')
     const last = phase.entries.at(-1)?.zxid ?? (phase.kind === 'diff' ? phase.from : phase.start)
-    if (last !== message.lastZxid) return this.#abandon('NEWLEADER with a txn missing before it')
+    if (last !== message.lastZxid)
+      return this.#abandon('the log does not end at the zxid that NEWLEADER names')
     const { isEmpty, meta } = this.#zab.history
     // A leader of another cluster may use the same zxids for other txns. The handshake of the link does not exclude
     // that, because this member may have been empty then and have formed a cluster since. A member that lost its
     // cluster id with a damaged file accepts any cluster id.
     const isMember = !isEmpty && meta.clusterId !== ''
     if (isMember && message.clusterId !== meta.clusterId)
-      return this.#abandon('NEWLEADER of another cluster')
+      return this.#abandon('NEWLEADER names another cluster')
     if (this.#isPromised(message))
-      return this.#abandon(`epoch ${message.epoch} after a promise of epoch ${meta.acceptedEpoch}`)
+      return this.#abandon(
+        `NEWLEADER has epoch ${message.epoch}, but this replica has accepted epoch ${meta.acceptedEpoch}`,
+      )
     if (this.#isReplaced(message)) return this.#renounceVote()
     if (phase.kind === 'diff') this.#adoptDiff(phase.from, phase.entries)
     else {
       const { start, end, entries } = phase
-      if (end === undefined) return this.#abandon('NEWLEADER before the end of the snapshot')
+      if (end === undefined)
+        return this.#abandon('NEWLEADER arrived before the end of the snapshot')
       // The snapshot lacks txns that are decided, so the leader must be wrong.
       if (end < this.#zab.history.committed)
-        return this.#abandon('a snapshot that lacks decided txns')
-      if (end > last) return this.#abandon('a gap before the end of the snapshot')
+        return this.#abandon('the snapshot lacks txns that this replica knows are decided')
+      if (end > last) return this.#abandon('the snapshot ends after the last received txn')
       this.#adoptSnapshot(start, end, entries)
     }
     this.#phase = { kind: 'synchronized', ticket: this.#adoptEpoch(message) }
@@ -408,18 +415,19 @@ export class Following<T> implements Role<T> {
   }
 
   #onUpToDate({ epoch, committed }: UpToDateMessage): void {
-    if (this.#phase.kind !== 'acked') return this.#abandon('UPTODATE out of turn')
-    if (epoch !== this.#epoch) return this.#abandon('UPTODATE of another epoch')
-    if (committed > this.#zab.history.lastZxid) return this.#abandon('a gap before UPTODATE')
+    if (this.#phase.kind !== 'acked') return this.#abandon('UPTODATE arrived in the wrong phase')
+    if (epoch !== this.#epoch) return this.#abandon('UPTODATE has the wrong epoch')
+    if (committed > this.#zab.history.lastZxid)
+      return this.#abandon('UPTODATE commits a txn that is not in this log')
     this.#phase = { kind: 'broadcast' }
     this.#zab.deliver(committed)
     this.#zab.emit({ kind: 'serving', leader: this.leader })
   }
 
   #onCommit(zxid: Zxid): void {
-    if (this.#phase.kind !== 'broadcast') return this.#abandon('COMMIT out of turn')
+    if (this.#phase.kind !== 'broadcast') return this.#abandon('COMMIT arrived in the wrong phase')
     if (zxid > this.#zab.history.lastZxid)
-      return this.#abandon('a COMMIT of a txn that was never proposed')
+      return this.#abandon('COMMIT names a txn that was never proposed')
     this.#zab.deliver(zxid)
   }
 

@@ -154,7 +154,7 @@ export class History<T> {
 
   /** Drops every entry above `after`, in memory and on disk. Such entries must not be decided. */
   truncate(after: Zxid): void {
-    assert(after >= this.#committed, 'a decided txn is never truncated')
+    assert(after >= this.#committed, 'a decided txn must not be truncated')
     assert(after >= this.#base, 'the log must not be truncated below its base zxid')
     if (after === this.lastZxid) return
     const length = this.indexAfter(after)
@@ -172,7 +172,7 @@ export class History<T> {
 
   /** Replaces the whole log after a snapshot from the leader. */
   reset(base: Zxid, entries: readonly Entry<T>[], committed: Zxid): void {
-    assert(committed >= this.#committed, 'a snapshot never takes a decided txn back')
+    assert(committed >= this.#committed, 'a snapshot must contain all decided txns')
     this.#needsSnapshot = false
     this.#base = base
     this.#entries = []
@@ -222,7 +222,7 @@ export class History<T> {
       this.#durable = oldest.last
       this.#pending.shift()
     }
-    assert(this.#durable <= this.lastZxid, 'only logged entries are durable')
+    assert(this.#durable <= this.lastZxid, 'the durable zxid must not exceed the last logged zxid')
   }
 
   /** Entries above `after`, up to and including `upTo`. */
@@ -301,7 +301,7 @@ export class History<T> {
     let last = this.lastZxid
     let bytes = this.#bytes.at(-1) ?? 0
     for (const entry of entries) {
-      assert(follows(last, entry.zxid), 'the log has no gap')
+      assert(follows(last, entry.zxid), 'the log must not skip a zxid')
       assert(
         counterOf(entry.zxid) > 0 && counterOf(entry.zxid) <= COUNTER_MAX,
         'the counter of a zxid must be between 1 and COUNTER_MAX',

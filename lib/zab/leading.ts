@@ -337,7 +337,7 @@ export class Leading<T> implements Role<T> {
 
   #onAckEpoch(learner: Learner, message: AckEpochMessage): void {
     if (learner.phase !== 'epochSent' || message.epoch !== this.#epoch) {
-      return this.#refuse(learner, 'ACKEPOCH out of turn or for another epoch')
+      return this.#refuse(learner, 'ACKEPOCH arrived in the wrong phase or has the wrong epoch')
     }
     learner.voter = message.voter
     learner.history = message
@@ -353,7 +353,10 @@ export class Leading<T> implements Role<T> {
 
   #onAckNewLeader(learner: Learner, message: AckNewLeaderMessage): void {
     if (learner.phase !== 'newLeaderSent' || message.epoch !== this.#epoch) {
-      return this.#refuse(learner, 'ACK of NEWLEADER out of turn or for another epoch')
+      return this.#refuse(
+        learner,
+        'the ACK of NEWLEADER arrived in the wrong phase or has the wrong epoch',
+      )
     }
     learner.phase = 'synchronized'
     learner.voter = message.voter
@@ -363,7 +366,8 @@ export class Leading<T> implements Role<T> {
   }
 
   #onAck(learner: Learner, message: AckMessage): void {
-    if (!learner.isSynchronized) return this.#refuse(learner, 'ACK out of turn')
+    if (!learner.isSynchronized)
+      return this.#refuse(learner, 'ACK arrived before the learner was synchronized')
     if (message.zxid > learner.sent)
       return this.#refuse(learner, 'the learner acknowledged txns that it was never sent')
     if (message.zxid < learner.acked)

@@ -33,7 +33,7 @@ test('an answer in the wrong order ends the connection and rejects all waiting r
   const client = await opened(t, { ...place, onEnd: (reason) => reasons.push(reason.message) })
   const answers = [1, 2, 3].map(() => refusal(client.request(GET_A)))
   t.deepEqual(await Promise.all(answers), Array(3).fill('CONNECTION_LOSS'))
-  t.deepEqual(reasons, ['the server sent an answer to request 2 out of turn'])
+  t.deepEqual(reasons, ['the server sent an answer to request 2 out of order'])
   t.false(client.isConnected)
 })
 

@@ -136,13 +136,13 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       file: 'zab/following.js',
       edits: [
         [
-          "            if (!follows(last, zxid))\n                return this.#abandon('a gap in the proposals');\n",
+          "            if (!follows(last, zxid))\n                return this.#abandon('the proposals skip a zxid');\n",
           '',
         ],
       ],
       also: {
         file: 'zab/history.js',
-        edits: [["assert(follows(last, entry.zxid), 'the log has no gap');", '']],
+        edits: [["assert(follows(last, entry.zxid), 'the log must not skip a zxid');", '']],
       },
     },
   ],
@@ -182,7 +182,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       file: 'zab/following.js',
       edits: [
         [
-          "        if (from < history.committed)\n            return this.#abandon('a DIFF that would truncate decided txns');\n",
+          "        if (from < history.committed)\n            return this.#abandon('the DIFF would truncate decided txns');\n",
           '',
         ],
         [
@@ -192,7 +192,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       ],
       also: {
         file: 'zab/history.js',
-        edits: [["assert(after >= this.#committed, 'a decided txn is never truncated');", '']],
+        edits: [["assert(after >= this.#committed, 'a decided txn must not be truncated');", '']],
       },
     },
   ],
@@ -489,10 +489,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       also: {
         file: 'zab/history.js',
         edits: [
-          [
-            "assert(committed >= this.#committed, 'a snapshot never takes a decided txn back');",
-            '',
-          ],
+          ["assert(committed >= this.#committed, 'a snapshot must contain all decided txns');", ''],
         ],
       },
     },

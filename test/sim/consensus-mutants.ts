@@ -33,7 +33,10 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
         '        this.#durable = Math.min(this.#durable, after);\n        for (const pending of this.#pending)\n            pending.last = Math.min(pending.last, after);\n    }\n    /** Replaces',
         '    }\n    /** Replaces',
       ],
-      ["assert(this.#durable <= this.lastZxid, 'only logged entries are durable');", ''],
+      [
+        "assert(this.#durable <= this.lastZxid, 'the durable zxid must not exceed the last logged zxid');",
+        '',
+      ],
     ],
   },
   {

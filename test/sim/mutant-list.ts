@@ -214,7 +214,7 @@ export const MUTANTS: readonly Mutant[] = [
       file: 'tree/tree.js',
       edits: [
         [
-          "assert(session.ephemerals.size === 0, 'the ephemerals of a session are deleted before it ends');",
+          "assert(session.ephemerals.size === 0, 'the ephemerals of a session must be deleted before it ends');",
           '',
         ],
       ],

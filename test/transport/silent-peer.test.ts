@@ -34,7 +34,7 @@ const { lookup } = dns
 dns.lookup = ((name: string, ...rest: never[]): void => {
   if (!name.endsWith('.invalid')) return Reflect.apply(lookup, dns, [name, ...rest])
   const error = Object.assign(new Error(`${name} is unknown`), { code: 'ENOTFOUND' })
-  if (name === 'nobody.invalid') setImmediate<[Error]>(rest.at(-1)!, error)
+  if (name === 'nobody.invalid') setImmediate(() => Reflect.apply(rest.at(-1)!, dns, [error]))
 }) as typeof lookup
 
 // ZOOKEEPER-2164, 3756, 4736: connecting to one dead address delayed the connections to all others.
