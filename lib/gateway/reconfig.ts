@@ -8,14 +8,14 @@ import { ERRNO } from '../protocol/error-code.js'
 import type { Outcome, ReconfigureOperation } from '../protocol/request.js'
 import { CONFIG_PATH, decodeVoterList, parseVoter } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
-import type { RemoteSession } from '../session/remote.js'
+import type { RemoteSession, RemoteSessions } from '../session/remote.js'
 import type { ReconfigRequest } from './jute/requests.js'
 import { refusal } from './reads.js'
 import type { Answer } from './reads.js'
 
 /**
- * The maximum number of attempts to add one voter. The leader refuses with NEW_CONFIG_NO_QUORUM until the new member
- * has caught up and has been granted the right to vote, so the gateway retries.
+ * The maximum number of attempts for one change. The leader refuses with NEW_CONFIG_NO_QUORUM until a new member may
+ * vote and a majority of the resulting voters has caught up, so the gateway retries.
  */
 const ATTEMPTS_MAX = 40
 const PAUSE_MS = 50
@@ -25,8 +25,7 @@ const NO_VERSION = 1
 
 export interface Changing {
   readonly session: RemoteSession
-  /** The ids of the present voters. */
-  readonly voterIds: readonly number[]
+  readonly sessions: RemoteSessions
   /** False once the client's connection no longer has the session. Then the remaining changes are not made. */
   isWaiting(): boolean
   /** Answers the client's `reconfig` request. Called once, while the replica applies a txn. */
@@ -36,7 +35,7 @@ export interface Changing {
 export function reconfigure(request: ReconfigRequest, changing: Changing): void {
   const { session } = changing
   const known = decodeVoterList(session.data(CONFIG_PATH).data)
-  const [first, ...rest] = changesOf(request, known, changing.voterIds)
+  const [first, ...rest] = changesOf(request, known, changing.sessions.status().voters)
   const version = Number(request.curConfigId)
   const isVersion = Number.isSafeInteger(version) && version >= -1
   // An invalid request is still sent to the leader, as an empty change. The leader runs ZooKeeper's checks in
@@ -54,10 +53,14 @@ function change(
   if (next === undefined || !changing.isWaiting()) return
   changing.session.request(next, (outcome) => {
     const code = outcome.kind === 'error' ? refusalOf(outcome.code) : undefined
-    const isPassing = code === 'NEW_CONFIG_NO_QUORUM'
     const highest = Math.max(...rest.map(({ remove }) => remove ?? 0))
-    if (isPassing && next.add !== undefined && attempt < ATTEMPTS_MAX) {
-      setTimeout(() => change([next, ...rest], changing, attempt + 1), PAUSE_MS).unref()
+    if (code === 'NEW_CONFIG_NO_QUORUM' && attempt < ATTEMPTS_MAX) {
+      // A removal gets this refusal only after the leader has checked the client's permission.
+      const end = next.remove === undefined ? undefined : changing.sessions.prepareRemoval()
+      setTimeout(() => {
+        end?.()
+        change([next, ...rest], changing, attempt + 1)
+      }, PAUSE_MS).unref()
     } else if (code === 'RECONFIG_DISABLED' && next.remove !== undefined && next.remove < highest) {
       // Replicas that share a directory can remove only the voter with the highest id, so retry with the highest id
       // first. The client's order was tried first, because other ensembles may need to remove a dead voter first.

@@ -215,7 +215,7 @@ export class RequestProcessor {
       this.#guard(session, () => {
         reconfigure(request, {
           session,
-          voterIds: this.#link.gateway.sessions.status().voters,
+          sessions: this.#link.gateway.sessions,
           isWaiting: () => this.#session === session,
           answer: ({ zxid }, answer) => {
             this.#isChanging = false

@@ -7,7 +7,7 @@
  * runs in its own thread, without Views or sessions. This process's own replica does not change. A new process
  * that needs a voting slot gets an adopted slot back (lent-slots.ts). The leader's slot is handed back last.
  *
- * A process that increases the number of voters also hosts the new voting slots that are free.
+ * A process that changes the number of voters also hosts the free slots that the change needs.
  */
 import { randomInt } from 'node:crypto'
 import { existsSync } from 'node:fs'
@@ -60,7 +60,7 @@ export class Adoption {
   #changedAt: number = performance.now()
   /** True once this process's own replica has been in sync with a leader, or `onVacant` was called. */
   #hasServed = false
-  /** The target number of voting slots while `replica.reconfigure` grows the ensemble; 0 at all other times. */
+  /** The target number of voting slots while this process resizes the ensemble; 0 at all other times. */
   #wantedSize = 0
   readonly #onVacant: () => void
   /** True if no further slot should be handed back to the process that currently waits for a voting slot. */
@@ -135,8 +135,8 @@ export class Adoption {
     return ensemble.kind === 'shared' || ensemble.id === id
   }
 
-  /** Runs replicas in the free slots with ids up to `size`, so that they can become voters. `grow(0)` cancels this. */
-  grow(size: number): void {
+  /** Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels this. */
+  wantSize(size: number): void {
     this.#wantedSize = this.#isShared ? size : 0
     this.#changed()
   }
@@ -193,7 +193,7 @@ export class Adoption {
     for (const [id, slot] of this.#adopted) slot.offer(this.#isSpare(id))
     const wanted = this.#adopted.size > 0 ? this.#toHandBack() : undefined
     if (wanted !== undefined) return this.#handBack(wanted)
-    const orphan = this.#toAdd() ?? this.#toAdopt()
+    const orphan = this.#toResize() ?? this.#toAdopt()
     if (orphan === undefined) return undefined
     if (this.#isShared || this.#hasServed) return this.#adopt(orphan)
     this.#hasServed = true
@@ -207,11 +207,19 @@ export class Adoption {
     return this.#voterIds.includes(id) || id <= this.#wantedSize
   }
 
-  /** Returns the slot that will become the next voter, if no process has it. */
-  #toAdd(): number | undefined {
-    const next = this.#slots.voterIds.length + 1
-    const isDue = performance.now() >= (this.#notBefore.get(next) ?? 0)
-    return next <= this.#wantedSize && isDue && !this.#isHeld(next) ? next : undefined
+  /**
+   * Returns a free slot that the next step of a resize needs. An addition needs the new voter. A removal needs a
+   * majority of the remaining voters.
+   */
+  #toResize(): number | undefined {
+    const size = this.#slots.voterIds.length
+    if (this.#wantedSize === 0 || this.#wantedSize === size) return undefined
+    const nextSize = size + Math.sign(this.#wantedSize - size)
+    const ids = Array.from({ length: nextSize }, (_, index) => index + 1)
+    const free = ids.filter((id) => !this.#isHeld(id))
+    const due = free.filter((id) => performance.now() >= (this.#notBefore.get(id) ?? 0))
+    if (nextSize > size) return due.find((id) => id === nextSize)
+    return free.length * 2 >= nextSize ? due[0] : undefined
   }
 
   /**

@@ -29,7 +29,7 @@ interface Ticket {
 export const GREETING = 'vivarium view'
 
 /** Messages from the View to the replica's thread. An ArrayBuffer is a batch of outputs. */
-export type FromView = ArrayBuffer | AttachMessage | GrowMessage
+export type FromView = ArrayBuffer | AttachMessage | WantSizeMessage
 
 /** Messages from the replica's thread to the View. An ArrayBuffer is a batch of inputs. */
 export type ToAttached = ArrayBuffer | CloseMessage
@@ -42,9 +42,9 @@ export interface AttachMessage {
   readonly taken: Int32Array
 }
 
-/** `replica.reconfigure` asks for `size` voting slots. It sends `size` 0 when it has finished. */
-export interface GrowMessage {
-  readonly kind: 'grow'
+/** Tells the replica's thread that the ensemble is being resized to `size` voters. `size` 0 ends the resize. */
+export interface WantSizeMessage {
+  readonly kind: 'wantSize'
   readonly size: number
 }
 

@@ -21,7 +21,7 @@ const TURNS = 2
 
 export class AttachedViews {
   readonly #host: () => Host | undefined
-  readonly #grow: (size: number) => void
+  readonly #wantSize: (size: number) => void
   /** The ports that were returned by `attach` and have no View yet. */
   readonly #unclaimed = new Set<MessagePort>()
   /** The ports of the Views in worker threads, by the number of the View. */
@@ -32,9 +32,9 @@ export class AttachedViews {
   #isClosing = false
   #onEmpty: (() => void) | undefined
 
-  constructor(host: () => Host | undefined, grow: (size: number) => void) {
+  constructor(host: () => Host | undefined, wantSize: (size: number) => void) {
     this.#host = host
-    this.#grow = grow
+    this.#wantSize = wantSize
   }
 
   /** Attaches the View at the other end of the port. Returns its number. */
@@ -118,7 +118,7 @@ export class AttachedViews {
 
   onMessage(view: number, message: FromView): void {
     if (isBatch(message)) this.#host()?.onView(view, decodeViewOutputs(message))
-    else if (message.kind === 'grow') this.#grow(message.size)
+    else if (message.kind === 'wantSize') this.#wantSize(message.size)
     else this.#add(message)
   }
 }

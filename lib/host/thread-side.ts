@@ -34,7 +34,7 @@ export class ThreadSide {
   readonly #opening: Promise<OpenedReplica>
   readonly #attached = new AttachedViews(
     () => this.#host,
-    (size) => this.#adoption?.grow(size),
+    (size) => this.#adoption?.wantSize(size),
   )
   #host: Host | undefined
   #adoption: Adoption | undefined
@@ -76,7 +76,7 @@ export class ThreadSide {
   }
 
   onMessage(message: ToThread): void {
-    if (isBatch(message) || message.kind === 'grow') {
+    if (isBatch(message) || message.kind === 'wantSize') {
       if (!this.#isEnding) this.#attached.onMessage(MAIN_VIEW, message)
     } else if (message.kind === 'attach') this.#attached.onMessage(MAIN_VIEW, message)
     else if (message.kind === 'close') void this.#end(message.timeoutMs)

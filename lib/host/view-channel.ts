@@ -36,8 +36,8 @@ export abstract class ViewChannel {
     return makeAttachPort(this.dir, this.gone, this.port)
   }
 
-  /** Runs replicas in the free slots with ids up to `size`, so that they can become voters. `grow(0)` cancels this. */
-  grow(size: number): void {
-    this.port.postMessage({ kind: 'grow', size })
+  /** Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels this. */
+  wantSize(size: number): void {
+    this.port.postMessage({ kind: 'wantSize', size })
   }
 }

@@ -18,7 +18,7 @@ const COLON = 0x3a
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 /** The identity of a superuser, who may do everything. */
-const SUPERUSER: Identity = Object.freeze({ scheme: 'super', id: '' })
+export const SUPERUSER: Identity = Object.freeze({ scheme: 'super', id: '' })
 
 /**
  * Returns the identity of a user with that password as it appears in ACLs: `user:base64(sha1(user:password))`.

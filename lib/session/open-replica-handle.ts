@@ -31,6 +31,7 @@ import { metricsOf } from './status.js'
 import { ThreadPort } from './thread-port.js'
 import { View } from './view.js'
 import type { ViewOptions } from './view.js'
+import { bindThread } from './wanted-size.js'
 
 /** The options of `join` that concern the View. */
 export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest'>
@@ -68,6 +69,7 @@ export class OpenReplica implements ReplicaHandle {
       onFailure: () => this.#reports.onFailure(),
     })
     bindView(this, this.#view)
+    bindThread(this, thread)
     bindDirectory(this, thread.dir)
     if (port.failure !== undefined) this.#view.fail(port.failure)
     port.onFailure = (error) => this.#view.fail(error)
@@ -112,7 +114,7 @@ export class OpenReplica implements ReplicaHandle {
   }
 
   reconfigure(change: Reconfiguration): Promise<readonly Voter[]> {
-    return reconfigure(this, this.#thread, systemClock, change)
+    return reconfigure(this, this.#thread.dir, systemClock, change)
   }
 
   close(): Promise<void> {

@@ -1,5 +1,4 @@
 /** `replica.reconfigure`: adds and removes voters, one at a time. */
-import type { ReplicaThread } from '../host/thread.js'
 import type { Identity } from '../protocol/acl.js'
 import type { ReconfigureOperation } from '../protocol/request.js'
 import { CONFIG_PATH, VOTERS_MAX, decodeVoterList } from '../protocol/voter-list.js'
@@ -13,18 +12,20 @@ import {
   checkSignal,
   describe,
 } from './arguments.js'
+import { SUPERUSER } from './auth.js'
 import { Deferred } from './deferred.js'
 import type { Reconfiguration, ReplicaHandle, Voter } from './handle.js'
 import { requestError } from './outcome.js'
 import type { Clock } from './port.js'
 import type { RemoteEnd, RemoteSession } from './remote.js'
 import { remoteSessions } from './remote-sessions.js'
+import { wantSize } from './wanted-size.js'
 
 /**
  * The identity with which `replica.reconfigure` sends its requests: the superuser, because every process that runs a
  * replica may change the voters. A client of a gateway instead needs permission to write `/zookeeper/config`.
  */
-const OPERATOR: readonly Identity[] = [{ scheme: 'super', id: '' }]
+const OPERATOR: readonly Identity[] = [SUPERUSER]
 
 const ID_MAX = 0xffff
 const TIMEOUT_MS_DEFAULT = 30_000
@@ -41,9 +42,6 @@ const TEMPORARY: ReadonlySet<string> = new Set([
   'CONNECTION_LOSS',
 ])
 
-/** The target sizes of the `resize` calls in progress, per replica thread. `thread.grow` gets the largest size. */
-const wantedSizes = new WeakMap<object, number[]>()
-
 /** Sends one reconfiguration and resolves with the resulting voters. Without `body`, only reads the current voters. */
 type Change = (body?: ReconfigureOperation) => Promise<readonly Voter[]>
 
@@ -52,7 +50,7 @@ type Change = (body?: ReconfigureOperation) => Promise<readonly Voter[]>
  */
 export async function reconfigure(
   replica: ReplicaHandle,
-  thread: Pick<ReplicaThread, 'dir' | 'grow'>,
+  dir: string,
   clock: Clock,
   given: Reconfiguration | undefined,
 ): Promise<readonly Voter[]> {
@@ -73,7 +71,7 @@ export async function reconfigure(
       await new Promise<void>((resolve) => clock.setTimer(PAUSE_MS, resolve))
     }
   }
-  if (size !== undefined) return resize(replica, thread, checkSize(options), change)
+  if (size !== undefined) return resize(replica, dir, checkSize(options), change)
   let voters: readonly Voter[] = []
   for (const body of changes) voters = await change(body)
   return voters
@@ -82,20 +80,17 @@ export async function reconfigure(
 /** Adds or removes one voter at a time, always at the highest id, until the shared directory has `size` voters. */
 async function resize(
   replica: ReplicaHandle,
-  thread: Pick<ReplicaThread, 'dir' | 'grow'>,
+  dir: string,
   size: number,
   change: Change,
 ): Promise<readonly Voter[]> {
   const { sizeOf } = await import('../host/ensemble-file.js')
-  if (sizeOf(thread.dir) === undefined) {
+  if (sizeOf(dir) === undefined) {
     const message =
       "reconfigure: 'size' is for a shared directory: add and remove members by their ids"
     throw new ZooKeeperError('RECONFIG_DISABLED', message)
   }
-  const wanted = wantedSizes.get(thread) ?? []
-  wantedSizes.set(thread, wanted)
-  wanted.push(size)
-  thread.grow(Math.max(...wanted))
+  const endResize = wantSize(replica, size)
   try {
     let voters = await change()
     // `/zookeeper/config` lists no voters before the first reconfiguration. In that case the voters have never changed,
@@ -109,8 +104,7 @@ async function resize(
     }
     return voters
   } finally {
-    wanted.splice(wanted.indexOf(size), 1)
-    thread.grow(Math.max(0, ...wanted))
+    endResize()
   }
 }
 

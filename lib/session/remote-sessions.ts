@@ -11,6 +11,7 @@ import { EXPIRED, UNKNOWN_SESSION, refusalError } from './refusal.js'
 import { RemoteCore } from './remote-core.js'
 import type { RemoteClient, RemoteSession, RemoteSessions, SessionSummary } from './remote.js'
 import type { View } from './view.js'
+import { wantSize } from './wanted-size.js'
 
 /** A client that ignores all events. */
 const NOBODY: RemoteClient = { auth: NO_AUTH, onEvent: () => undefined, onEnd: () => undefined }
@@ -83,6 +84,10 @@ class ViewRemoteSessions implements RemoteSessions {
     // Opening a session is a txn. When it is applied here, everything that was committed before is applied too.
     const session = await this.open(SESSION_TIMEOUT_MS_MIN, NOBODY)
     session.request({ kind: 'closeSession' }, () => undefined)
+  }
+
+  prepareRemoval(): () => void {
+    return wantSize(this.#replica, 1)
   }
 
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession> {

@@ -52,6 +52,12 @@ export interface RemoteSessions {
    * @throws ZooKeeperError `CONNECTION_LOSS` without a leader.
    */
   catchUp(): Promise<void>
+  /**
+   * In a shared directory, hosts the free slots that the voters need for a majority once the highest one is removed.
+   *
+   * @returns A function to call once when the removal has ended.
+   */
+  prepareRemoval(): () => void
   /** Resolves when the session is committed and applied here. @throws ZooKeeperError `CONNECTION_LOSS` without a leader. */
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession>
   /**

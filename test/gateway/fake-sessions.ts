@@ -139,6 +139,10 @@ export class FakeSessions implements RemoteSessions {
     this.lastZxid += this.behind
   }
 
+  prepareRemoval(): () => void {
+    return () => undefined
+  }
+
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession> {
     return this.#answer(new FakeSession(900 + this.opened.length, timeoutMs, client))
   }

@@ -3,8 +3,10 @@ import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { backup, restore } from '../../lib/admin/index.js'
+import { serve } from '../../lib/gateway/index.js'
 import { join } from '../../lib/index.js'
-import { COMMAND } from '../cli/support.js'
+import { digestIdentity } from '../../lib/session/auth.js'
+import { COMMAND, vivarium } from '../cli/support.js'
 import { Remote, agreed } from './remote.js'
 import { codeOf, eventually, temporaryDirectory } from './support.js'
 
@@ -132,5 +134,41 @@ test.serial(
     await zk.replica.reconfigure({ size: 2 })
     await zk.sync()
     t.deepEqual(zk.replica.status().voters, [1, 2])
+  },
+)
+
+/** Returns the session of slot 1 in a directory of three voters. Slot 3 runs too, and slot 2 is free. */
+async function withFreeMiddleSlot(t: ExecutionContext) {
+  const dir = temporaryDirectory(t)
+  const zk = await join({ dir })
+  t.teardown(() => zk.close())
+  const [second] = await joinProcesses(t, dir, 2)
+  await zk.replica.reconfigure({ size: 3 })
+  await second!.kill()
+  await zk.create('/kept')
+  return zk
+}
+
+test.serial('the size shrinks although the process of a remaining voter is dead', async (t) => {
+  const zk = await withFreeMiddleSlot(t)
+  t.like(await zk.replica.reconfigure({ size: 1 }), [{ id: 1, address: '' }])
+  await zk.delete('/kept')
+  t.deepEqual(zk.replica.status().voters, [1])
+})
+
+test.serial(
+  'a client of the gateway shrinks the size although the process of a remaining voter is dead',
+  async (t) => {
+    const zk = await withFreeMiddleSlot(t)
+    const gateway = await serve(zk.replica, {
+      port: 0,
+      superDigest: digestIdentity('super', 'test').id,
+    })
+    t.teardown(() => gateway.close())
+    const flags = ['--connect', `127.0.0.1:${gateway.port}`, '--auth', 'digest:super:test']
+    const { code, stderr } = await vivarium(['member', 'size', '1', ...flags])
+    t.is(code, 0, stderr)
+    await zk.delete('/kept')
+    t.deepEqual(zk.replica.status().voters, [1])
   },
 )
