@@ -67,7 +67,7 @@ const READY_MS = 60_000
 /** The longest delay of a timer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
-/** @throws TypeError with `code: 'BAD_ARGUMENTS'`, naming the option. */
+/** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
 export function checkWorkersOptions(options: unknown): CheckedWorkers {
   if (typeof options !== 'object' || options === null) {
     throw badArguments(`startWorkers needs an options object, not ${describe(options)}`)
@@ -87,7 +87,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
     program: {
       exec: checkExec(given.exec),
       args: checkWords('args', given.args ?? []),
-      execArgv: checkWords('execArgv', given.execArgv ?? ownFlags(process.execArgv)),
+      execArgv: checkWords('execArgv', given.execArgv ?? withoutInlineCode(process.execArgv)),
       env: {
         ...checkEnv(given.env ?? {}),
         VIVARIUM_DIR: resolve(checkText('dir', given.dir)),
@@ -99,7 +99,7 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
 }
 
 /** Removes flags with inline code, such as `-e`. A worker would otherwise run that code instead of its file. */
-function ownFlags(execArgv: readonly string[]): string[] {
+function withoutInlineCode(execArgv: readonly string[]): string[] {
   return execArgv.filter((word, at) => {
     const flag = word.startsWith('-') ? word.replace(/=.*/s, '') : execArgv[at - 1]
     return !/^(-e|-p|-pe|--eval|--print|--input-type)$/.test(flag ?? '')

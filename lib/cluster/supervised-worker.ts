@@ -102,7 +102,7 @@ export class SupervisedWorker {
     return this.#startedAt
   }
 
-  /** Monotonic time in ms at which the worker became ready or stopped being ready. */
+  /** Monotonic time in ms at which the worker last started, became ready or stopped being ready. */
   get since(): number {
     return this.#since
   }
@@ -159,13 +159,13 @@ export class SupervisedWorker {
     this.#startedAt = performance.now()
     this.#since = this.#startedAt
     try {
-      this.#attend(forkWorker(this.#program, this.number))
+      this.#supervise(forkWorker(this.#program, this.number))
     } catch (error) {
       this.#onEnd({ code: null, signal: null, error: error as Error })
     }
   }
 
-  #attend(worker: Worker): void {
+  #supervise(worker: Worker): void {
     this.#worker = worker
     worker.on('message', (message: unknown) => {
       const report = reportIn(message)

@@ -21,7 +21,7 @@ const MISSING_MS = 10_000
 const SETTLED_MS = 10_000
 /** How often `#until` polls its condition. Events are not enough, because some conditions depend on elapsed time. */
 const CHECK_MS = 100
-/** If the start takes longer than this, a warning names the workers that are missing. */
+/** If the start takes longer than this, a warning names the workers that are not ready. */
 const WARN_AFTER_MS = 10_000
 
 export type WorkersEvents = {
@@ -44,7 +44,7 @@ export class Workers {
    * The peak number of workers that have served (listened on a port or called `ready`) at the same time. While that
    * many workers serve, a new process can be ready without serving.
    */
-  #servingMost = 0
+  #servingPeak = 0
   #isClosing = false
   #closed: Promise<void> | undefined
 
@@ -96,7 +96,8 @@ export class Workers {
    * call has started so far.
    *
    * @throws ZooKeeperError `WORKER_FAILED` if a new process died three times in a row or was not ready in time, or if
-   *   the workers were closed. The other workers continue unchanged. `signal.reason` if aborted.
+   *   the workers were closed. The other workers continue unchanged.
+   * @throws `signal.reason` if the signal is aborted.
    */
   async restart(options: RestartOptions = {}): Promise<void> {
     checkOptions(options, ['signal'])
@@ -149,7 +150,7 @@ export class Workers {
     const old = this.#workers
       .filter(({ startedAt, report }) => startedAt < start && canSpare(report, reports, isLate))
       .toSorted((a, b) => rankOf(a) - rankOf(b))
-    if (old.some((worker) => this.#isUnsettled(worker))) return undefined
+    if (old.some((worker) => this.#mayStillServe(worker))) return undefined
     // A stuck worker is replaced first, because the others may be waiting for it.
     const stuck = old.find(({ isStuck }) => isStuck)
     if (stuck !== undefined) return stuck
@@ -160,9 +161,9 @@ export class Workers {
    * True if the worker became ready recently and may still begin to serve (listen on a port or call `ready`), as other
    * workers have. A restart waits for such a worker, to learn whether its replacement must serve too.
    */
-  #isUnsettled({ state, serves, since }: SupervisedWorker): boolean {
+  #mayStillServe({ state, serves, since }: SupervisedWorker): boolean {
     const isYoung = performance.now() - since < SETTLED_MS
-    return this.#servingMost > 0 && state === 'ready' && !serves && isYoung
+    return this.#servingPeak > 0 && state === 'ready' && !serves && isYoung
   }
 
   async #replace(worker: SupervisedWorker): Promise<void> {
@@ -236,8 +237,8 @@ export class Workers {
 
   #onChange(worker: SupervisedWorker): void {
     const serving = this.#workers.filter(({ serves }) => serves).length
-    this.#servingMost = Math.max(this.#servingMost, serving)
-    if (serving === this.#servingMost) for (const each of this.#workers) each.excuse()
+    this.#servingPeak = Math.max(this.#servingPeak, serving)
+    if (serving === this.#servingPeak) for (const each of this.#workers) each.excuse()
     const status = worker.status()
     const text = JSON.stringify(status)
     if (this.#reported.get(worker) !== text) {
@@ -276,10 +277,11 @@ function describe(worker: SupervisedWorker): string {
 /**
  * Starts processes of a program that joins an ensemble, as workers of node:cluster. Restarts workers that die. The
  * program needs no code for this supervision. The calling process does not become a replica. Resolves when the replica
- * of every worker is in sync.
+ * of every worker is in sync. If the start fails, all workers are ended before the call rejects.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) for wrong options, or in a worker; ZooKeeperError `WORKER_FAILED` if a worker
- *   died three times in a row during the start; `signal.reason` if aborted. All workers have ended then.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the calling process is itself a worker.
+ * @throws ZooKeeperError `WORKER_FAILED` if a worker died three times in a row during the start.
+ * @throws `signal.reason` if the signal is aborted.
  */
 export async function startWorkers(options: WorkersOptions): Promise<Workers> {
   const checked = checkWorkersOptions(options)

@@ -22,8 +22,9 @@ export interface Place {
  * first result that is not `undefined`. Always removes its watch.
  *
  * @param read Reads with the session's Sync methods.
- * @throws The signal's reason; the error that ended the session; errors of `read`, except while a diverged replica is
- *   being repaired.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws The error that ended the session, if it ends first.
+ * @throws Any error of `read` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired.
  */
 export function awaitState<T>(
   { session, path, mode = 'persistent' }: Place,

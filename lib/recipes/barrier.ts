@@ -78,6 +78,7 @@ export class Barrier {
    * Replaces an ephemeral znode by a persistent one, so that the barrier stays closed when the session that closed it
    * ends. Both operations are one txn, so the barrier is not open in between.
    *
+   * @param ephemeral The option of `close`. If true, the znode stays as it is.
    * @returns false if the barrier is open by now.
    */
   async #keep(ephemeral: boolean | undefined, signal: AbortSignal | undefined): Promise<boolean> {

@@ -77,14 +77,15 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   readonly #listeners = new Listeners<CacheEvents<Decoded[E]>>(['change', 'end', 'resume'])
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
   readonly #untold: CacheChange<Decoded[E]>[] = []
-  readonly #following: ResumingWatch
+  readonly #watch: ResumingWatch
   #isLive = true
 
   /**
    * When the constructor returns, the cache has this replica's state of the subtree. It is updated until `close`.
    *
    * @param kind The recipe that owns this cache. After an expiry, only a cache of the same kind can replace it.
-   * @throws TypeError (`BAD_ARGUMENTS`); the error that ended the session.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws The error that ended the session, if it has ended.
    */
   constructor(session: Session, path: string, options?: CacheOptions<E>, kind = 'cache') {
     checkOptions(options, ['encoding'])
@@ -93,7 +94,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     this.#session = session
     this.#encoding = options?.encoding
     checkReadable(session, path)
-    this.#following = new ResumingWatch(session, path, 'persistentRecursive', {
+    this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
       kind,
       onEvent: (event) => this.#onEvent(event),
       onState: () => this.#onState(),
@@ -169,7 +170,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     listener: CacheEvents<Decoded[E]>[Name],
   ): this {
     this.#listeners.add(name, listener, false)
-    if (name === 'end') this.#following.onEndListener()
+    if (name === 'end') this.#watch.onEndListener()
     return this
   }
 
@@ -185,7 +186,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   close(): void {
     this.#catchUp()
     this.#isLive = false
-    this.#following.end()
+    this.#watch.end()
     this.#listeners.clear()
   }
 
@@ -244,7 +245,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   #catchUp(): void {
     if (!this.#isLive) return
     try {
-      if (this.#isInStep()) return
+      if (this.#matchesTree()) return
       const there = this.#walk()
       const gone = [...this.#entries.keys()].filter((path) => !there.has(path))
       for (const path of gone.sort((left, right) => right.length - left.length)) this.#update(path)
@@ -258,7 +259,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
    * True if the cache matches the replica's tree. Every change of a znode or of its list of children replaces its stat
    * object. So it is enough to compare the stat and the number of children of each cached znode.
    */
-  #isInStep(): boolean {
+  #matchesTree(): boolean {
     if (this.#statOf(this.path) !== this.#entries.get(this.path)?.stat) return false
     for (const [path, { stat }] of this.#entries) {
       if (this.#statOf(path) !== stat) return false

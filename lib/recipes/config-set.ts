@@ -74,14 +74,19 @@ export class ConfigSet {
   readonly #hasReady: boolean
   readonly #listeners = new Listeners<ConfigSetEvents>(['change', 'end', 'resume'])
   readonly #latest: Latest<ConfigValues>
-  readonly #following: ResumingWatch
+  readonly #watch: ResumingWatch
   #shown: Shown | undefined
   #notified: Shown | undefined
   /** The zxid of the latest watch event. */
   #eventZxid = 0
   #isLive = true
 
-  /** Starts to watch. @throws TypeError (`BAD_ARGUMENTS`); the error that ended the session. */
+  /**
+   * Starts to watch.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws The error that ended the session, if it has ended.
+   */
   constructor(session: Session, path: string, options?: ConfigSetOptions) {
     checkPath(path)
     checkOptions(options, ['ready', 'resume'])
@@ -95,7 +100,7 @@ export class ConfigSet {
     if (end !== undefined) throw end
     this.#refresh()
     this.#notified = this.#shown
-    this.#following = new ResumingWatch(session, path, 'persistentRecursive', {
+    this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
       kind: 'config-set',
       onEvent: (event) => this.#onEvent(event),
       onState: () => this.#notify(),
@@ -152,9 +157,10 @@ export class ConfigSet {
    * Concurrent changes take effect one after the other. With the option `ready`, waits while a `replace` is in
    * progress.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`) for names with a slash, values that are not JSON, or more than fits in a multi.
-   *   With the option `ready`, `NO_NODE` if the present values are incomplete, for example after a process died during
-   *   `replace`. Call `replace` then.
+   * @throws TypeError (`BAD_ARGUMENTS`) if a name is reserved or has a slash, a value is not JSON, or the changes do
+   *   not fit in one multi.
+   * @throws ZooKeeperError `NO_NODE` if the option `ready` is set and the present values are incomplete, for example
+   *   after a process died during `replace`. Call `replace` then.
    */
   async change(values: ConfigValues, options?: RequestOptions): Promise<void> {
     checkOptions(options, ['signal'])
@@ -169,7 +175,7 @@ export class ConfigSet {
       // middle of a `replace`.
       const writing = this.#at(WRITING)
       const begin = op.create(writing, '', { ephemeral: true })
-      return [begin, ...this.#seal(), ...ops, op.delete(writing)]
+      return [begin, ...this.#completenessChecks(), ...ops, op.delete(writing)]
     })
   }
 
@@ -208,7 +214,7 @@ export class ConfigSet {
    */
   on<Name extends keyof ConfigSetEvents>(name: Name, listener: ConfigSetEvents[Name]): this {
     this.#listeners.add(name, listener, false)
-    if (name === 'end') this.#following.onEndListener()
+    if (name === 'end') this.#watch.onEndListener()
     return this
   }
 
@@ -228,7 +234,7 @@ export class ConfigSet {
   /** Removes the watch. The values stay readable. Idempotent. */
   close(): void {
     this.#isLive = false
-    this.#following.end()
+    this.#watch.end()
     this.#latest.close()
     this.#listeners.clear()
   }
@@ -272,7 +278,7 @@ export class ConfigSet {
     const ready = this.#at(READY)
     const isThere = this.#isThere(ready)
     return [
-      // Increase the parent znode's version, so that a concurrent `change` notices this `replace` (see `#seal`).
+      // Increase the parent znode's version, so that the `#completenessChecks` of a concurrent `change` fail.
       op.setData(this.path, ''),
       op.create(this.#at(WRITING), '', { ephemeral: true }),
       ...(isThere ? [] : [op.create(ready)]),
@@ -283,8 +289,10 @@ export class ConfigSet {
   /**
    * Returns operations that fail if the values are incomplete. If there are no values yet, the operations create the
    * znode `ready` instead.
+   *
+   * @throws ZooKeeperError `NO_NODE` if the local state already shows that the values are incomplete.
    */
-  #seal(): Op[] {
+  #completenessChecks(): Op[] {
     const ready = this.#at(READY)
     if (this.#isThere(ready)) return [op.check(ready)]
     const stat = this.#session.existsSync(this.path)
@@ -298,7 +306,7 @@ export class ConfigSet {
     return [op.check(this.path, stat?.version ?? 0), op.create(ready)]
   }
 
-  /** Sends the writes without waiting for each answer. They take effect in the order of the calls. */
+  /** Sends the writes in order, `IN_FLIGHT_MAX` at a time. */
   async #write(
     changes: readonly (readonly [path: string, data: string | undefined])[],
     signal: AbortSignal | undefined,

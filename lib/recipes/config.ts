@@ -28,7 +28,7 @@ export type Validate<T> = (value: unknown) => T
 
 export interface ConfigOptions<T> {
   readonly validate: Validate<T>
-  /** The value while there is no znode. `ready()` creates a missing znode with this value. */
+  /** The value until a valid one is read from the znode. `ready()` creates a missing znode with this value. */
   readonly initial?: T
   /** Iterators continue when the session expires. Default: false; then they throw `SESSION_EXPIRED`. */
   readonly resume?: boolean | undefined
@@ -41,7 +41,7 @@ export interface SetOptions extends RequestOptions {
 
 export type ConfigEvents<T> = {
   change: (value: T, version: number) => void
-  /** The stored value is invalid, so `value` does not return it. `error` is the reason. */
+  /** The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason. */
   invalid: (error: unknown) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
@@ -75,7 +75,7 @@ export class Config<T> {
   readonly #initial: { readonly value: T } | undefined
   readonly #listeners = new Listeners<ConfigEvents<T>>(['change', 'invalid', 'end', 'resume'])
   readonly #latest: Latest<T>
-  readonly #following: ResumingWatch
+  readonly #watch: ResumingWatch
   #shown: Shown<T> | undefined
   /** The error from reading or validating the stored value; `undefined` if that value is valid. */
   #fault: unknown
@@ -85,8 +85,11 @@ export class Config<T> {
   #isLive = true
 
   /**
-   * Starts to watch. @throws TypeError (`BAD_ARGUMENTS`); the error of `validate` for `initial`; the error that
-   * ended the session.
+   * Starts to watch.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws The error of `validate`, if it refuses `initial`.
+   * @throws The error that ended the session, if it has ended.
    */
   constructor(session: Session, path: string, options: ConfigOptions<T>) {
     checkPath(path)
@@ -109,7 +112,7 @@ export class Config<T> {
     }
     this.#refresh()
     this.#unsent.length = 0
-    this.#following = new ResumingWatch(session, path, 'persistent', {
+    this.#watch = new ResumingWatch(session, path, 'persistent', {
       kind: 'config',
       onEvent: () => this.#notify(),
       onState: () => this.#notify(),
@@ -194,7 +197,9 @@ export class Config<T> {
 
   /**
    * @returns The new version.
-   * @throws The error of `validate`; with `version`, `BAD_VERSION`, or `NO_NODE` if there is no znode.
+   * @throws The error of `validate`, if it refuses `value`.
+   * @throws ZooKeeperError `BAD_VERSION` if `version` is given and the znode has another version.
+   * @throws ZooKeeperError `NO_NODE` if `version` is given and there is no znode.
    */
   async set(value: T, options?: SetOptions): Promise<number> {
     checkOptions(options, ['version', 'signal'])
@@ -216,8 +221,10 @@ export class Config<T> {
    *
    * @param change  Gets the stored value, or `initial` if there is no znode. Must not modify it.
    * @returns The new value.
-   * @throws The errors of `change` and `validate`. Also throws if the stored value is invalid, because the update would
-   *   overwrite that value unseen.
+   * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the stored value too, so that
+   *   an invalid one is not overwritten unseen.
+   * @throws ZooKeeperError `BAD_DATA` if the stored value is not JSON.
+   * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   async update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
     checkOptions(options, ['signal'])
@@ -247,7 +254,7 @@ export class Config<T> {
   /** `change` and `invalid` fire before the next txn is applied. If a listener throws, the others are not affected. */
   on<Name extends keyof ConfigEvents<T>>(name: Name, listener: ConfigEvents<T>[Name]): this {
     this.#listeners.add(name, listener, false)
-    if (name === 'end') this.#following.onEndListener()
+    if (name === 'end') this.#watch.onEndListener()
     return this
   }
 
@@ -258,7 +265,7 @@ export class Config<T> {
 
   /**
    * Iterates over the current value, if there is one, and then over later ones. A slow reader gets only the newest. The
-   * loop ends after `close`. It throws the error that ended the session.
+   * loop ends after `close`. If the session ends, the loop throws its error, except after an expiry with `resume` set.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<T, undefined> {
     this.#refresh()
@@ -268,7 +275,7 @@ export class Config<T> {
   /** Removes the watch. The value stays readable. Idempotent. */
   close(): void {
     this.#isLive = false
-    this.#following.end()
+    this.#watch.end()
     this.#latest.close()
     this.#listeners.clear()
   }
@@ -287,7 +294,7 @@ export class Config<T> {
     return { value: this.#validate(data), version: stat.version }
   }
 
-  /** @returns `undefined` while the stored value is invalid. */
+  /** @returns `undefined` while the stored value is invalid or missing (`#fault` is set). */
   #shownNow(): Shown<T> | undefined {
     this.#refresh()
     return this.#fault === undefined ? this.#shown : undefined
@@ -311,14 +318,14 @@ export class Config<T> {
       this.#seen = stat
       // The data is the same: only the ACL or the list of children has changed.
       if (stat !== null && stat.mzxid === before?.mzxid) return
-      this.#judge(stat)
+      this.#loadValue(stat)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
   }
 
   /** The znode has new data or was deleted: validates the data and stores the result. */
-  #judge(stat: Stat | null): void {
+  #loadValue(stat: Stat | null): void {
     if (stat === null) {
       if (this.#shown?.version === -1) {
         this.#fault = undefined

@@ -31,8 +31,9 @@ export function parseContender(parent: string, name: string): Contender | undefi
  *
  * @param labels Endings of the labels of the contenders to count. The parent may also have znodes of other recipes and
  *   of the application.
- * @throws ZooKeeperError `NO_NODE` if the parent is missing; the error that ended the session; `CONNECTION_LOSS` while
- *   a diverged replica is being repaired.
+ * @throws ZooKeeperError `NO_NODE` if the parent is missing.
+ * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
+ * @throws The error that ended the session, if it has ended.
  */
 export function contendersOf(
   session: Session,

@@ -32,7 +32,7 @@ const DECIMAL = /^(-?\d+)?$/
 export class Counter {
   readonly path: string
   readonly #session: Session
-  /** The latest `add` or `set`, settled or not. */
+  /** Resolves when all calls of `add` and `set` so far have settled. */
   #last: Promise<unknown> = Promise.resolve()
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
@@ -45,7 +45,8 @@ export class Counter {
   /**
    * The value in the local state; 0 if the znode does not exist.
    *
-   * @throws ZooKeeperError `BAD_DATA` if the data is not a safe integer; the errors of the session's Sync methods.
+   * @throws ZooKeeperError `BAD_DATA` if the data is not a safe integer.
+   * @throws The error of `session.getDataSync` if the read fails, for example after the session has ended.
    */
   get value(): number {
     return this.#read().value

@@ -36,7 +36,7 @@ interface Round {
   readonly version: number | undefined
 }
 
-type Chance =
+type Step =
   | { readonly kind: 'in' }
   /** A round can begin, and this member must begin it. */
   | { readonly kind: 'begin'; readonly after: Round; readonly members: readonly string[] }
@@ -61,10 +61,10 @@ export class DoubleBarrier {
   readonly #ready: string
   #entry: Entry | undefined
   /** Settles when the request that creates the znode of the latest `enter` was answered. */
-  #coming: Promise<unknown> = Promise.resolve()
-  #isUsed = false
+  #lastCreate: Promise<unknown> = Promise.resolve()
+  #isEnteringOrInside = false
 
-  /** @throws TypeError (`BAD_ARGUMENTS`); the size must be 1 to 500. */
+  /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
   constructor(session: Session, path: string, size: number) {
     checkPath(path)
     if (!Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
@@ -82,7 +82,8 @@ export class DoubleBarrier {
    * Waits until `size` members have arrived. An aborted call removes its watch and its znode. If the round had already
    * begun with this member, the others see it as one that entered and left.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`) if this member has entered and not left; `NO_NODE` if its znode was deleted.
+   * @throws TypeError (`BAD_ARGUMENTS`) if this member has entered and not left.
+   * @throws ZooKeeperError `NO_NODE` if this member's znode is deleted while it waits.
    */
   enter(options?: RequestOptions): Promise<void> {
     return quietAtEnd(this.#session, this.#enter(options))
@@ -90,14 +91,14 @@ export class DoubleBarrier {
 
   async #enter(options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
-    if (this.#isUsed)
+    if (this.#isEnteringOrInside)
       throw badArguments(`cannot enter the double barrier ${this.path} again: await leave() first`)
-    this.#isUsed = true
+    this.#isEnteringOrInside = true
     try {
-      this.#entry = await this.#come(options?.signal)
+      this.#entry = await this.#createEntry(options?.signal)
       await this.#awaitRound(this.#entry, options?.signal)
     } catch (error) {
-      this.#out().catch(() => undefined)
+      this.#deleteEntry().catch(() => undefined)
       // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
       // error instead of the NO_NODE that it caused.
       throw endOf(this.#session) ?? error
@@ -122,44 +123,44 @@ export class DoubleBarrier {
       const { members } = this.#round()
       if (members.includes(entry.name)) await this.#awaitEnd(entry, members, options?.signal)
     } catch (error) {
-      this.#out().catch(() => undefined)
+      this.#deleteEntry().catch(() => undefined)
       throw error
     }
-    await abortable(this.#out(), options?.signal, () => undefined)
+    await abortable(this.#deleteEntry(), options?.signal, () => undefined)
   }
 
   /** Leaves without waiting for the others. Has no effect if this member has not entered. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#out()
+    await this.#deleteEntry()
   }
 
   /**
    * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that this member is not
    * counted twice.
    */
-  async #come(signal: AbortSignal | undefined): Promise<Entry> {
+  async #createEntry(signal: AbortSignal | undefined): Promise<Entry> {
     const session = this.#session
-    await abortable(this.#coming, signal, () => undefined)
+    await abortable(this.#lastCreate, signal, () => undefined)
     const coming = enter({ session, path: this.path, label: LABEL.member }, undefined)
     const come = abortable(coming, signal, ({ path }) => {
       leave(session, path).catch(() => undefined)
     })
     // Keep this line after the `abortable` call: promise callbacks run in the order of registration. An aborted `enter`
-    // then sends its delete before the next `enter`, which awaits `#coming`, sends its create.
-    this.#coming = coming.catch(() => undefined)
+    // then sends its delete before the next `enter`, which awaits `#lastCreate`, sends its create.
+    this.#lastCreate = coming.catch(() => undefined)
     return come
   }
 
   async #awaitRound(entry: Entry, signal: AbortSignal | undefined): Promise<void> {
     const place = { session: this.#session, path: this.path, mode: 'persistentRecursive' } as const
     for (;;) {
-      const chance = await awaitState(place, () => this.#chance(entry), signal)
-      if (chance.kind === 'in') return
-      await abortable(this.#begin(chance), signal, () => undefined)
+      const step = await awaitState(place, () => this.#nextStep(entry), signal)
+      if (step.kind === 'in') return
+      await abortable(this.#begin(step), signal, () => undefined)
     }
   }
 
-  #chance(entry: Entry): Chance | undefined {
+  #nextStep(entry: Entry): Step | undefined {
     const session = this.#session
     const round = this.#round()
     if (round.members.includes(entry.name)) return { kind: 'in' }
@@ -181,7 +182,7 @@ export class DoubleBarrier {
    * Writes the list of members in one multi, which also checks that each member still exists and that no other round
    * has begun. If a check fails, the members read the state again.
    */
-  async #begin({ after: { version }, members }: Chance & { kind: 'begin' }): Promise<void> {
+  async #begin({ after: { version }, members }: Step & { kind: 'begin' }): Promise<void> {
     const data = JSON.stringify(members)
     const begin =
       version === undefined ? op.create(this.#ready, data) : op.setData(this.#ready, data, version)
@@ -238,10 +239,10 @@ export class DoubleBarrier {
   }
 
   /** Deletes the znode of this member. The object can then enter another round. */
-  async #out(): Promise<void> {
+  async #deleteEntry(): Promise<void> {
     const entry = this.#entry
     this.#entry = undefined
-    this.#isUsed = false
+    this.#isEnteringOrInside = false
     if (entry !== undefined) await leave(this.#session, entry.path)
   }
 }

@@ -61,7 +61,7 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
       const contender = parseContender(path, made.path.slice(stem.length - label.length))
       if (contender === undefined)
         throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
-      if (queueData !== undefined) await describeQueue(session, path, queueData)
+      if (queueData !== undefined) await initQueueData(session, path, queueData)
       return { ...contender, czxid: made.stat.czxid }
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw endOf(session) ?? error
@@ -75,7 +75,7 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
  * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
  * data stays; `Queue.check` (waiting.ts) validates it.
  */
-async function describeQueue(session: Session, path: string, data: Data): Promise<void> {
+async function initQueueData(session: Session, path: string, data: Data): Promise<void> {
   try {
     const stat = session.existsSync(path)
     if (stat === null || stat.dataLength > 0) return

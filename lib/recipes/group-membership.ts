@@ -78,7 +78,12 @@ export class GroupMembership {
   /** The Member object that was made for each cache entry. */
   readonly #members = new WeakMap<CacheEntry<unknown>, Member>()
 
-  /** Starts to watch. @throws TypeError (`BAD_ARGUMENTS`); the error that ended the session. */
+  /**
+   * Starts to watch.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
+   * @throws The error that ended the session, if it has ended.
+   */
   constructor(session: Session, path: string) {
     checkPath(path)
     this.path = path
@@ -235,7 +240,7 @@ export class GroupMembership {
   /** @returns `undefined` for the group's own znode and for znodes that are not members. */
   #memberOf(path: string, entry: CacheEntry<unknown>): Member | undefined {
     const { data, stat } = entry
-    if (stat.ephemeralOwner === 0 || path.lastIndexOf('/') !== this.#depth) return undefined
+    if (stat.ephemeralOwner === 0 || path.lastIndexOf('/') !== this.#slashIndex) return undefined
     const known = this.#members.get(entry)
     if (known !== undefined) return known
     const { version, czxid, ephemeralOwner } = stat
@@ -246,7 +251,7 @@ export class GroupMembership {
   }
 
   /** The index of the slash before the member's name in a path. */
-  get #depth(): number {
+  get #slashIndex(): number {
     return this.path === '/' ? 0 : this.path.length
   }
 }

@@ -27,7 +27,10 @@ export class Latest<T> {
     for (const iterator of this.#iterators) iterator.push(value)
   }
 
-  /** The session has ended. Each iterator returns its unread value, then throws this reason once. */
+  /**
+   * Called when the session has ended. Each iterator returns its unread value, then throws `reason` once. If the
+   * session has expired and `resumes` is set, the iterators continue instead.
+   */
   end(reason: Error): void {
     const isExpired = codeOf(reason) === 'SESSION_EXPIRED'
     if (!isExpired) this.#end ??= { how: { reason } }

@@ -87,7 +87,8 @@ export class LeaderElection {
   /**
    * Waits without limit until this candidate leads. Each call is another candidate, also within one session.
    *
-   * @throws `signal.reason`, at once; the error that ended the session. The candidate's znode is deleted in both cases.
+   * @throws `signal.reason` as soon as the signal is aborted. The candidate's znode is then deleted.
+   * @throws The error that ended the session, if it ends first. With `resume`, an expiry does not end the campaign.
    */
   campaign(options?: CampaignOptions): Promise<Leadership> {
     return quietAtEnd(this.#session, this.#campaign(options))
@@ -114,7 +115,8 @@ export class LeaderElection {
    * Returns the leader in the local state; `undefined` if there is none. The local state may be old, so the leader may
    * have resigned already. Call `await session.sync()` first where that matters.
    *
-   * @throws ZooKeeperError The error that ended the session.
+   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
+   * @throws The error that ended the session, if it has ended.
    */
   leader(): Leader | undefined {
     const session = this.#session
@@ -131,8 +133,8 @@ export class LeaderElection {
 
   /**
    * Iterates over the current leader and then over each change; `undefined` means that there is none. A slow reader
-   * gets only the newest. Leaving the loop ends the watch. The iterator throws `signal.reason` or the error that ended
-   * the session.
+   * gets only the newest. Leaving the loop ends the watch. The iterator throws `signal.reason` after an abort, and the
+   * session's error when the session ends.
    */
   observe(options?: ObserveOptions): AsyncIterableIterator<Leader | undefined, undefined> {
     checkOptions(options, ['signal'])

@@ -33,13 +33,13 @@ export interface Lockable<Handle extends LockHandle = LockHandle> extends AsyncD
   /**
    * Waits for the lock without limit. The lock is not re-entrant: a holder that acquires it again waits for itself.
    *
-   * @throws `signal.reason`, at once; `SESSION_EXPIRED`, `SESSION_CLOSED` or `REPLICA_FAILED` when the session ends.
-   *   The znode of the call is deleted in all cases.
+   * @throws `signal.reason` as soon as the signal is aborted. The znode of the call is then deleted.
+   * @throws ZooKeeperError `SESSION_EXPIRED`, `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first.
    */
   acquire(options?: AcquireOptions): Promise<Handle>
   /**
-   * Resolves with `undefined` if another process has the lock or waits for it. Waits for the answer of the ensemble,
-   * but not for other holders. The result was true at some moment during the call.
+   * Resolves with `undefined` if `acquire` would have to wait. Waits for the answer of the ensemble, but not for other
+   * holders. The result was true at some moment during the call.
    */
   tryAcquire(options?: AcquireOptions): Promise<Handle | undefined>
   /**

@@ -49,8 +49,8 @@ export class Membership {
    * Replaces the metadata. Two calls take effect in their order.
    *
    * @param metadata Any value that JSON can express.
-   * @throws ZooKeeperError The reason why the membership is not held any more: `NO_NODE` after `leave`, or if the znode
-   *   was deleted.
+   * @throws ZooKeeperError if `held` is false. The code gives the reason, such as `NO_NODE` after `leave` or after the
+   *   znode was deleted.
    */
   async update(metadata: unknown, options?: RequestOptions): Promise<void> {
     const data = toJson(metadata)

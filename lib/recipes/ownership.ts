@@ -69,8 +69,8 @@ export class Ownership implements LockHandle {
   }
 
   /**
-   * Checks the ownership and watches the znode again. This function is also the listener of that watch. A change of the
-   * znode's data does not end the ownership.
+   * Checks that the ownership is still held, and if so watches the znode again. This function is also the listener of
+   * that watch. A change of the znode's data does not end the ownership.
    */
   readonly check = (): void => {
     if (this.held) this.#watch()

@@ -59,7 +59,8 @@ export class PersistentEphemeral {
   /**
    * Starts to create the znode at once.
    *
-   * @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`)
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is unknown.
+   * @throws TypeError (`DATA_TOO_LARGE`) if the data exceeds the size limit of a znode.
    */
   constructor(
     replica: ReplicaHandle,
@@ -76,7 +77,7 @@ export class PersistentEphemeral {
     this.#running = this.#run()
   }
 
-  /** The current session; `undefined` between two sessions. */
+  /** The latest session of this object, which may have ended; `undefined` until the first one is open. */
   get session(): Session | undefined {
     return this.#session
   }

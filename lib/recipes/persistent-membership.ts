@@ -134,7 +134,7 @@ export class PersistentMembership {
 /**
  * Waits for a usable session: the given session if its lease is renewed, or the next session if it expires.
  *
- * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED`: there is no next session.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
 async function reliable(lost: Session): Promise<Session> {
   for (let session = lost; ;) {

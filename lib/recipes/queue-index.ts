@@ -30,7 +30,7 @@ export class QueueIndex {
   readonly #items: string
   readonly #locks: string
   /** The items that exist, by name. */
-  readonly #there = new Map<string, Item>()
+  readonly #existing = new Map<string, Item>()
   readonly #locked = new Set<string>()
   /** The names of the items that `claim` has returned and `giveBack` has not released yet. */
   readonly #given = new Set<string>()
@@ -42,7 +42,7 @@ export class QueueIndex {
   readonly #stop: () => void
   #end: Error | undefined
 
-  /** @throws The error that ended the session. */
+  /** @throws The error that ended the session, if it has ended. */
   constructor(session: Session, path: string) {
     this.#session = session
     this.#items = joinPath(path, ITEMS)
@@ -61,7 +61,8 @@ export class QueueIndex {
    * Resolves with the first free item as soon as there is one. No other claim in this process gets that item until it
    * is given back.
    *
-   * @throws The signal's reason; the error with which the index was closed.
+   * @throws `signal.reason` if the signal is aborted.
+   * @throws The error given to `close`, if the index is closed first.
    */
   claim(signal: AbortSignal | undefined): Promise<Item> {
     return new Promise((resolve, reject) => {
@@ -112,7 +113,7 @@ export class QueueIndex {
       const isThere = this.#session.existsSync(path) !== null
       if (parent === this.#locks) this.#setLocked(name, isThere)
       else if (isThere) this.#add(name)
-      else this.#there.delete(name)
+      else this.#existing.delete(name)
       this.#serve()
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
@@ -124,7 +125,7 @@ export class QueueIndex {
     try {
       const items = new Set(childrenOf(this.#session, this.#items))
       const locks = new Set(childrenOf(this.#session, this.#locks))
-      for (const name of this.#there.keys()) if (!items.has(name)) this.#there.delete(name)
+      for (const name of this.#existing.keys()) if (!items.has(name)) this.#existing.delete(name)
       for (const name of this.#locked) if (!locks.has(name)) this.#setLocked(name, false)
       for (const name of locks) this.#setLocked(name, true)
       for (const name of items) this.#add(name)
@@ -135,10 +136,10 @@ export class QueueIndex {
   }
 
   #add(name: string): void {
-    if (this.#there.has(name)) return
+    if (this.#existing.has(name)) return
     const item = parseItem(this.#items, name)
     if (item === undefined) return
-    this.#there.set(name, item)
+    this.#existing.set(name, item)
     this.#offer(name)
   }
 
@@ -148,14 +149,14 @@ export class QueueIndex {
   }
 
   #offer(name: string): void {
-    const item = this.#there.get(name)
+    const item = this.#existing.get(name)
     if (item === undefined || !this.#isFree(name) || this.#queued.has(name)) return
     this.#queued.add(name)
     this.#heap.push(item)
   }
 
   #isFree(name: string): boolean {
-    return this.#there.has(name) && !this.#locked.has(name) && !this.#given.has(name)
+    return this.#existing.has(name) && !this.#locked.has(name) && !this.#given.has(name)
   }
 
   /** Gives the first free items to the waiting claims. The claim that has waited longest comes first. */

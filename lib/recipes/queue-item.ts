@@ -74,7 +74,7 @@ export class QueueItem {
   /**
    * Deletes the item and its lock in one transaction.
    *
-   * @throws The reason why the item is not held any more. Another process then has the item or will get it.
+   * @throws ZooKeeperError if `held` is false. If the lock was lost, another process has the item or will get it.
    */
   async done(): Promise<void> {
     const { item, lock } = this.place
@@ -94,7 +94,7 @@ export class QueueItem {
    * Moves the item to the dead letters of the queue.
    *
    * @param error The reason. Its message is stored.
-   * @throws The reason why the item is not held any more.
+   * @throws ZooKeeperError if `held` is false.
    */
   async bury(error: unknown): Promise<void> {
     const { session, item, lock, deadLetter } = this.place

@@ -56,8 +56,8 @@ export type Consumer = (data: Buffer, item: QueueItem) => Promise<void> | void
  * Each consumer tries to take the first free item that it sees. If several try the same one, one gets it and the others
  * try the next.
  *
- * From the first call until `close`, one watch keeps the list of items up to date. Every replica has all items in
- * memory: use the queue for thousands of items, not for millions.
+ * From the first attempt to take an item until `close`, one watch keeps the list of items up to date. Every replica has
+ * all items in memory: use the queue for thousands of items, not for millions.
  */
 export class Queue {
   readonly path: string
@@ -145,7 +145,9 @@ export class Queue {
    * `consume` continues instead, and the item is tried again after a delay. When it has failed `attempts` times, it
    * becomes a dead letter.
    *
-   * @throws The consumer's error; the signal's reason, after the present item; the error that ended the session.
+   * @throws The consumer's error, if it throws and `attempts` is not set.
+   * @throws `signal.reason` if the signal is aborted. The present item is processed first.
+   * @throws The error that ended the session, when it ends.
    */
   consume(consumer: Consumer, options?: ConsumeOptions): Promise<never> {
     return quietAtEnd(this.#session, this.#consume(consumer, options))

@@ -24,7 +24,7 @@ import { sleep } from './time.js'
 const INTERVAL_MS_MAX = 86_400_000
 /** One write takes at most a tenth of the limit, so that other processes get permits too. */
 const BATCHES = 10
-/** A process pauses this long after taking a batch of permits. That usually lets another process finish a write. */
+/** The longest pause between two batches of one process. It usually lets another process finish a write. */
 const PAUSE_MS = 20
 /** Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired. */
 const REPAIR_MS = 100
@@ -225,7 +225,7 @@ export class RateLimiter {
       { signal: undefined, resume: true },
       async (session) => {
         this.#session = session
-        await this.#letOthers(session)
+        await this.#pauseAfterBatch(session)
         for (;;) {
           const taken = await this.#tryTake(session)
           if (taken !== undefined) return taken
@@ -239,7 +239,7 @@ export class RateLimiter {
    * Waits a moment after the latest batch. Otherwise the process with the lowest latency to the leader would get most
    * of the permits.
    */
-  async #letOthers(session: Session): Promise<void> {
+  async #pauseAfterBatch(session: Session): Promise<void> {
     const restMs = this.#tookAt + PAUSE_MS - session.clock.mono()
     if (restMs > 0) await pause(session, Math.min(restMs, this.#intervalMs / 50))
   }

@@ -87,7 +87,8 @@ export class Rendezvous {
   /**
    * Writes the offer.
    *
-   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the znode.
+   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the znode, or if the
+   *   ancestors had to be created first.
    */
   async #fill(
     data: Uint8Array,

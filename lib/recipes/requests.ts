@@ -88,7 +88,8 @@ export async function createParents(
 /**
  * Encodes a value as JSON for a znode.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) for values that JSON cannot express.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined` or a function.
+ * @throws The TypeError of `JSON.stringify` for a BigInt or a cycle.
  */
 export function toJson(value: unknown): string {
   const json: unknown = JSON.stringify(value)

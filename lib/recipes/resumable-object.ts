@@ -102,7 +102,7 @@ export function placeOf(session: Session, kind: string, path: string): Place {
  * Resolves with the next session after a sync on it. The sync adds a delay, in which an application that handles the
  * expiry itself can open a session and create its recipe objects again.
  *
- * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED`: there is no next session.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
 export async function sessionAfter(expired: Session): Promise<Session> {
   for (let session = expired; ;) {

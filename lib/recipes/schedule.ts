@@ -70,7 +70,8 @@ export type ScheduledJob = (signal: AbortSignal, run: ScheduledRun) => unknown
  *
  * @param name One component of a path: the state is in `/schedules/<name>`.
  * @param expression A cron expression with five fields, or with six if the first gives the seconds.
- * @throws `signal.reason`; `SESSION_CLOSED`, `REPLICA_FAILED`.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
 export function schedule(
   session: Session,
@@ -139,10 +140,10 @@ async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Prom
     const due = cron.until(now)
     // True if a time less than `SKEW_MS` in the future is already recorded as run. Then a process whose clock is
     // slightly ahead has run the job, and that run covers the missed times.
-    const isMadeUp = settled.next(now) - now < SKEW_MS
+    const isCaughtUp = settled.next(now) - now < SKEW_MS
     // True if there is no missed run to catch up on: the schedule or its expression is new, the clock was set back, or
     // another process has caught up already.
-    const isNew = !isSame || current === undefined || (due > until && isMadeUp)
+    const isNew = !isSame || current === undefined || (due > until && isCaughtUp)
     const time = isNew ? Math.max(now, until) : due
     if (!isNew && time <= until) {
       await sleep(session, Math.min(cron.after(Math.max(now, until)) - now, SLEEP_MS_MAX), signal)

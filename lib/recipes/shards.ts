@@ -45,8 +45,10 @@ export type ShardJob = (signal: AbortSignal, run: ShardRun) => unknown
  * process keeps the shard until the signal is aborted.
  *
  * @param name One component of a path: the state is in `/shards/<name>`.
- * @throws The first error of a job, after which this process owns no shards; `signal.reason`; `SESSION_CLOSED`,
- *   `REPLICA_FAILED`.
+ * @throws A job's error, if the job throws before its signal is aborted. This process then owns no shards.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or the other processes use another `count`.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
 export function shards(
   session: Session,
@@ -108,7 +110,7 @@ class Share {
   readonly #own = new Map<number, AbortController>()
   readonly #jobs = new Set<Promise<void>>()
   readonly #ending = new AbortController()
-  #isBalancing = false
+  #isBalanceScheduled = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -150,12 +152,12 @@ class Share {
     throw this.#ending.signal.reason
   }
 
-  /** Calls `#balance` once for all changes of the same turn of the event loop. */
+  /** Calls `#balance` in a microtask, once for all changes until then. */
   #balanceSoon(): void {
-    if (this.#isBalancing) return
-    this.#isBalancing = true
+    if (this.#isBalanceScheduled) return
+    this.#isBalanceScheduled = true
     void Promise.resolve().then(() => {
-      this.#isBalancing = false
+      this.#isBalanceScheduled = false
       this.#balance()
     })
   }

@@ -55,8 +55,9 @@ export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czx
 /**
  * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or the session may not write
  *   to the queue.
- * @throws TypeError (`BAD_ARGUMENTS`) if the sum is not a safe integer. ZooKeeperError `OUTCOME_UNKNOWN` if the call is
- *   aborted or the session ends, because another process may have applied the addition.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the sum is not a safe integer.
+ * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session ends, or the addition's znode is
+ *   deleted. Another process may have applied the addition.
  */
 export async function addThroughQueue(
   tally: SharedNumber,

@@ -94,8 +94,8 @@ async function createOwn(session: Session, path: string): Promise<Made | undefin
 }
 
 /**
- * Resolves when the znode is deleted or the signal is aborted. All waiting processes wake at the same time. This is the
- * herd effect.
+ * Resolves when the znode is deleted. All waiting processes wake at the same time: this is the herd effect. Rejects if
+ * the signal is aborted or the session ends.
  */
 function goneOrAborted(session: Session, path: string, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {

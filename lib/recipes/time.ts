@@ -10,7 +10,7 @@ export function dateOf(time: number | string): Date {
 /**
  * Resolves after `ms`.
  *
- * @throws `signal.reason`, at once.
+ * @throws `signal.reason` as soon as the signal is aborted.
  */
 export function sleep(
   session: Session,

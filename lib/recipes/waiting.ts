@@ -36,11 +36,12 @@ type Outcome<T> = { readonly kind: 'taken'; readonly value: T } | { readonly kin
 
 /**
  * Adds a contender to the queue and waits for its turn, without a time limit. If the contender's znode is deleted
- * meanwhile, a new znode is created at the end of the queue.
+ * meanwhile, a new znode is created at the end of the queue. A call that rejects removes its watches and its znode.
  *
  * @param take Called at the moment when the contender has its turn and the session's lease is valid. Must not throw.
- * @throws `signal.reason`; the error that ended the session; errors of `check`. The contender's watches and znode are
- *   removed then.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws The error that ended the session, if it ends first.
+ * @throws The error of `queue.check`, if it throws.
  */
 export async function contend<T>(
   queue: Queue,

@@ -43,7 +43,6 @@ export class Actor {
     for (const { input } of backlog) if (!this.#isDead) input()
   }
 
-  /** Sorts the waiting inputs. */
   sort(order: TimerOrder): void {
     this.#backlog = ordered(this.#backlog, order)
   }

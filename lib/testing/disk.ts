@@ -1,7 +1,8 @@
 /**
- * A simulated disk. It executes transactions in order, each completely or not at all, and checks them. It contains only
- * durable data; write-queue.ts has the writes that are not finished. Damage is found when the disk is opened. Then an
- * empty database with another id replaces the damaged one, as in real storage.
+ * A simulated disk. It executes transactions in order, each completely or not at all, and asserts that the log, the
+ * snapshot and the epochs stay consistent. It contains only durable data; write-queue.ts has the writes that are not
+ * finished. Damage is found when the disk is opened. Then an empty database with another id replaces the damaged one,
+ * as in real storage.
  */
 import { assert, unreachable } from '../base/assert.js'
 import type { Random } from '../base/random.js'
@@ -157,7 +158,7 @@ export class Disk {
     if (meta.voter) this.#damage = undefined
   }
 
-  /** Replaces a damaged database, as real storage does, by an empty one of the same cluster. */
+  /** Replaces a damaged database by an empty one, as real storage does. Keeps the cluster id if `meta` is intact. */
   #replace(rot: DiskDamage): void {
     this.#damage = `the ${rot} is damaged`
     this.rot = undefined

@@ -76,7 +76,7 @@ const SEED_MAX = 2 ** 32
 const LATENCY_MS_MAX = 1000
 const UNTIL_MS_DEFAULT = 60_000
 
-/** @throws TypeError with `code: 'BAD_ARGUMENTS'`, naming the option. */
+/** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
 export function checkEnsembleOptions(options: unknown): CheckedEnsemble {
   checkOptions(options, NAMES)
   const given: Given = options ?? {}
@@ -145,7 +145,7 @@ export function checkUntilOptions(options: unknown): number {
   return Number(ms)
 }
 
-/** Checks an argument that is a duration. */
+/** Throws unless `value` is a non-negative number of ms. `name` is the method that got the value. */
 export function checkMs(name: string, value: unknown): asserts value is number {
   if (typeof value === 'number' && value >= 0 && value <= Number.MAX_SAFE_INTEGER) return
   throw badArguments(`${name}() needs a non-negative number of ms, not ${describe(value)}`)

@@ -37,7 +37,7 @@ const IDLE_MS_MAX = 120_000
 /**
  * After the end of a session is committed, `expire` waits at most this long for the session's process to learn of it.
  */
-const HEARD_MS = 1000
+const EXPIRY_NOTICE_MS = 1000
 /** After the death of a process, the other replicas notice the end of its links within this time, ms. */
 const LINK_END_MS = 1
 
@@ -209,7 +209,7 @@ export class Ensemble {
       if (isOver(session)) throw this.#error(`a session that is ${session.state} cannot expire`)
       replica.mute(session.id)
       this.#flow.wake()
-      return this.#hearOfEnd(session)
+      return this.#awaitExpiry(session)
     })
   }
 
@@ -311,10 +311,10 @@ export class Ensemble {
     replica.failed(this.#error(reason))
   }
 
-  async #hearOfEnd(session: Session): Promise<void> {
+  async #awaitExpiry(session: Session): Promise<void> {
     const never = (): Error => this.#error('never')
     await this.#flow.until(() => this.#ended.has(session.id), Infinity, never)
-    const heardBy = this.now + HEARD_MS
+    const heardBy = this.now + EXPIRY_NOTICE_MS
     await this.#flow.until(() => isOver(session) || this.now >= heardBy, Infinity, never)
   }
 
@@ -345,7 +345,7 @@ export class Ensemble {
     return this.#world.machines
   }
 
-  /** The running replica of that id. */
+  /** Returns the replica with that id. Throws if it is not running. */
   #replica(id: number): InMemoryReplica {
     this.#check(id)
     const replica = this.#replicas.get(id)

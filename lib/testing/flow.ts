@@ -79,7 +79,7 @@ export class Waits {
   }
 
   /** Resolves each pending `until` call whose condition is now true. */
-  askConditions(): void {
+  checkConditions(): void {
     for (const wait of this.#waits) {
       if (wait.condition === undefined) continue
       try {

@@ -19,7 +19,7 @@ import type { ViewHost, ViewOwner } from './view-host.js'
 export interface ReplicaHost {
   /** Called after each request of a session. Keeps simulated time running, so that the request gets answered. */
   wake(): void
-  /** Called when a session with that timeout was requested. */
+  /** Called when a session with that timeout has been opened. */
   opening(timeoutMs: number): void
   /** Called when the replica was closed, which ends its process. */
   closed(replica: InMemoryReplica): void
@@ -138,8 +138,8 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
   }
 
   /**
-   * Called when the process has ended. Its sessions are `failed`, and the outcomes of their pending requests are
-   * unknown.
+   * Called when the process was killed or the ensemble has failed. The replica's sessions become `failed`, and the
+   * outcomes of their pending requests are unknown.
    */
   failed(error: Error): void {
     this.view.fail(error)

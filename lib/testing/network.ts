@@ -74,9 +74,9 @@ export class Network {
   readonly #options: NetworkOptions
   readonly #links = new Map<number, Link>()
   readonly #endpoints = new Map<number, Endpoint>()
-  readonly #conditions = new NetworkFaults()
+  readonly #faults = new NetworkFaults()
   #newest = 0
-  /** Set by `heal`: from then on, links are dialled again without random delays. */
+  /** True after `heal`. Redials then have a fixed delay, and messages have no latency spikes. */
   isCalm = false
 
   constructor(scheduler: Scheduler, random: Random, options: NetworkOptions) {
@@ -165,36 +165,36 @@ export class Network {
   }
 
   block(from: number, to: number): void {
-    this.#conditions.block(from, to)
+    this.#faults.block(from, to)
   }
 
   unblock(from: number, to: number): void {
-    if (!this.#conditions.unblock(from, to)) return
+    if (!this.#faults.unblock(from, to)) return
     for (const { ways } of this.#links.values()) {
       for (const way of ways) if (way.from.id === from && way.to.id === to) this.#release(way)
     }
   }
 
   unblockAll(): void {
-    for (const [from, to] of this.#conditions.blocked()) {
-      while (this.#conditions.isBlocked(from, to)) this.unblock(from, to)
+    for (const [from, to] of this.#faults.blocked()) {
+      while (this.#faults.isBlocked(from, to)) this.unblock(from, to)
     }
   }
 
   /** Multiplies all latencies of that direction by `factor`, until `unslow` with the same factor. */
   slow(from: number, to: number, factor: number): void {
-    this.#conditions.slow(from, to, factor)
+    this.#faults.slow(from, to, factor)
   }
 
   unslow(from: number, to: number, factor: number): void {
-    this.#conditions.unslow(from, to, factor)
+    this.#faults.unslow(from, to, factor)
   }
 
-  /** Ends all blocks, delays and stalls. Reports the end of all broken links at once, and dials again. */
+  /** Ends all blocks, slowdowns and stalls. Queued messages and `linkDown` events arrive with normal latency. */
   heal(): void {
     this.isCalm = true
     this.unblockAll()
-    this.#conditions.clear()
+    this.#faults.clear()
     for (const { ways } of this.#links.values()) {
       for (const way of ways) {
         this.#unstall(way)
@@ -238,7 +238,7 @@ export class Network {
 
   #isStuck(way: Way): boolean {
     const isStalled = way.stalledUntil > this.#scheduler.now
-    return isStalled || this.#conditions.isBlocked(way.from.id, way.to.id)
+    return isStalled || this.#faults.isBlocked(way.from.id, way.to.id)
   }
 
   #put(way: Way, item: Item): void {
@@ -249,7 +249,7 @@ export class Network {
   }
 
   #arriveLater(way: Way): void {
-    const factor = this.#conditions.factor(way.from.id, way.to.id)
+    const factor = this.#faults.factor(way.from.id, way.to.id)
     const latencyMs = this.#options.latencyMs * (0.5 + this.#random.next())
     // Rarely a message takes so long that the leader seems dead. The messages behind it wait too.
     const isSpike = this.#random.chance(0.002) && !this.isCalm
@@ -319,7 +319,7 @@ export class Network {
     if (one === undefined || other === undefined) return
     if (this.#isLinked(one, other)) return
     const members = [one.member(), other.member()] as const
-    const isCut = this.#conditions.isBlocked(a, b) || this.#conditions.isBlocked(b, a)
+    const isCut = this.#faults.isBlocked(a, b) || this.#faults.isBlocked(b, a)
     const areLoaded = one.isLoaded && other.isLoaded
     if (isCut || !areLoaded || !isWelcome(members[0], members[1])) return this.#dialLater(a, b)
     this.#newest += 1

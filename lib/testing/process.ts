@@ -37,7 +37,7 @@ export interface PlannedCrash {
 /** Timers fire this much too late, ms. */
 const TIMER_MS = 0.001
 /** The probability that the replica waits to batch an input with later inputs. TURN_MS is the longest such wait. */
-const LONG_TURNS = 0.2
+const BATCHING_CHANCE = 0.2
 const TURN_MS = 1
 /** Maximum time that a replica takes to reload its state from disk, ms. */
 const LOAD_MS = 20
@@ -57,9 +57,9 @@ export class Process implements Endpoint {
   readonly replica: Replica
   readonly incarnationKey: number
   #incarnation: number
-  /** Shared memory, as in production. Contains 1 once the replica has closed its database. */
+  /** Shared memory, as in production. Contains 1 once the replica has closed or failed. */
   readonly gone: Int32Array = new Int32Array(1)
-  /** True while the replica works. */
+  /** True until the replica fails or is killed. */
   isAlive = true
   /** True while the process exists, even if its replica has failed. */
   isRunning = true
@@ -186,7 +186,7 @@ export class Process implements Endpoint {
   #take(input: Input): void {
     this.#inbox.push(input)
     if (this.#inbox.length > 1) return
-    if (!this.#random.chance(LONG_TURNS)) return this.#runTurn()
+    if (!this.#random.chance(BATCHING_CHANCE)) return this.#runTurn()
     const delayMs = TURN_MS * this.#random.next()
     this.#world.scheduler.after(delayMs, () => this.actor.deliver(() => this.#runTurn()))
   }
@@ -255,16 +255,19 @@ export class Process implements Endpoint {
   }
 
   #executeAll(effects: readonly Effect[]): void {
-    const doomedAt = this.#doomedAt(effects.length)
+    const crashAt = this.#effectsBeforeCrash(effects.length)
     for (const [index, effect] of effects.entries()) {
-      if (index === doomedAt) this.plannedCrash?.strike(index, effects.length)
+      if (index === crashAt) this.plannedCrash?.strike(index, effects.length)
       if (!this.isAlive) return
       this.#execute(effect)
     }
   }
 
-  /** The number of effects to execute before the process dies, if it dies in this step. */
-  #doomedAt(effects: number): number | undefined {
+  /**
+   * Counts this step towards the planned crash. Returns the number of effects to execute before the process dies;
+   * `undefined` if it survives this step.
+   */
+  #effectsBeforeCrash(effects: number): number | undefined {
     const { plannedCrash } = this
     if (plannedCrash === undefined || effects < 2) return undefined
     plannedCrash.steps -= 1

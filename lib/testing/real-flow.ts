@@ -50,13 +50,13 @@ export class RealFlow implements Flow {
     if (this.#waits.size === 0 && pending() === 0) this.#timer.unref()
   }
 
-  /** Runs all events that are due. */
+  /** Runs the events that are due, at most `EVENTS_PER_TURN`. Then sets the timer again. */
   async #run(): Promise<void> {
     const { scheduler, onFailure } = this.#options
     this.#isRunning = true
     try {
       for (let events = 0; !this.#isStopped && events < EVENTS_PER_TURN; events += 1) {
-        this.#waits.askConditions()
+        this.#waits.checkConditions()
         if (scheduler.isTouched) await scheduler.drain()
         if (this.#isStopped || !this.#step()) break
         if (scheduler.isTouched) await scheduler.drain()

@@ -95,7 +95,7 @@ export class ViewHost implements ViewPort, Clock {
     if (timer !== undefined) (timer as Due).isCancelled = true
   }
 
-  /** Called when the View has outputs. A paused thread sends nothing. */
+  /** Called when the View has outputs. A paused thread sends them after it is resumed. */
   send(outputs: readonly ViewOutput[]): void {
     for (const output of outputs) {
       if (output.kind !== 'diverged') continue

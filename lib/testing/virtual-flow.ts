@@ -57,7 +57,7 @@ export class VirtualFlow implements Flow {
     const { scheduler, onFailure } = this.#options
     try {
       await turn()
-      for (let events = 1; await this.#isGoingOn(); events += 1) {
+      for (let events = 1; await this.#mustStep(); events += 1) {
         this.#step()
         if (scheduler.isTouched) await scheduler.drain()
         if (events % EVENTS_PER_TURN === 0 && this.#isWaitedFor) await turn()
@@ -72,9 +72,9 @@ export class VirtualFlow implements Flow {
    * True if another event must run now. Checks the conditions of `until` first, so that a caller continues at the exact
    * virtual time at which its condition becomes true.
    */
-  async #isGoingOn(): Promise<boolean> {
+  async #mustStep(): Promise<boolean> {
     const { scheduler, idleMs } = this.#options
-    this.#waits.askConditions()
+    this.#waits.checkConditions()
     if (scheduler.isTouched) await scheduler.drain()
     const nextAt = Math.min(scheduler.nextAt, this.#waits.nextAt)
     if (this.#isStopped || nextAt === Infinity) return this.#rest()

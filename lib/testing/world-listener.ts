@@ -25,7 +25,7 @@ export interface WorldListener {
   snapshotTaken(process: Process, tail: SnapshotTail): void
   /** A leader of a new epoch considers itself established. */
   established(process: Process, epoch: number): void
-  /** A disk has truncated its log. */
+  /** A disk has truncated or reset its log. */
   takenBack(process: Process): void
   processEnded(process: Process): void
   viewStarted(view: ViewHost, random: Random): void
