@@ -33,7 +33,7 @@ export interface AdminOptions {
 }
 
 export interface AdminHandler {
-  /** Answers a request. If the path does not belong to this handler, calls `next`. */
+  /** Answers a request. If the path does not belong to this handler, calls `next`; without `next`, answers 404. */
   (request: IncomingMessage, response: ServerResponse, next?: () => void): void
   /** Stops collecting durations for the metrics and samples for the console. The replica keeps running. */
   close(): void

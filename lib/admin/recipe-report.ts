@@ -62,7 +62,10 @@ interface Found {
   readonly data: string
 }
 
-/** @throws TypeError (`BAD_ARGUMENTS`); ZooKeeperError if the session cannot read. */
+/**
+ * @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter.
+ * @throws ZooKeeperError if the session cannot read, for example because it has ended.
+ */
 export async function recipesReport(session: Session, query: Query): Promise<RecipesReport> {
   const path = query.text('path')
   const filter = query.text('filter') ?? ''
@@ -114,7 +117,7 @@ function mostWanted(left: Found, right: Found): number {
   return difference === 0 ? compareText(left.group.path, right.group.path) : difference
 }
 
-/** @returns `undefined` if the znode does not exist any more, or the session may not read it. */
+/** @returns `undefined` if the znode is deleted or the session cannot read it; '' if the data is not UTF-8. */
 function dataOf(session: Session, path: string): string | undefined {
   try {
     return session.getDataSync(path, { encoding: 'utf8' }).data

@@ -17,7 +17,7 @@ export class Smallest<T> {
     if (this.#items.length >= 2 * this.#max) this.#cut()
   }
 
-  /** Returns the kept items in their order. */
+  /** Returns the kept items, smallest first. */
   all(): readonly T[] {
     this.#cut()
     return this.#items

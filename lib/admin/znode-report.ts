@@ -46,7 +46,10 @@ export interface ZnodeReport {
 }
 
 /**
- * @throws TypeError (`BAD_ARGUMENTS`); ZooKeeperError `NO_NODE`, `NO_AUTH`, or another code if the session cannot read.
+ * @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter.
+ * @throws ZooKeeperError `NO_NODE` if the znode does not exist.
+ * @throws ZooKeeperError `NO_AUTH` if its ACL forbids the read.
+ * @throws ZooKeeperError with another code if the session cannot read, for example because it has ended.
  */
 export async function znodeReport(session: Session, query: Query): Promise<ZnodeReport> {
   const path = query.text('path') ?? '/'

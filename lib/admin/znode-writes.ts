@@ -13,7 +13,11 @@ const WAIT_MS = 10_000
 /** The version that matches any version of a znode. */
 const ANY = -1
 
-/** @throws TypeError (`BAD_ARGUMENTS`, `DATA_TOO_LARGE`); ZooKeeperError if nothing was written. */
+/**
+ * @throws TypeError (`BAD_ARGUMENTS`) if a parameter is invalid, or a body parser has consumed the body.
+ * @throws TypeError (`DATA_TOO_LARGE`) if the body is too large for a znode.
+ * @throws ZooKeeperError if the write fails. After `OUTCOME_UNKNOWN`, the write may still take effect.
+ */
 export async function writeZnode(session: Session, request: IncomingMessage): Promise<Answer> {
   const { method, url = '' } = request
   const query = new Query(url, method === 'POST' ? ['path'] : ['path', 'version'])

@@ -51,7 +51,7 @@ export async function writeBackup(
   })
 }
 
-/** Runs `work` with a signal that SIGINT or SIGTERM aborts. `work` must then clean up and end. */
+/** Runs `work` with a signal that SIGINT or SIGTERM aborts. After an abort, `work` must clean up and end. */
 async function unlessInterrupted(
   work: (signal: AbortSignal, progress: Progress) => Promise<void>,
 ): Promise<ExitCode> {

@@ -123,8 +123,10 @@ const CLOSED = 'the client was closed'
 /**
  * Connects to a server. Resolves when the server has confirmed the session and accepted the credentials in `auth`.
  *
- * @throws ClientError `SESSION_EXPIRED` if the server does not know the session; `AUTH_FAILED`; `CONNECTION_LOSS` if
- *   the server cannot be reached, does not serve, or has an older state than the session has seen.
+ * @throws ClientError `SESSION_EXPIRED` if the server does not know the session.
+ * @throws ClientError `AUTH_FAILED` if the server refuses a credential.
+ * @throws ClientError `CONNECTION_LOSS` if the server cannot be reached, does not serve, or has an older state than the
+ *   session has seen.
  */
 export async function connect(options: ConnectOptions): Promise<ZooKeeperClient> {
   const client = new ZooKeeperClient(options)
@@ -160,9 +162,9 @@ export class ZooKeeperClient {
   #xid: number = 0
   #answeredXid: number = 0
   #timer: NodeJS.Timeout
-  /** The time since the last message, in thirds of the timeout. */
+  /** The time since the server last sent data, in thirds of the session timeout. */
   #silentTicks: number = 0
-  #isFlushing: boolean = false
+  #isFlushScheduled: boolean = false
   #end: ClientError | undefined
 
   /** Called only by {@link connect}. */
@@ -201,8 +203,8 @@ export class ZooKeeperClient {
   /**
    * Sends a request in a microtask, together with other requests made before then.
    *
-   * @throws ClientError The error of the server, or `CONNECTION_LOSS`. In the second case the request may have taken
-   *   effect.
+   * @throws ClientError with the server's code if the server refuses the request.
+   * @throws ClientError `CONNECTION_LOSS` if the connection ends before the answer. The request may have taken effect.
    * @throws RangeError if a number does not fit its field. Then nothing was sent.
    */
   async request<R extends Askable>(request: R): Promise<Answer<R['kind']>> {
@@ -217,8 +219,8 @@ export class ZooKeeperClient {
   }
 
   /**
-   * Ends the session and the connection. Resolves when the server has closed the connection, or after the session
-   * timeout.
+   * Ends the session and the connection. Resolves when the server has answered or the connection is lost, at the latest
+   * after the requested session timeout.
    */
   async close(): Promise<void> {
     if (this.#end !== undefined) return
@@ -320,10 +322,10 @@ export class ZooKeeperClient {
     const { xid } = decodeReplyHeader(frame)
     if (xid === XID.notification) {
       this.#onEvent(decodeNotification(frame))
-      this.#askOn()
+      this.#pingAfterEvent()
       return
     }
-    if (xid === XID.ping) return this.#see(decodeReply(frame, 'ping').zxid)
+    if (xid === XID.ping) return this.#advanceLastZxid(decodeReply(frame, 'ping').zxid)
     const pending = xid === XID.auth ? this.#pendingAuth[0] : this.#nextPending(xid)
     if (pending === undefined) {
       throw new JuteError('BAD_VALUE', `an answer to request ${xid} out of order`)
@@ -333,7 +335,7 @@ export class ZooKeeperClient {
     const reply = decodeReply(frame, pending.request.kind)
     if (xid === XID.auth) this.#pendingAuth.shift()
     else this.#onAnswered(xid)
-    this.#see(reply.zxid)
+    this.#advanceLastZxid(reply.zxid)
     if (reply.err === 0) pending.resolve(reply)
     else pending.reject(refusal(reply.err, pending.request))
   }
@@ -343,8 +345,8 @@ export class ZooKeeperClient {
    * event cannot do so, because only an answer proves that all events up to its zxid have arrived. With an old
    * `#lastZxid`, the server would send the event again after a reconnect.
    */
-  #askOn(): void {
-    if (!this.#isFlushing) this.#write(XID.ping, { kind: 'ping' })
+  #pingAfterEvent(): void {
+    if (!this.#isFlushScheduled) this.#write(XID.ping, { kind: 'ping' })
   }
 
   #nextPending(xid: number): Pending | undefined {
@@ -356,7 +358,7 @@ export class ZooKeeperClient {
     this.#answeredXid = xid
   }
 
-  #see(zxid: Long): void {
+  #advanceLastZxid(zxid: Long): void {
     if (zxid > this.#lastZxid) this.#lastZxid = zxid
   }
 
@@ -378,10 +380,10 @@ export class ZooKeeperClient {
 
   #write(xid: number, request: Answerable): void {
     writeRequest(this.#writer, xid, request)
-    if (this.#isFlushing) return
-    this.#isFlushing = true
+    if (this.#isFlushScheduled) return
+    this.#isFlushScheduled = true
     queueMicrotask(() => {
-      this.#isFlushing = false
+      this.#isFlushScheduled = false
       if (this.#end === undefined) this.#socket.write(this.#writer.take())
     })
   }

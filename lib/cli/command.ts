@@ -49,7 +49,7 @@ export interface Parsed {
   readonly words: readonly string[]
 }
 
-/** @throws Failure (usage) that names the command. */
+/** @throws Failure (usage) for an invalid option or a wrong number of arguments. */
 export function parseCommand(command: Command, args: readonly string[]): Parsed {
   const table = allOptions(command)
   const options: NonNullable<ParseArgsConfig['options']> = {}

@@ -19,7 +19,7 @@ export interface ConnectString {
 export const CONNECT_DEFAULT = '127.0.0.1:2181'
 const PORT_DEFAULT = 2181
 
-/** @throws Failure that quotes the invalid part. */
+/** @throws Failure if a server is not given as `host` or `host:port`. */
 export function parseConnectString(text: string): ConnectString {
   const slash = text.indexOf('/')
   const hosts = slash === -1 ? text : text.slice(0, slash)

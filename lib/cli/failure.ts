@@ -46,8 +46,8 @@ const UNREACHABLE: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Converts any error to the failure of a command. If a request was refused because of its arguments, the exit code is
- * that of wrong usage.
+ * Converts any error to the failure of a command. A TypeError with a code, or an error of `parseArgs`, gets the exit
+ * code for wrong usage.
  */
 export function failureOf(error: unknown): Failure {
   if (error instanceof Failure) return error

@@ -158,7 +158,7 @@ function readInput(file: string): Uint8Array {
 /** Writes znodes. The calls take effect in their order. */
 interface TreeWriter {
   create(path: string, znode: WantedZnode): Promise<unknown>
-  /** Fails if the znode has another version. */
+  /** Rejects if the znode's version is not `version`. */
   setData(path: string, data: Uint8Array | undefined, version: number): Promise<unknown>
   setAcl(path: string, acl: readonly WireAcl[]): Promise<unknown>
   close(): Promise<void>

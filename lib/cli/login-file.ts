@@ -21,7 +21,8 @@ interface Token {
 /**
  * Returns the passwords of one section by user name.
  *
- * @throws Failure whose message contains no password.
+ * @throws Failure if the syntax is invalid, or the section is missing, has no users or names an unsupported login
+ *   module. The message contains no password.
  */
 export function parseLoginFile(text: string, section: string): Record<string, string> {
   const tokens = new Tokens(text)

@@ -9,7 +9,10 @@ import { hexText } from './znode-text.js'
 export interface MemberState {
   /** The id of the member, or the address of a server. */
   readonly member: string
-  /** `leader`, `follower`, `observer`, `looking` …; `elsewhere` for a member that does not run in this directory. */
+  /**
+   * `leader`, `follower`, `observer`, `looking` … A member that does not run in this directory has `elsewhere` if it is
+   * connected, and `no link` otherwise.
+   */
   readonly mode: string
   /** The newest txn of the member. */
   readonly zxid?: number | undefined

@@ -116,7 +116,7 @@ async function* walkBelow(
   }
 }
 
-/** @returns `undefined` if the znode was deleted or may not be read. */
+/** @returns `undefined` if the znode was deleted, or if its ACL forbids the read and `onHidden` is given. */
 async function unlessGone<T>(read: Promise<T>, onHidden?: () => void): Promise<T | undefined> {
   try {
     return await read

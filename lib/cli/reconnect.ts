@@ -18,7 +18,8 @@ export const PAUSE_MS = 50
  * Closes the connection, if there is one, and continues its session on a new one. The caller must set the watches
  * again, by setWatches with the last zxid of the former connection.
  *
- * @throws ClientError `SESSION_EXPIRED` at once. Any other error only when no server has accepted the session in time.
+ * @throws ClientError `SESSION_EXPIRED` or `AUTH_FAILED` as soon as a server refuses the session or a credential.
+ * @throws ClientError `CONNECTION_LOSS` if no server has accepted the session in time.
  */
 export async function reconnect(
   client: ZooKeeperClient,

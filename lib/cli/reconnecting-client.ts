@@ -22,7 +22,7 @@ export class ReconnectingClient {
     this.#client = remote.client
   }
 
-  /** Rejects with the last error when no server accepts the session any more. */
+  /** Reconnects after each lost connection. Rejects when no server accepts the session any more, or after `end`. */
   async lost(): Promise<never> {
     let connection: Connection = this.#remote
     for (;;) {

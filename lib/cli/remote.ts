@@ -29,7 +29,11 @@ export interface Remote extends ZnodeReader {
   readonly toUser: (path: string) => string
 }
 
-/** @throws Failure (unreachable) with the error of each server, if none serves; ClientError `AUTH_FAILED`. */
+/**
+ * @throws Failure (unreachable) with the error of each server, if none serves.
+ * @throws Failure (usage) for an invalid option.
+ * @throws ClientError `AUTH_FAILED` if a server refuses a credential.
+ */
 export async function openRemote(
   given: Given,
   onEvent?: ConnectOptions['onEvent'],

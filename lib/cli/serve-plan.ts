@@ -64,7 +64,7 @@ export interface ServeFlags extends TlsFlags {
   readonly observer?: boolean | undefined
 }
 
-/** @throws Failure */
+/** @throws Failure if an option is missing or invalid, or names a file that cannot be used. */
 export function planFromFlags(flags: ServeFlags): ServePlan {
   if (flags.dir === undefined) {
     throw usageFailure('serve needs --dir DIRECTORY, or the path of a zoo.cfg')
@@ -96,7 +96,7 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
   }
 }
 
-/** @throws Failure that names the configuration file. */
+/** @throws Failure if the file cannot be read, a setting or option is invalid, or an option excludes a zoo.cfg. */
 export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
   for (const name of ['dir', 'size', 'id', 'listen', 'peers', 'observer'] as const) {
     if (flags[name] !== undefined) throw usageFailure(`--${name} and a zoo.cfg exclude each other`)
@@ -212,7 +212,7 @@ function gatewayOf(config: ZooCfg, own: ServerLine | undefined): GatewayOptions 
  * Adds TLS for clients to the gateway's options, from the command line or from zoo.cfg. If both `clientPort` and
  * `secureClientPort` are set, the secure port gets a second gateway.
  *
- * @throws Failure
+ * @throws Failure if the TLS settings are incomplete or invalid.
  */
 function withTls(
   gateway: GatewayOptions,

@@ -19,7 +19,7 @@ export interface ServerLine {
 const FORM = 'server.N=host:port:port[:participant|observer][;[address:]clientport]'
 const ID_MAX = 0xffff
 
-/** @throws Failure that quotes the line. */
+/** @throws Failure if the line is invalid. The message quotes the line. */
 export function parseServerLine(key: string, value: string): ServerLine {
   const bad = (why: string): Error => usageFailure(`${key}=${value}: ${why}; expected ${FORM}`)
   const id = Number(/^server\.(\d+)$/.exec(key)?.[1])

@@ -22,7 +22,7 @@ export interface Targets extends ConnectString {
   readonly tls: ClientTls | undefined
 }
 
-/** @throws Failure for a wrong connect string, or a file that cannot be read. */
+/** @throws Failure for a wrong connect string, or for TLS files that are missing or cannot be used. */
 export function targetsOf(given: Given): Targets {
   const { servers, chroot } = parseConnectString(textOf(given, 'connect') ?? CONNECT_DEFAULT)
   return { servers, chroot, tls: tlsOf(given) }

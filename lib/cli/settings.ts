@@ -23,7 +23,7 @@ export class Settings {
   /**
    * Parses a decimal number, or a hexadecimal one after `0x`.
    *
-   * @throws Failure
+   * @throws Failure if the value is not an integer, or is below `least`.
    */
   integer(key: string, least: number): number | undefined {
     const text = this.text(key)
@@ -36,7 +36,7 @@ export class Settings {
   /**
    * Parses `true` or `false` in upper or lower case. Returns false if the key is missing.
    *
-   * @throws Failure
+   * @throws Failure for any other value.
    */
   flag(key: string): boolean {
     const text = this.text(key)?.toLowerCase() ?? 'false'

@@ -13,7 +13,7 @@ import { durationOf } from './times.js'
 
 interface ServerStatus {
   readonly server: string
-  /** `leader`, `follower`, `standalone` …; `not serving` or `no answer`. */
+  /** `leader`, `follower`, `standalone` …; `not serving`, `no answer`, or `unknown` for an unexpected answer. */
   readonly mode: string
   readonly zxid?: string | undefined
   readonly znodes?: number | undefined
@@ -137,7 +137,7 @@ const ANSWER_BYTES_MAX = 16 * 1024 * 1024
  * Sends one of ZooKeeper's four-letter words. Resolves with the whole answer, when the server has closed the
  * connection.
  *
- * @throws Failure if there is no answer in time.
+ * @throws Failure if the connection fails, or the answer is empty, too long or late.
  */
 function askWord(
   { host, port, name }: Server,

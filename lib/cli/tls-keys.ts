@@ -16,11 +16,15 @@ export interface TlsKeys {
   /** `secureClientPort`: the port at which clients must use TLS. */
   readonly securePort: number | undefined
   readonly secureAddress: string | undefined
-  /** `client.portUnification`: allows TLS also at `clientPort`. */
+  /** `client.portUnification`: true if `clientPort` accepts clients both with and without TLS. */
   readonly isPortUnified: boolean
-  /** Returns the files that `ssl.*` names. @throws Failure */
+  /** Returns the files that `ssl.*` names. @throws Failure if these settings are incomplete or invalid. */
   readonly clients: () => TlsOptions
-  /** Returns the files that `ssl.quorum.*` names. `undefined` if members do not use TLS. @throws Failure */
+  /**
+   * Returns the files that `ssl.quorum.*` names. The field is `undefined` if members do not use TLS.
+   *
+   * @throws Failure if these settings are incomplete or invalid.
+   */
   readonly members: (() => MemberTlsOptions) | undefined
   /** One warning for each key store that zoo.cfg names without turning on the TLS that would use it. */
   readonly warnings: readonly string[]
@@ -62,7 +66,7 @@ export function tlsKeysOf(
     if (ca !== undefined) return { ...tls, ca, allowPlain }
     throw settings.failure(
       'ssl.quorum.clientAuth',
-      'members always check each other’s certificates, so the value must be need',
+      'members always check each other’s certificates, so the value must be "need"',
     )
   }
   const unused: readonly (readonly [Prefix, boolean, string])[] = [
@@ -102,7 +106,7 @@ function storesOf(
   return { cert: store, key: store, ca, passphrase }
 }
 
-/** Returns the path of a store. @throws Failure if it is not a PEM file. */
+/** Returns the path of a store. @throws Failure if the path is not set, or the store's type is not PEM. */
 function locationOf(settings: Settings, prefix: Prefix, store: 'keyStore' | 'trustStore'): string {
   const key = `${prefix}${store}.location`
   const path = settings.text(key)

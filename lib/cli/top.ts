@@ -1,4 +1,4 @@
-/** `vivarium top`: shows the members and the writes per second, again and again. */
+/** `vivarium top`: shows the members and the writes per second, and refreshes them at an interval. */
 import { epochOf } from '../protocol/zxid.js'
 import { onAbort } from '../session/abort.js'
 import { isSet, textOf } from './command.js'

@@ -1,4 +1,4 @@
-/** Formats znodes as text and as JSON: their stats, their data in an encoding, and events. */
+/** Formats znodes as text and as JSON: their stats, and their data in an encoding. */
 import { TextDecoder } from 'node:util'
 import { hexOfLong } from '../gateway/jute/long.js'
 import type { Long } from '../gateway/jute/long.js'

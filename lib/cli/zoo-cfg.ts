@@ -28,12 +28,12 @@ export interface ZooCfg {
   readonly maxClientCnxns: number | undefined
   /** `jute.maxbuffer`: the limit for one frame in bytes. */
   readonly frameBytesMax: number | undefined
-  /** `znode.container.checkIntervalMs`: the interval in ms between two checks of containers. */
+  /** `znode.container.checkIntervalMs`: the interval in ms between two searches for empty containers. */
   readonly containerIntervalMs: number | undefined
   readonly fourLetterWords: readonly string[]
   readonly superDigest: string | undefined
   readonly enforceQuota: boolean
-  /** `readonlymode.enabled`: allows clients that ask for it to read without a leader. */
+  /** `readonlymode.enabled`: true if clients that ask for read-only mode may read without a leader. */
   readonly readOnly: boolean
   /** A client must authenticate with one of these schemes. Empty if no authentication is required. */
   readonly requiredAuth: readonly string[]
@@ -45,7 +45,7 @@ export interface ZooCfg {
   readonly tls: TlsKeys
   /** The file with the secret that all members share. This key exists only in vivarium. */
   readonly secretFile: string | undefined
-  /** `quorumListenOnAllIPs`: makes a member listen for other members on all addresses of its host. */
+  /** `quorumListenOnAllIPs`: true if a voter listens for other members on all addresses of its host. */
   readonly listensEverywhere: boolean
   /** The members, ascending by id; empty for a single server. */
   readonly servers: readonly ServerLine[]
@@ -53,7 +53,7 @@ export interface ZooCfg {
   readonly warnings: readonly string[]
 }
 
-/** The keys that cause no "is ignored" warning. The last five are checked but have no effect here. */
+/** The keys that cause no "is ignored" warning. The last five have no effect here. */
 const KNOWN: ReadonlySet<string> = new Set([
   'dataDir',
   'clientPort',
@@ -91,8 +91,8 @@ const EXPLAINED: Readonly<Record<string, string>> = {
 }
 
 /**
- * @param readFile  Reads the file that the key `dynamicConfigFile` names.
- * @throws Failure that names the line or the key.
+ * @param readFile  Reads a file that `dynamicConfigFile` or a `keyStore.passwordPath` key names.
+ * @throws Failure if a setting is missing, invalid or unsupported. The message names the line or the key.
  */
 export function parseZooCfg(text: string, readFile: (path: string) => string): ZooCfg {
   const properties = propertiesOf(text)
@@ -216,7 +216,10 @@ function located<T>(line: number, parse: () => T): T {
   }
 }
 
-/** Checks that `initLimit` and `syncLimit` are set for an ensemble, as ZooKeeper does. */
+/**
+ * Checks that `initLimit` and `syncLimit` are set for an ensemble, as ZooKeeper does. Refuses an `electionAlg` other
+ * than 3.
+ */
 function checkLimits(settings: Settings, servers: readonly ServerLine[]): void {
   for (const name of ['initLimit', 'syncLimit']) {
     const limit = settings.integer(name, 1)

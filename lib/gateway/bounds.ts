@@ -42,7 +42,7 @@ export const CATCH_UP_NODES_MAX = 10_000
 export const GREETING_MS_MAX = 10_000
 /** The time in ms after which a connection is closed if the client reads none of its pending output. */
 export const STALLED_MS_MAX = 30_000
-/** The interval in ms between two checks of all connections. */
+/** The interval in ms between two checks of all connections for timeouts and for a missing leader. */
 export const SWEEP_MS = 100
 /** The time in ms that a client has to read its last answers before its connection is closed. */
 export const LINGER_MS_MAX = 2000

@@ -1,6 +1,6 @@
 /**
- * The reasons why the gateway closes a connection. They are counted and logged. Connections that the client closes do
- * not count.
+ * The reasons why the gateway closes a connection. They are counted and logged. Connections that the client closes
+ * count only if they end inside a frame (`TRUNCATED`).
  */
 import type { TlsRefusal } from '../tls/acceptor.js'
 import type { JuteErrorCode } from './jute/jute-error.js'

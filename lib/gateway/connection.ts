@@ -74,7 +74,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   #writes = 0
   #progressAt: number
   #isPumping = false
-  #isTurnDue = false
+  #isMicrotaskScheduled = false
   #isHeld = false
 
   constructor(socket: Socket, host: ConnectionHost) {
@@ -89,7 +89,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.#processor = new RequestProcessor(this)
     socket.setNoDelay(true)
     socket.on('data', (chunk: Buffer) => this.#onData(chunk))
-    socket.on('drain', () => this.#turnLater())
+    socket.on('drain', () => this.#scheduleReadAndFlush())
     socket.on('error', (error) => {
       log('%s: %s', this.name, error.message)
       // Without this call, a TLS socket would stay open after an invalid TLS record, and buffer all further input.
@@ -126,7 +126,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     return this.#processor.auth
   }
 
-  /** True if the client has a session or has requested one. */
+  /** True from the client's connect request until the connection begins to close. */
   get isGreeted(): boolean {
     return this.#phase === 'opening' || this.#phase === 'open'
   }
@@ -180,11 +180,11 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     if (this.#waiting > OUTPUT_BYTES_LIMIT)
       this.#abort('OUTPUT_OVERFLOW', 'the client does not read its output')
     else if (this.#writer.length > WRITE_BYTES) this.#flush()
-    else this.#turnLater()
+    else this.#scheduleReadAndFlush()
   }
 
   settled(): void {
-    if (this.#isHeld) this.#turnLater()
+    if (this.#isHeld) this.#scheduleReadAndFlush()
   }
 
   /**
@@ -228,7 +228,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
 
   /**
    * Called at intervals. Closes the connection if the connect request, the shutdown or a socket write has timed out.
-   * Continues to read if reading was paused.
+   * Resumes reading if the reason for a pause has ended.
    */
   sweep(now: number): void {
     const lasted = now - this.#since
@@ -239,7 +239,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     } else if (this.#writes > 0 && now - this.#progressAt > STALLED_MS_MAX) {
       this.#abort('STALLED', 'the client reads none of its pending output')
     } else if (this.#isHeld) {
-      this.#turnLater()
+      this.#scheduleReadAndFlush()
     }
   }
 
@@ -298,8 +298,8 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   #mayRead(): boolean {
     if (this.#phase === 'greeting') return true
     if (this.#phase !== 'open') return false
-    const { outstanding, outstandingBytes, isClosing, isChanging } = this.#processor
-    if (isChanging) return false
+    const { outstanding, outstandingBytes, isClosing, isReconfiguring } = this.#processor
+    if (isReconfiguring) return false
     const { isServing, isFull } = this.gateway.sessions
     if (isClosing || (!isServing && !this.isReadOnly) || (isFull && outstanding > 0)) return false
     if (outstanding >= OUTSTANDING_REQUESTS_MAX) return false
@@ -357,11 +357,11 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   }
 
   /** Schedules one microtask, which resumes reading if allowed and sends the buffered output. */
-  #turnLater(): void {
-    if (this.#isTurnDue) return
-    this.#isTurnDue = true
+  #scheduleReadAndFlush(): void {
+    if (this.#isMicrotaskScheduled) return
+    this.#isMicrotaskScheduled = true
     microtask(() => {
-      this.#isTurnDue = false
+      this.#isMicrotaskScheduled = false
       if (this.#isHeld) this.#pump()
       this.#flush()
     })

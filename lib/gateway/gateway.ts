@@ -67,8 +67,8 @@ export class Gateway {
   }
 
   /**
-   * Returns the number of connections that the gateway has closed, by reason. Connections that the client closed do not
-   * count.
+   * Returns the number of connections that the gateway has closed, by reason. Connections that the client closed count
+   * only if they ended inside a frame (`TRUNCATED`).
    */
   refusals(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#refusals)
@@ -168,9 +168,9 @@ export class Gateway {
   }
 
   /**
-   * Checks all connections. Clients wait during a short election. After a tick without a leader their connections are
-   * closed: they may find a leader at another server, and must not believe that their session is alive. Clients in
-   * read-only mode are disconnected when there is a leader again.
+   * Checks all connections for timeouts and for a missing leader. Clients wait during a short election. After a tick
+   * without a leader their connections are closed: they may find a leader at another server, and must not believe that
+   * their session is alive. Clients in read-only mode are disconnected when there is a leader again.
    */
   #sweep(): void {
     const now = performance.now()
@@ -178,19 +178,19 @@ export class Gateway {
     const isReadOnly = this.#isReadOnly
     for (const connection of this.#connections) {
       if (connection.isReadOnly && !isReadOnly) connection.end()
-      else if (this.#isLost && connection.isGreeted && !connection.isReadOnly)
+      else if (this.#isLeaderOverdue && connection.isGreeted && !connection.isReadOnly)
         connection.refuse('NOT_SERVING', 'this replica has had no leader for longer than tickTime')
       connection.sweep(now)
     }
   }
 
-  get #isLost(): boolean {
+  get #isLeaderOverdue(): boolean {
     return performance.now() - this.#servedAt > this.#options.tickMs
   }
 
   get #isReadOnly(): boolean {
     const { isServing, isReadable } = this.#sessions
-    return this.#options.readOnly && !isServing && isReadable && this.#isLost
+    return this.#options.readOnly && !isServing && isReadable && this.#isLeaderOverdue
   }
 
   #report(): GatewayReport {
@@ -223,7 +223,8 @@ export class Gateway {
  * Serves ZooKeeper's client protocol for a replica of this process. Resolves when the gateway listens, by default on
  * loopback. The caller must close the gateway first and then the replica.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) for wrong arguments; the error of `listen` (`EADDRINUSE`, `EACCES`).
+ * @throws TypeError (`BAD_ARGUMENTS`) for wrong arguments.
+ * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  */
 export async function serve(replica: ReplicaHandle, options?: GatewayOptions): Promise<Gateway> {
   return serveSessions(remoteSessions(replica), options)

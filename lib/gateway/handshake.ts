@@ -36,8 +36,8 @@ export class ConnectRefused extends Error {
 /**
  * Opens a new session, or attaches the session that the client asks for.
  *
- * @throws ZooKeeperError `SESSION_EXPIRED` if the client must be told that its session has ended; ConnectRefused if the
- *   connection must be closed without an answer.
+ * @throws ZooKeeperError `SESSION_EXPIRED` if the client must be told that its session has ended.
+ * @throws ConnectRefused if the connection must be closed without an answer.
  */
 export async function admit(
   asked: ConnectRequest,

@@ -20,8 +20,8 @@ export interface GatewayOptions {
   /** Encrypts the connections. With `ca`, clients must show a certificate. */
   readonly tls?: TlsOptions | undefined
   /**
-   * The length of a tick in ms. It is the unit of the two timeouts below, and the time for which clients stay connected
-   * without a leader. Default: 2000.
+   * The length of a tick in ms. It sets the defaults of the two timeouts below. Without a leader, clients stay
+   * connected for one tick. Default: 2000.
    */
   readonly tickTime?: number | undefined
   /** The shortest session timeout in ms. Default: 2 ticks. */
@@ -92,7 +92,7 @@ const NAMES: ReadonlySet<string> = new Set([
   'version',
 ])
 
-/** @throws TypeError with code `BAD_ARGUMENTS`. */
+/** @throws TypeError (`BAD_ARGUMENTS`) for an unknown or invalid option. */
 export function checkOptions(options: GatewayOptions = {}): CheckedOptions {
   if (typeof options !== 'object' || options === null) throw bad('options must be an object')
   for (const name of Object.keys(options)) {

@@ -1,7 +1,7 @@
 /**
  * Answers reads from this replica's state. Call `evaluate` from `RemoteSession.read`, so that the read is answered in
  * order with the session's other requests. The checks and their order are ZooKeeper's. An invalid path is not refused:
- * there is just no znode with that path.
+ * there is just no znode with that path. Only `exists` refuses a path that contains NUL.
  */
 import { MULTI_OPERATIONS_MAX } from '../base/limits.js'
 import { ERRNO } from '../protocol/error-code.js'
@@ -38,7 +38,7 @@ export function refusal(err: number): Answer {
   return { err, body: undefined }
 }
 
-/** @throws ZooKeeperError */
+/** @throws ZooKeeperError if the znode is missing, its ACL forbids the read, or the session has too many watches. */
 export function evaluate(session: RemoteSession, request: ReadRequest): Answer {
   switch (request.kind) {
     case 'exists':

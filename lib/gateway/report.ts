@@ -15,8 +15,8 @@ export interface ConnectionReport {
   /** The number of unanswered requests. */
   readonly outstanding: number
   /**
-   * True while the gateway does not read from the connection, because too many requests are unanswered or there is no
-   * leader.
+   * True while the gateway does not read from the connection, for example because too many requests are unanswered, too
+   * much output is unsent, or there is no leader.
    */
   readonly isPaused: boolean
   /** ms since 1970. */

@@ -45,10 +45,10 @@ export interface Link {
   now(): number
   /** Appends to the output. */
   write(append: (writer: JuteWriter) => void): void
-  /** Called when requests were answered. Continues to read if reading was paused. */
+  /** Called when requests were answered. Resumes reading if the reason for a pause has ended. */
   settled(): void
   refuse(reason: CloseReason, detail: string): void
-  /** Reports a defect of the gateway. */
+  /** Closes the connection because of an error: a JuteError for invalid input, or a defect of the gateway. */
   fault(error: unknown): void
 }
 
@@ -71,13 +71,13 @@ export class RequestProcessor {
   #session: RemoteSession | undefined
   #auth: readonly Identity[]
   /** While a request is evaluated: the identities that the client had when it sent the request. */
-  #asking: readonly Identity[] | undefined
+  #requestAuth: readonly Identity[] | undefined
   #outstanding = 0
   #outstandingBytes = 0
   #isClosing = false
-  #isChanging = false
+  #isReconfiguring = false
   /** The SASL login in progress. */
-  #loggingIn: DigestMd5Login | undefined
+  #saslLogin: DigestMd5Login | undefined
   #last: LastRequest = NO_REQUEST
 
   constructor(link: Link) {
@@ -91,7 +91,7 @@ export class RequestProcessor {
   }
 
   get auth(): readonly Identity[] {
-    return this.#asking ?? this.#auth
+    return this.#requestAuth ?? this.#auth
   }
 
   get outstanding(): number {
@@ -108,8 +108,8 @@ export class RequestProcessor {
   }
 
   /** True while a `reconfig` request of this client is in progress. The client's next request must wait. */
-  get isChanging(): boolean {
-    return this.#isChanging
+  get isReconfiguring(): boolean {
+    return this.#isReconfiguring
   }
 
   get last(): LastRequest {
@@ -152,7 +152,7 @@ export class RequestProcessor {
     const pending: Pending = { xid, kind: request.kind, bytes: frame.length, at: this.#link.now() }
     if (request.kind === 'auth') return this.#authenticate(pending, request)
     if (request.kind === 'sasl') return this.#login(session, pending, request)
-    if (!this.#isLetIn) {
+    if (!this.#hasRequiredAuth) {
       const answer = refusal(WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH)
       return this.#part(
         session,
@@ -210,7 +210,7 @@ export class RequestProcessor {
       return this.#read(session, pending, () => refusal(WIRE_ERROR.NOT_READ_ONLY))
     }
     this.#begin(pending)
-    this.#isChanging = true
+    this.#isReconfiguring = true
     session.read(() => {
       this.#guard(session, () => {
         reconfigure(request, {
@@ -218,7 +218,7 @@ export class RequestProcessor {
           sessions: this.#link.gateway.sessions,
           isWaiting: () => this.#session === session,
           answer: ({ zxid }, answer) => {
-            this.#isChanging = false
+            this.#isReconfiguring = false
             this.#guard(session, () => this.#answer(pending, zxid, answer))
           },
         })
@@ -232,18 +232,18 @@ export class RequestProcessor {
     session.read(() => {
       this.#guard(session, () => {
         const zxid = this.#link.gateway.sessions.lastZxid
-        this.#asking = auth
+        this.#requestAuth = auth
         this.#answer(
           pending,
           zxid,
           answered(() => answer(zxid)),
         )
       })
-      this.#asking = undefined
+      this.#requestAuth = undefined
     })
   }
 
-  /** Refuses a request after the earlier ones are answered, and ignores all later ones. */
+  /** Refuses a request after the earlier ones are answered, and then closes the connection. Ignores later requests. */
   #part(
     session: RemoteSession,
     pending: Pending,
@@ -252,17 +252,17 @@ export class RequestProcessor {
     detail: string,
   ): void {
     this.#isClosing = true
-    this.#answerInTurn(session, pending, answer, () => this.#link.refuse(reason, detail))
+    this.#answerInOrder(session, pending, answer, () => this.#link.refuse(reason, detail))
   }
 
   /** Sends a fixed `answer` once the session's earlier requests are answered, and then calls `then`. */
-  #answerInTurn(
+  #answerInOrder(
     session: RemoteSession,
     pending: Pending,
     answer: Answer,
     then: () => void = () => undefined,
   ): void {
-    const zxid = pending.kind === 'unknown' ? UNPREPARED : NO_ZXID
+    const zxid = pending.kind === 'unknown' ? UNKNOWN_OPCODE_ZXID : NO_ZXID
     this.#begin(pending)
     session.read(() => {
       this.#guard(session, () => {
@@ -312,7 +312,7 @@ export class RequestProcessor {
     const step = this.#loginStep(token ?? new Uint8Array(0))
     if (step.kind !== 'refused') {
       const body = { kind: 'sasl', token: step.token } as const
-      return this.#answerInTurn(session, pending, { err: 0, body })
+      return this.#answerInOrder(session, pending, { err: 0, body })
     }
     const isRequired = this.#link.gateway.options.requiredAuth.has('sasl')
     const err = isRequired ? WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH : ERRNO.AUTH_FAILED
@@ -324,10 +324,10 @@ export class RequestProcessor {
   #loginStep(token: Uint8Array): LoginStep {
     const { saslUsers } = this.#link.gateway.options
     if (saslUsers === undefined) return { kind: 'refused', detail: 'saslUsers is not configured' }
-    this.#loggingIn ??= new DigestMd5Login(saslUsers)
-    const step = this.#loggingIn.next(token)
+    this.#saslLogin ??= new DigestMd5Login(saslUsers)
+    const step = this.#saslLogin.next(token)
     if (step.kind !== 'proved') return step
-    this.#loggingIn = undefined
+    this.#saslLogin = undefined
     const more = withMore(this.#auth, [{ scheme: 'sasl', id: step.user }])
     if (more === undefined) return { kind: 'refused', detail: 'the client has too many identities' }
     this.#auth = more
@@ -335,7 +335,7 @@ export class RequestProcessor {
   }
 
   /** True if `requiredAuth` is empty, or the client has an identity in one of the required schemes. */
-  get #isLetIn(): boolean {
+  get #hasRequiredAuth(): boolean {
     const { requiredAuth } = this.#link.gateway.options
     return requiredAuth.size === 0 || this.#auth.some(({ scheme }) => requiredAuth.has(scheme))
   }
@@ -380,7 +380,7 @@ export class RequestProcessor {
 /** The zxid in an answer that does not depend on the znodes, such as the answer to `auth`. */
 const NO_ZXID: Zxid = 0
 /** The zxid in the answer to a request with an unknown opcode (see `Request.zxid` in ZooKeeper). */
-const UNPREPARED: Zxid = -1
+const UNKNOWN_OPCODE_ZXID: Zxid = -1
 
 function answered(answer: () => Answer): Answer {
   try {

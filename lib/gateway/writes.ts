@@ -113,8 +113,8 @@ function operationOf(request: WriteOperation): Operation {
 }
 
 /**
- * Converts a create request to an operation for the leader. Returns `REFUSED` if the flags do not fit the opcode.
- * (ZooKeeper validates a create by its opcode, but takes the kind of znode from the flags.)
+ * Converts a create request to an operation for the leader. Returns `REFUSED` if the flags do not fit the opcode, or
+ * the TTL is out of range. (ZooKeeper validates a create by its opcode, but takes the kind of znode from the flags.)
  */
 function createOf(request: CreateRequest | CreateTtlRequest): CreateOperation {
   const { path, data, flags } = request

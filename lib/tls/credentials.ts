@@ -8,7 +8,7 @@ import { resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { isBytes, reasonOf } from '../base/kind.js'
 
-/** Each value is the path of a PEM file, or the PEM text itself. */
+/** Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. */
 export interface TlsOptions {
   /** The certificate. Intermediate certificates follow in the same text. */
   readonly cert: string | Uint8Array
@@ -43,7 +43,7 @@ const CHECK_EVERY_MS = 1000
 /**
  * Checks the options. Reads the files too, so that a wrong one is found at once.
  *
- * @throws Error that names the option or the file.
+ * @throws Error if an option is missing or invalid, or a file cannot be used.
  */
 export function checkTls(options: unknown): CheckedTls {
   if (typeof options !== 'object' || options === null) {
@@ -174,7 +174,7 @@ function read(name: string, given: string | undefined): string | undefined {
  * Splits a PEM text into its certificates, keys or CRLs, because Node.js reads only the first CRL of a text. Removes a
  * byte order mark, which OpenSSL does not accept.
  *
- * @throws Error if the last block is not complete. If a truncated CRL were skipped, a replica would accept revoked
+ * @throws Error if a block has no END line. If a truncated CRL were skipped, a replica would accept revoked
  *   certificates.
  */
 function blocksOf(name: string, text: string | undefined): string[] | undefined {

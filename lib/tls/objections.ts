@@ -56,8 +56,8 @@ export function checkName(host: string, certificate: PeerCertificate): Error | u
 }
 
 /**
- * Returns the names in a certificate, for messages. The certificate may come from any process, so the result can
- * contain any text.
+ * Returns the names in a certificate, for messages. The names are untrusted, so they are reduced to one short printable
+ * line.
  */
 export function namesIn({ subjectaltname, subject }: Partial<PeerCertificate>): string {
   const names =

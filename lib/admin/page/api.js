@@ -20,19 +20,22 @@ export function hasToken() {
   return sessionStorage.getItem(TOKEN) !== null
 }
 
-/** @throws {Refusal} */
+/** @throws {Refusal} if the request fails. */
 export async function read(path, parameters = {}) {
   const response = await ask(path, parameters)
   return response.json()
 }
 
-/** Returns the complete data of a znode. @throws {Refusal} */
+/** Returns the complete data of a znode. @throws {Refusal} if the request fails. */
 export async function readData(path) {
   const response = await ask('api/data', { path })
   return new Uint8Array(await response.arrayBuffer())
 }
 
-/** @param data Text or bytes. @throws {Refusal} */
+/**
+ * @param data Text or bytes.
+ * @throws {Refusal} if the request fails.
+ */
 export async function write(method, parameters, data) {
   const headers = { 'x-vivarium-write': '1', 'content-type': 'application/octet-stream' }
   const response = await ask('api/znode', parameters, { method, headers, body: data })

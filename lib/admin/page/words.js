@@ -13,7 +13,7 @@ const SECOND_MS = 1000
 const whole = new Intl.NumberFormat('en')
 const short = new Intl.NumberFormat('en', { maximumFractionDigits: 1 })
 
-/** The difference between the server's clock and that of this browser. */
+/** The server's clock minus this browser's clock. */
 let aheadMs = 0
 
 export function setServerTime(at) {

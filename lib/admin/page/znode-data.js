@@ -6,7 +6,7 @@ import { size } from './words.js'
 
 const ROW = 16
 const NARROW = matchMedia('(max-width: 600px)')
-/** Data with control characters other than white space is shown as bytes first. */
+/** Data with control characters other than white space is shown as bytes by default. */
 const CONTROLS = /[^\P{Cc}\s]/u
 
 /** The format that the user chose last (Text, JSON or Bytes). It also applies to the znodes that are shown next. */
@@ -59,7 +59,7 @@ export function dataPanel({ path, data }) {
   ]
 }
 
-/** Saves all data as a file. */
+/** Downloads the complete data of the znode as a file. */
 async function save(path) {
   const href = URL.createObjectURL(new Blob([await readData(path)]))
   element('a', { href, download: path.slice(path.lastIndexOf('/') + 1) }).click()

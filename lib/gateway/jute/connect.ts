@@ -29,7 +29,7 @@ export interface ConnectResponse {
   readonly readOnly: boolean | undefined
 }
 
-/** @throws JuteError */
+/** @throws JuteError if the frame is malformed. */
 export function decodeConnectRequest(frame: Uint8Array): ConnectRequest {
   const reader = new JuteReader(frame)
   const protocolVersion = reader.int()
@@ -55,7 +55,7 @@ export function encodeConnectRequest(request: ConnectRequest): Uint8Array {
   return writer.take()
 }
 
-/** @throws JuteError */
+/** @throws JuteError if the frame is malformed. */
 export function decodeConnectResponse(frame: Uint8Array): ConnectResponse {
   const reader = new JuteReader(frame)
   const protocolVersion = reader.int()

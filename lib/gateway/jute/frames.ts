@@ -21,8 +21,8 @@ const LOWER_Z = 0x7a
 /**
  * Splits the bytes received on one connection into frames. The caller takes them one by one and may pause in between.
  *
- * A frame that arrived in one chunk is returned without a copy. One that arrived in several chunks is copied once or
- * twice. The memory depends on the number of received bytes, not on the length in the header.
+ * A frame that arrived in one chunk is returned without a copy. One that arrived in several chunks is copied into a
+ * buffer that grows as needed. The memory depends on the number of received bytes, not on the length in the header.
  */
 export class FrameCutter {
   /** The size limit for a frame. The caller may change it between two frames. */

@@ -137,7 +137,7 @@ const OPCODE_NAMES = namesOf(OPCODE)
 const ERROR_NAMES = namesOf(WIRE_ERROR)
 const EVENT_TYPE_NAMES = namesOf(EVENT_TYPE)
 
-/** @returns `undefined` for a number that a client may not send, neither alone nor in a multi. */
+/** @returns `undefined` for a number that is not in `OPCODE`. */
 export function opcodeName(opcode: number): OpcodeName | undefined {
   return OPCODE_NAMES.get(opcode)
 }

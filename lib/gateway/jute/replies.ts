@@ -133,13 +133,16 @@ export function writeNotification(
 /**
  * Decodes only the header. The caller uses the xid to find the request, whose kind `decodeReply` needs.
  *
- * @throws JuteError
+ * @throws JuteError if the frame is malformed.
  */
 export function decodeReplyHeader(frame: Uint8Array): ReplyHeader {
   return readHeader(new JuteReader(frame))
 }
 
-/** @param kind The kind of the request. @throws JuteError */
+/**
+ * @param kind The kind of the request that the frame answers.
+ * @throws JuteError if the frame is malformed.
+ */
 export function decodeReply(frame: Uint8Array, kind: RequestKind): Reply {
   const reader = new JuteReader(frame)
   const header = readHeader(reader)
@@ -149,7 +152,7 @@ export function decodeReply(frame: Uint8Array, kind: RequestKind): Reply {
   return { ...header, body }
 }
 
-/** Decodes a frame whose xid is XID.notification. @throws JuteError */
+/** Decodes a frame whose xid is XID.notification. @throws JuteError if the frame is malformed. */
 export function decodeNotification(frame: Uint8Array): Notification {
   const reader = new JuteReader(frame)
   const { zxid } = readHeader(reader)

@@ -148,7 +148,7 @@ export interface RequestFrame {
 /**
  * Buffers in the result are parts of the frame, not copies.
  *
- * @throws JuteError
+ * @throws JuteError if the frame is malformed.
  */
 export function decodeRequest(frame: Uint8Array): RequestFrame {
   const reader = new JuteReader(frame)

@@ -36,7 +36,7 @@ export class JuteWriter {
     return taken
   }
 
-  /** @throws RangeError if the value is not a 32-bit integer. */
+  /** @throws RangeError if the value is outside the range of a signed 32-bit integer. */
   int(value: number): void {
     const at = this.#grow(4)
     this.#bytes.writeInt32BE(value, at)
