@@ -15,7 +15,7 @@ export const PATH_BYTES_MAX: number = 4 * KIB
 export const EPHEMERAL_BYTES_MAX: number = 4 * MIB
 /** Operations of one multi. */
 export const MULTI_OPERATIONS_MAX = 1000
-/** Bytes of data and paths in one request, a multi's operations together. */
+/** Bytes of data, paths and ACLs in one request, a multi's operations together. */
 export const REQUEST_BYTES_MAX: number = 4 * MIB
 /** Maximum entries of one ACL, after entries of the scheme `auth` were replaced by the session's identities. */
 export const ACL_ENTRIES_MAX = 128
@@ -79,7 +79,7 @@ export const LOG_BYTES_PINNED_MAX: number = 96 * MIB
 export const LOG_BYTES_RETAINED: number = 4 * MIB
 /** A learner sends the last zxid of at most this many epochs, so that the leader finds where their logs diverge. */
 export const EPOCH_ENDS_MAX = 1024
-/** Bytes of the paths that one remote session watches. */
+/** Approximate bytes of memory for one remote session's watches. */
 export const REMOTE_WATCH_BYTES_MAX: number = 16 * MIB
 /** Sessions of one View reserved for its own process; remote clients cannot use them. */
 export const SESSIONS_RESERVED = 1000

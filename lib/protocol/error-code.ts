@@ -32,7 +32,7 @@ export const ERRNO = {
   OUTCOME_UNKNOWN: -901,
   /** The data is over the limit. The request was not sent. */
   DATA_TOO_LARGE: -902,
-  /** Too many requests are unanswered. This one was not sent. */
+  /** There are too many unsettled requests, sessions, identities, watches or unread events. Nothing was sent. */
   OVERLOADED: -903,
   /** The data cannot be decoded with the requested encoding. */
   BAD_DATA: -904,

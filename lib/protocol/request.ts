@@ -167,7 +167,6 @@ export type OperationResult =
   | { readonly kind: 'check' }
   | { readonly kind: 'error'; readonly code: TxnErrorCode | 'OK'; readonly errno: number }
 
-/** The outcome of a request. */
 export type Outcome =
   | { readonly kind: 'ok'; readonly zxid: Zxid; readonly result: OutcomeResult }
   | {

@@ -13,7 +13,6 @@ export const CONTAINER: Retention = -1
 /** Longest time to live, ZooKeeper's: 40 bits of ms. */
 export const TTL_MS_MAX: number = 2 ** 40 - 1
 
-/** True if `value` is a valid retention. */
 export function isRetention(value: number): boolean {
   if (value === KEPT || value === CONTAINER) return true
   return Number.isSafeInteger(value) && value > 0 && value <= TTL_MS_MAX

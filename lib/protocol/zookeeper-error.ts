@@ -1,4 +1,7 @@
-/** The class of all errors of the public API. Callers should compare `code`, because texts may change. */
+/**
+ * The class of the public API's errors, except the `TypeError` for a malformed argument. Callers should compare `code`,
+ * because texts may change.
+ */
 import { isMarked } from '../base/kind.js'
 import { ERRNO } from './error-code.js'
 import type { ErrorCode } from './error-code.js'

@@ -18,8 +18,13 @@ export function bindDirectory(replica: ReplicaHandle, dir: string): void {
  *
  * @param from  A session or the directory of an ensemble. For a session, its own replica is read. If no replica runs in
  *   the directory, the files of the replica with the newest log are read.
- * @throws TypeError (`BAD_ARGUMENTS`); ZooKeeperError STORAGE, DAMAGED, SLOT_TAKEN, CONNECTION_LOSS, and UNIMPLEMENTED
- *   for a replica in memory; `signal.reason`.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+ * @throws ZooKeeperError `UNIMPLEMENTED` if the session's replica is in memory.
+ * @throws ZooKeeperError `STORAGE` if there is no database, or a file cannot be read or written.
+ * @throws ZooKeeperError `DAMAGED` if the database is damaged.
+ * @throws ZooKeeperError `SLOT_TAKEN` if no replica answers, but a process has a database open.
+ * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up with the others.
+ * @throws `signal.reason` if the signal is aborted.
  */
 export async function backup(
   from: string | { readonly replica: ReplicaHandle },
@@ -48,11 +53,15 @@ export async function backup(
 /**
  * Makes a new ensemble from a backup: one database for each of its voters, in a directory without databases. The
  * ensemble has all znodes except the ephemerals, and no sessions. Its cluster id is new, so members of the old ensemble
- * refuse it.
+ * refuse it. A failed call leaves no new database.
  *
- * @throws TypeError (`BAD_ARGUMENTS`); ZooKeeperError NOT_EMPTY if the directory contains an ensemble; SLOT_TAKEN if a
- *   living process uses it; DAMAGED, NEWER_FORMAT, OLDER_FORMAT, STORAGE; `signal.reason`. After an error the directory
- *   contains no database.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+ * @throws ZooKeeperError `NOT_EMPTY` if the directory contains an ensemble.
+ * @throws ZooKeeperError `SLOT_TAKEN` if a living process uses the directory.
+ * @throws ZooKeeperError `DAMAGED` if the file is not an intact backup.
+ * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the backup.
+ * @throws ZooKeeperError `STORAGE` if a file cannot be read or written.
+ * @throws `signal.reason` if the signal is aborted.
  */
 export async function restore(
   file: string,
@@ -65,7 +74,10 @@ export async function restore(
   return restoreBackup(file, dir, options)
 }
 
-/** Reads a whole backup and verifies its digest. Writes nothing. Throws the same errors as `restore`. */
+/**
+ * Reads a whole backup and verifies its digest. Writes nothing. Throws like `restore` if an argument is invalid, the
+ * file cannot be used, or the signal is aborted.
+ */
 export async function checkBackup(
   file: string,
   options: RestoreOptions = {},

@@ -73,7 +73,6 @@ export function settled<T>(evaluate: () => T, settling?: Settling): Promise<T> {
   }
 }
 
-/** Returns a rejected promise. */
 export function rejection(error: unknown, settling?: Settling): Promise<never> {
   settling?.rejected(error)
   return Promise.reject(error)

@@ -79,9 +79,9 @@ export interface DiskRetry {
 }
 
 /**
- * Each event fires when its value has changed, and never twice for the same value. `status()` already shows the new
- * value. `close` fires no event. If a listener throws, its error is rethrown later and does not affect the other
- * listeners.
+ * `leader` and `quorum` fire when their value has changed, and never twice for the same value. `status()` already shows
+ * the new value. `close` fires no event. If a listener throws, its error is rethrown later and does not affect the
+ * other listeners.
  */
 export type ReplicaEvents = {
   /**

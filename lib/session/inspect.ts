@@ -35,7 +35,8 @@ export interface StoredZnode {
 }
 
 /**
- * The znodes in the files of a stopped replica. Reads throw ZooKeeperError NO_NODE, or TypeError for an invalid path.
+ * The znodes in the files of a stopped replica. Reads throw ZooKeeperError `NO_NODE` for a missing znode, and TypeError
+ * for an invalid path.
  */
 export interface StoredState {
   /** Id of the replica whose files were read. */
@@ -53,7 +54,9 @@ export interface StoredState {
 /**
  * Reads the state of the replica `id`, or of the one with the newest log.
  *
- * @throws ZooKeeperError SLOT_TAKEN if a running process has the database open; DAMAGED; STORAGE.
+ * @throws ZooKeeperError `SLOT_TAKEN` if a running process has the database open.
+ * @throws ZooKeeperError `DAMAGED` if the database is damaged.
+ * @throws ZooKeeperError `STORAGE` if there is no such database.
  */
 export async function readState(dir: string, id?: number): Promise<StoredState> {
   const { id: found, path, tree, decided } = await recoverState(dir, id)

@@ -96,7 +96,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly insecure: boolean
 }
 
-/** @throws TypeError with `code: 'BAD_ARGUMENTS'`, naming the option. */
+/** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
 export function checkJoinOptions(options: unknown): CheckedJoin {
   if (typeof options !== 'object' || options === null) {
     throw badArguments(`join needs an options object, not ${describe(options)}`)
@@ -222,7 +222,7 @@ export function isAttaching(options: unknown): options is GivenToAttach {
   return 'port' in options && options.port !== undefined
 }
 
-/** @throws TypeError with `code: 'BAD_ARGUMENTS'`, naming the option. */
+/** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
 export function checkAttachOptions(options: GivenToAttach): CheckedAttach {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || ATTACH_NAMES.includes(name)) continue

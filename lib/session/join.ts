@@ -51,8 +51,9 @@ export type JoinInternals = Partial<Pick<ThreadOptions, 'bounds' | 'timing'>>
  * session. Reads use a copy of the state in this thread, without the main thread. Closing the session closes only
  * what belongs to this thread. If the thread ends, its sessions end at once.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) for wrong options or a port that was already used; ZooKeeperError
- *   `REPLICA_FAILED` or `SESSION_CLOSED` if the replica has ended; `signal.reason` if aborted.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the port was already used.
+ * @throws ZooKeeperError `REPLICA_FAILED` or `SESSION_CLOSED` if the replica has ended.
+ * @throws `signal.reason` if the signal is aborted.
  */
 export function join(options: AttachOptions): Promise<Session>
 /**
@@ -62,8 +63,17 @@ export function join(options: AttachOptions): Promise<Session>
  * for that without limit, and warns once if it takes long (`process.emitWarning`). Closing the session closes the
  * replica.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) for wrong options; ZooKeeperError `NO_SLOT`, `SLOT_TAKEN`,
- *   `FOREIGN_REPLICA`, `FOREIGN_CLUSTER`, `NEWER_FORMAT`, `OLDER_FORMAT`, `DAMAGED`, `STORAGE`, `INSECURE`, `INSTALLATION`; `signal.reason` if aborted.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
+ * @throws ZooKeeperError `NO_SLOT` if living processes hold all slots of the directory.
+ * @throws ZooKeeperError `SLOT_TAKEN` if another process or replica holds the slot, directory or address.
+ * @throws ZooKeeperError `FOREIGN_REPLICA` if the directory belongs to another replica id or another set of voters.
+ * @throws ZooKeeperError `FOREIGN_CLUSTER` if the directory belongs to another cluster.
+ * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the files.
+ * @throws ZooKeeperError `DAMAGED` if a data file is damaged.
+ * @throws ZooKeeperError `STORAGE` if a file cannot be read or written.
+ * @throws ZooKeeperError `INSECURE` if the address is open to the network without `secret`, `tls` or `insecure`.
+ * @throws ZooKeeperError `INSTALLATION` if the worker's entry file or the native addon is missing.
+ * @throws `signal.reason` if the signal is aborted.
  */
 export function join(options: JoinOptions): Promise<Session>
 export async function join(options: AttachOptions | JoinOptions): Promise<Session> {
@@ -89,7 +99,7 @@ export async function joinWith(options: JoinOptions, internals: JoinInternals): 
   }
 }
 
-/** @throws TypeError (`BAD_ARGUMENTS`), also if a file cannot be used. */
+/** @throws TypeError (`BAD_ARGUMENTS`) if the option `tls` is invalid, or names a file that cannot be used. */
 async function checkMemberTls(options: unknown): Promise<CheckedTls | undefined> {
   if (options === undefined) return undefined
   const { checkTls } = await import('../tls/credentials.js')

@@ -25,7 +25,7 @@ export class LocalState {
   /** The snapshot being loaded. */
   #next: Tree | undefined
   /** False once a batch of znodes could not be loaded into `#next`. */
-  #isNextSound = true
+  #isNextValid = true
 
   /**
    * @param isOwn True if the txn answers a request of this View.
@@ -59,7 +59,7 @@ export class LocalState {
 
   beginSnapshot(): void {
     this.#next = new Tree()
-    this.#isNextSound = true
+    this.#isNextValid = true
   }
 
   /**
@@ -71,11 +71,11 @@ export class LocalState {
       this.#next !== undefined,
       'beginSnapshot must be called before a snapshot is loaded or ended',
     )
-    if (!this.#isNextSound) return
+    if (!this.#isNextValid) return
     try {
       this.#next.load(nodes)
     } catch {
-      this.#isNextSound = false
+      this.#isNextValid = false
     }
   }
 
@@ -83,7 +83,7 @@ export class LocalState {
    * Completes the snapshot and makes it the state for reads.
    *
    * @returns The watch events for the differences from the old state. Deliver them before any read. `undefined` if the
-   *   digest is wrong; the old state then stays.
+   *   snapshot is invalid or its digest is wrong; the old state then stays.
    */
   endSnapshot(
     tail: SnapshotTail,
@@ -93,7 +93,7 @@ export class LocalState {
     assert(next !== undefined, 'beginSnapshot must be called before a snapshot is loaded or ended')
     this.#next = undefined
     try {
-      assert(this.#isNextSound, 'the znodes of a snapshot must form a valid tree')
+      assert(this.#isNextValid, 'the znodes of a snapshot must form a valid tree')
       next.loadTail(tail)
       for (const entry of entries) next.apply(entry, 'fuzzy')
       assert(!next.isFuzzy, 'the txns sent with a fuzzy snapshot must reach its end zxid')

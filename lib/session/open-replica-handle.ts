@@ -48,7 +48,9 @@ export class OpenReplica implements ReplicaHandle {
   readonly vacancy: AbortSignal
   #closing: Promise<void> | undefined
 
-  /** @param onEnd Called once when the replica has released its files and its thread, for any reason. */
+  /**
+   * @param onEnd Called when the replica has released its files and its thread, for any reason. May be called twice.
+   */
   constructor(
     thread: ViewChannel,
     port: ThreadPort,

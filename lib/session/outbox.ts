@@ -1,5 +1,5 @@
 /**
- * Collects the outputs of a View during one turn of the event loop, and sends them together at the end of the turn.
+ * Collects the outputs of a View and sends them together in a microtask.
  *
  * The replica sends txns and snapshot parts only while it has credit, like a window in TCP. The View returns the credit
  * after it has processed them.
@@ -18,12 +18,12 @@ export class Outbox {
   #outputs: ViewOutput[] = []
   #requests: Request[] = []
   /** The number of messages with txns or snapshot parts that the View has not acknowledged to the replica yet. */
-  #inputs = 0
+  #unackedInputs = 0
   #isScheduled = false
   #stopped = false
 
   /**
-   * @param collect Called at the end of each turn, to add outputs.
+   * @param collect Called at the start of each flush, to add outputs.
    * @param onError Receives any error that a flush throws, because a microtask must not throw into the application.
    */
   constructor(
@@ -52,19 +52,16 @@ export class Outbox {
    * messages with its next output, or when the replica asks.
    */
   countInput(): void {
-    this.#inputs += 1
+    this.#unackedInputs += 1
   }
 
   giveCredit(lastZxid: Zxid, digest: Digest): void {
-    if (this.#inputs === 0) return
-    this.#outputs.push({ kind: 'credit', messages: this.#inputs, lastZxid, digest })
-    this.#inputs = 0
+    if (this.#unackedInputs === 0) return
+    this.#outputs.push({ kind: 'credit', messages: this.#unackedInputs, lastZxid, digest })
+    this.#unackedInputs = 0
   }
 
-  /**
-   * Sends the outputs in a microtask. Code that awaits a promise settled in this turn runs before that microtask, so
-   * the requests that the code makes are sent too.
-   */
+  /** Schedules a flush in a microtask, unless one is scheduled. Outputs that are added until then are sent too. */
   flushLater(): void {
     if (this.#isScheduled || this.#stopped) return
     this.#isScheduled = true

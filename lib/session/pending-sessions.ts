@@ -35,7 +35,7 @@ export interface PendingSession {
 interface TrackedSession extends PendingSession {
   /** The time at which the request was sent; `undefined` while it is unsent. */
   sent: Moment | undefined
-  /** The caller has given up after the request was sent: close the session as soon as it exists. */
+  /** True if the caller gave up after the request was sent. The View then closes the session as soon as it exists. */
   abandoned: boolean
 }
 

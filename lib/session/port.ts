@@ -1,15 +1,13 @@
 /**
  * The interfaces through which a View reaches its replica and the clock. In production, the port connects two threads,
- * and the clock is that of the machine. In the simulator and in memory, both are function calls under virtual time. No
- * other code in this folder, except join.ts, may read a clock or set a timer.
+ * and the clock is that of the machine. In the simulator and in memory, both are function calls under virtual time. All
+ * code in this folder, except join.ts, must read the time and set timers through `Clock`.
  */
 import type { ViewInput, ViewOutput } from '../replica/view-message.js'
 
 /** The View's end of the connection to its replica. Messages arrive in order in both directions. */
 export interface ViewPort {
-  /**
-   * Sends the outputs of one turn of the event loop. Must not throw, and must not call the receiver before it returns.
-   */
+  /** Sends one batch of outputs. Must not throw, and must not call the receiver before it returns. */
   send(outputs: readonly ViewOutput[]): void
   /** Sets the only receiver of inputs. It gets the inputs that arrived earlier too, in order. */
   receive(handler: (inputs: readonly ViewInput[]) => void): void

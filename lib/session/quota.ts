@@ -50,7 +50,7 @@ export async function setQuota(
   limits: QuotaLimits,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const at = enterQuota(namespace, path)
+  const at = toQuotaTarget(namespace, path)
   const given = checkLimits(limits)
   await commit(namespace, path, signal, (tree) => {
     refuseNested(tree, at, path)
@@ -192,7 +192,7 @@ function statsPath(at: string): string {
   return `${QUOTA_PATH}${at}/zookeeper_stats`
 }
 
-function enterQuota(namespace: Namespace, path: string): string {
+function toQuotaTarget(namespace: Namespace, path: string): string {
   const at = namespace.toTreePath(path)
   if (at !== '/' && at !== RESERVED && !at.startsWith(`${RESERVED}/`)) return at
   throw badArguments(

@@ -46,7 +46,9 @@ const TEMPORARY: ReadonlySet<string> = new Set([
 type Change = (body?: ReconfigureOperation) => Promise<readonly Voter[]>
 
 /**
- * @throws TypeError (`BAD_ARGUMENTS`) for wrong options; ZooKeeperError if a change is still refused after the timeout.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
+ * @throws ZooKeeperError if a change fails. A `TEMPORARY` error is thrown only after the timeout.
+ * @throws `signal.reason` if the signal is aborted.
  */
 export async function reconfigure(
   replica: ReplicaHandle,

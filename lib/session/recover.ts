@@ -50,10 +50,13 @@ const DATABASE = /^\d+\./
 
 /**
  * @param id  Id of the surviving voter.
- * @param lost  Ids of the voters that are lost for good. They must be at least half of the voters, without `id`.
- * @throws ZooKeeperError SLOT_TAKEN if a living process uses the directory; BAD_ARGUMENTS if a majority is left; and
- *   all errors of `backup` and `restore`. After an error the directory is unchanged, unless the old files cannot be
- *   moved back. Then no replica starts in it, and the error (STORAGE) names their folder.
+ * @param lost  Ids of the voters that are lost for good. They must be at least half of the voters, and must not include
+ *   `id`.
+ * @throws ZooKeeperError `SLOT_TAKEN` if a living process uses the directory.
+ * @throws ZooKeeperError `BAD_ARGUMENTS` if `lost` leaves a majority, or includes `id` or a non-voter.
+ * @throws The error of `backup` or `restore` if that step fails.
+ * @throws ZooKeeperError `STORAGE` if the old files cannot be moved back after an error. The message names their
+ *   folder, and no replica starts in the directory. After any other error the directory is unchanged.
  */
 export async function recover(dir: string, id: number, lost: readonly number[]): Promise<Recovery> {
   const found = (await inspect(dir, { id })).find((each) => each.id === id)

@@ -5,7 +5,7 @@
  * replica and the machine through which it was opened, until its timeout has passed. Any replica can take the session
  * over with `attach`.
  *
- * This file has only types and re-exports. remote-sessions.ts implements them.
+ * This file has only types. remote-sessions.ts and remote-core.ts implement them.
  */
 import type { Acl, Identity } from '../protocol/acl.js'
 import type { Outcome, RequestBody, SessionId } from '../protocol/request.js'
@@ -53,12 +53,17 @@ export interface RemoteSessions {
    */
   catchUp(): Promise<void>
   /**
-   * In a shared directory, hosts the free slots that the voters need for a majority once the highest one is removed.
+   * In a shared directory, runs replicas in free slots, so that a majority remains when the voter with the highest id
+   * is removed.
    *
    * @returns A function to call once when the removal has ended.
    */
   prepareRemoval(): () => void
-  /** Resolves when the session is committed and applied here. @throws ZooKeeperError `CONNECTION_LOSS` without a leader. */
+  /**
+   * Resolves when the session is committed and applied here.
+   *
+   * @throws ZooKeeperError `CONNECTION_LOSS` without a leader.
+   */
   open(timeoutMs: number, client: RemoteClient): Promise<RemoteSession>
   /**
    * Moves an existing session to this replica. The session's former connection gets `onEnd('moved')`.
@@ -110,7 +115,7 @@ export interface RemoteSession {
   read(evaluate: () => void): void
 
   // The methods below read the state at this moment with the client's permissions. Call them inside `read`. They throw
-  // ZooKeeperError `NO_NODE` or `NO_AUTH`.
+  // ZooKeeperError `NO_NODE` if the znode is missing (except `stat`), and `NO_AUTH` if its ACL forbids the read.
 
   /** `undefined` if the znode does not exist. */
   stat(path: string): Stat | undefined

@@ -28,14 +28,16 @@ export type FsyncMessage = Omit<FsyncTrace, 'kind'> & { readonly replica: number
 
 export class ReplicaTraces {
   /** The kinds of trace events that the replica currently reports. */
-  #on: readonly TraceKind[] = []
+  #reportedKinds: readonly TraceKind[] = []
 
   /** @returns The kinds that the replica must report from now on; `undefined` if they have not changed. */
   change(): readonly TraceKind[] | undefined {
-    const isSame = KINDS.every((kind) => CHANNELS[kind].hasSubscribers === this.#on.includes(kind))
+    const isSame = KINDS.every(
+      (kind) => CHANNELS[kind].hasSubscribers === this.#reportedKinds.includes(kind),
+    )
     if (isSame) return undefined
-    this.#on = KINDS.filter((kind) => CHANNELS[kind].hasSubscribers)
-    return this.#on
+    this.#reportedKinds = KINDS.filter((kind) => CHANNELS[kind].hasSubscribers)
+    return this.#reportedKinds
   }
 
   publish(replica: number, traces: readonly Trace[]): void {

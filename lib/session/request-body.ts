@@ -209,8 +209,3 @@ function operation(paths: PathResolver, op: Op | undefined): Operation {
       )
   }
 }
-
-/**
- * Returns the size of paths, data and ACLs, for the comparison with the limits. A path counts as its length in UTF-16
- * units.
- */

@@ -1,9 +1,9 @@
 /**
  * The unsettled requests of one session in their order, each with the reads that wait for it.
  *
- * A request first waits here until the end of the event loop turn. Then it is sent to the replica and gets its cxid,
- * the number of the request within its session. So a request that is withdrawn while unsent leaves no gap in the cxids.
- * Sent requests come first in the queue, and are settled in order.
+ * A request first waits here until the View's next flush, usually in a microtask. Then it is sent to the replica and
+ * gets its cxid, the number of the request within its session. So a request that is withdrawn while unsent leaves no
+ * gap in the cxids. Sent requests come first in the queue, and are settled in order.
  */
 import { assert } from '../base/assert.js'
 import { Fifo } from '../base/fifo.js'
@@ -21,7 +21,7 @@ export interface WaitingRead {
 
 export interface PendingRequest {
   readonly body: RequestBody
-  /** Bytes of the request's paths and data. They count toward the limit on bytes in flight. */
+  /** Bytes of the request's paths, data and ACLs. They count toward the limit on bytes in flight. */
   readonly bytes: number
   /** The identities for the permission checks. */
   readonly auth?: readonly Identity[] | undefined
@@ -143,7 +143,6 @@ export class RequestQueue {
     return [...this.#sent.toArray(), ...this.#unsent].flatMap((entry) => entry.reads.splice(0))
   }
 
-  /** Empties the queue. */
   drain(): Entry[] {
     const entries = [...this.#sent.toArray(), ...this.#unsent]
     this.#sent.clear()

@@ -63,7 +63,7 @@ export class SessionChain {
 /**
  * Resolves when the session has expired.
  *
- * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED` if it has ended for another reason.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session was closed; `REPLICA_FAILED` if its replica has failed.
  */
 export function expiryOf(core: SessionCore): Promise<void> {
   return new Promise((resolve, reject) => {

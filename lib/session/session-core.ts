@@ -58,7 +58,10 @@ export class SessionCore implements ViewSession, WatchOwner {
    * changed.
    */
   auth: readonly Identity[] = NO_AUTH
-  /** If set, the Sync methods (`getDataSync` etc.) throw this refusal. For speed, they check no other session state. */
+  /**
+   * Why the Sync methods (`getDataSync` etc.) must throw; `undefined` if they may read. For speed, they check no other
+   * session state.
+   */
   syncRefusal: Refusal | undefined
   readonly #host: SessionHost
   readonly #queue: RequestQueue
@@ -66,7 +69,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   /** Why every call is refused: the session is closing or has ended. `undefined` while it is open. */
   #refusal: Refusal | undefined
   #ended: 'expired' | 'closed' | 'failed' | undefined
-  #shown: SessionState = 'suspended'
+  #reportedState: SessionState = 'suspended'
   #wasAlive = false
   #readsWaiting = 0
   #closing: Promise<void> | undefined
@@ -125,7 +128,9 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   get state(): SessionState {
     // If this thread was blocked, the lease may have lapsed before the timer could report it.
-    return this.#shown === 'connected' && !this.#isConnected ? 'suspended' : this.#shown
+    return this.#reportedState === 'connected' && !this.#isConnected
+      ? 'suspended'
+      : this.#reportedState
   }
 
   get #hasLease(): boolean {
@@ -184,12 +189,12 @@ export class SessionCore implements ViewSession, WatchOwner {
   /** Fires 'lapse' if the lease has lapsed, and 'state' if the state has changed, since the last report. */
   refresh(): void {
     if (this.#ended !== undefined) return
-    this.#tellLapse()
-    this.#show(this.#isConnected ? 'connected' : 'suspended')
+    this.#reportLapse()
+    this.#reportState(this.#isConnected ? 'connected' : 'suspended')
   }
 
   /**
-   * Queues a request. It is sent at the end of this turn of the event loop.
+   * Queues a request. It is sent in a microtask, once the session has its id.
    *
    * @param owner Converts paths for error messages.
    * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
@@ -286,7 +291,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
     this.syncRefusal = this.#refusal
-    this.#tellLapse()
+    this.#reportLapse()
     const error = this.#ended === 'closed' ? undefined : refusalError(refusal)
     for (const entry of this.#queue.drain()) {
       entry.request.fail(pendingError)
@@ -295,7 +300,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     if (this.#closeTimer !== undefined) this.#host.clock.clearTimer(this.#closeTimer)
     this.#host.forget(this)
     this.watches.end(error)
-    this.#show(this.#ended, error)
+    this.#reportState(this.#ended, error)
     this.#closed?.()
   }
 
@@ -309,12 +314,12 @@ export class SessionCore implements ViewSession, WatchOwner {
     if (this.#ended !== undefined) {
       this.#refusal = CLOSED
       this.syncRefusal = CLOSED
-      this.#show('closed')
+      this.#reportState('closed')
       return Promise.resolve()
     }
     this.#refusal = CLOSED
     this.syncRefusal = CLOSED
-    this.#tellLapse()
+    this.#reportLapse()
     return new Promise((resolve) => {
       this.#closed = resolve
       if (this.#id === 0) {
@@ -400,15 +405,15 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#host.isEstablished || this.#host.isReadOnly ? undefined : LEADERLESS
   }
 
-  #tellLapse(): void {
+  #reportLapse(): void {
     const was = this.#wasAlive
     this.#wasAlive = this.alive
     if (was && !this.#wasAlive) this.listeners.emit('lapse')
   }
 
-  #show(state: SessionState, error?: ZooKeeperError): void {
-    if (state === this.#shown) return
-    this.#shown = state
+  #reportState(state: SessionState, error?: ZooKeeperError): void {
+    if (state === this.#reportedState) return
+    this.#reportedState = state
     if (error === undefined) this.listeners.emit('state', state)
     else this.listeners.emit('state', state, error)
   }

@@ -84,7 +84,7 @@ export class Session {
   #next: Promise<Session> | undefined
   #closing: Promise<void> | undefined
 
-  /** Called only by the View. Applications get sessions from `View.openSession`. */
+  /** Internal. Applications get sessions from `join` and `replica.openSession`. */
   constructor(
     core: SessionCore,
     replica: ReplicaHandle,
@@ -129,8 +129,8 @@ export class Session {
 
   /**
    * Adds a listener. `state`: the state has changed; the listener also gets an error if the session expired or failed.
-   * `watch`: a watch set with `watch: true` has fired; a namespace reports only watches that were set through it. If a
-   * listener throws, the other listeners still run.
+   * `lapse`: `alive` has turned `false`. `watch`: a watch set with `watch: true` has fired; a namespace reports only
+   * watches that were set through it. If a listener throws, the other listeners still run.
    */
   on<Name extends keyof SessionEvents>(name: Name, listener: SessionEvents[Name]): this {
     this.#listeners(name).add(name, listener, false)
@@ -152,7 +152,9 @@ export class Session {
    * new session, which has the same replica, timeout, identities and namespace. The new session can be replaced in the
    * same way. Closing any session of this chain closes the newest one and ends the chain.
    *
-   * @throws ZooKeeperError `SESSION_CLOSED`, `REPLICA_FAILED` if no session can follow; `signal.reason` if aborted.
+   * @throws ZooKeeperError `SESSION_CLOSED` if a session of the chain or the replica was closed.
+   * @throws ZooKeeperError `REPLICA_FAILED` if the replica has stopped for good.
+   * @throws `signal.reason` if the signal is aborted.
    */
   nextSession(options?: RequestOptions): Promise<Session> {
     return attempt(() => {
@@ -171,9 +173,9 @@ export class Session {
   }
 
   /**
-   * Ends the session and its ephemerals, also when called on a namespace. Waits for the ensemble up to the timeout and
-   * always resolves. Writes that are still undecided then reject with `OUTCOME_UNKNOWN`. Every call returns the same
-   * promise.
+   * Ends the session and its ephemerals, also when called on a namespace. Waits for the ensemble up to the timeout.
+   * Writes that are still undecided then reject with `OUTCOME_UNKNOWN`. `close` itself rejects only for invalid
+   * options. Every call returns the same promise.
    */
   close(options?: CloseOptions): Promise<void> {
     const root = this.#root
@@ -487,7 +489,6 @@ export class Session {
     })
   }
 
-  /** Sends one request. */
   #submit<T>(
     options: RequestOptions | undefined,
     body: () => SubmittedBody,

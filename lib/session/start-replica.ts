@@ -7,7 +7,7 @@ import { ThreadPort } from './thread-port.js'
 /**
  * Starts the replica's thread. While that thread loads, this thread loads the code of the View.
  *
- * @param onEnd  Called once when the replica has released its files and its thread, for any reason.
+ * @param onEnd  Called when the replica has released its files and its thread, for any reason. May be called twice.
  * @throws ZooKeeperError when the replica cannot start. Its files and its thread are released then.
  */
 export async function startReplica(

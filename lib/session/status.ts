@@ -111,7 +111,7 @@ export function metricsOf(
   }
 }
 
-/** The greatest lag of a voter; 0 if unknown. */
+/** The greatest lag of a voter, in txns; 0 if unknown. */
 function lagTxnsMaxOf({ peers }: Status): number {
   return peers.reduce((max, { voter, lagTxns = 0 }) => (voter ? Math.max(max, lagTxns) : max), 0)
 }

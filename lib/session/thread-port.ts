@@ -4,7 +4,7 @@ import type { ThreadEvents } from '../host/thread.js'
 export class ThreadPort implements ThreadEvents {
   readonly vacancy: AbortController = new AbortController()
   /**
-   * Set if the replica has failed. The View reads this field when it is created; later failures are passed to
+   * Set if the replica has failed. `OpenReplica` reads this field when it is created; later failures are passed to
    * `onFailure`.
    */
   failure: Error | undefined

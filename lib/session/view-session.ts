@@ -59,7 +59,10 @@ export interface ViewSession {
    * @param pendingError The error for the unsettled requests.
    */
   end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void
-  /** Ends the session. Resolves when that is done, or when the timeout has passed. Never rejects. */
+  /**
+   * Ends the session; for a remote session, ends only its connection. Resolves when that is done, or when the timeout
+   * has passed. Never rejects.
+   */
   close(timeoutMs: number): Promise<void>
 }
 
@@ -75,11 +78,11 @@ export interface SessionHost {
   readonly isReadOnly: boolean
   /** `user:hash` of the superuser, if there is one. */
   readonly superDigest: string | undefined
-  /** True if the replica has closed its database. */
+  /** True if the replica has stopped or failed. It turns true before the replica releases its database. */
   readonly isGone: boolean
   /** Bytes of the unsettled requests of all sessions. */
   bytesInFlight: number
-  /** Sends the session's requests before this turn of the event loop ends. */
+  /** Sends the session's requests in a microtask. */
   flushLater(core: ViewSession): void
   /** The session has ended: removes it from the View. */
   forget(core: ViewSession): void

@@ -51,7 +51,7 @@ export interface ViewOptions {
   readonly superDigest?: string | undefined
   /** Called with each status of the replica. None of the callbacks in these options may throw. */
   readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
-  /** The state in memory differs from the leader's. A snapshot was requested to replace it. */
+  /** Called when the state of this View or of its replica differs from the leader's. That state is being replaced. */
   readonly onDivergence?: ((zxid: Zxid) => void) | undefined
   /** The replica's disk has failed. The replica opens its database again after the delay. */
   readonly onRetry?: ((retry: DiskRetry) => void) | undefined
@@ -93,7 +93,7 @@ export class View implements SessionHost {
   #status: ReplicaStatus | undefined
   #statusAt = 0
   /** True while a leader serves the replica, even if this View has not applied all committed txns yet. */
-  #isServed = false
+  #hasLeader = false
   #isDiverged = false
   /** Why all calls are refused: the View was closed or has failed. `undefined` while the View is open. */
   #refusal: Refusal | undefined
@@ -159,7 +159,7 @@ export class View implements SessionHost {
       const timeoutMs = Math.min(Math.max(asked, SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX)
       if (this.#refusal !== undefined) throw refusalError(this.#refusal)
       options?.signal?.throwIfAborted()
-      this.#checkRoom(SESSIONS_PER_VIEW_MAX)
+      this.#checkSessionLimit(SESSIONS_PER_VIEW_MAX)
       return this.#open(timeoutMs, options?.signal, owner)
     } catch (error) {
       return Promise.reject(error)
@@ -200,14 +200,17 @@ export class View implements SessionHost {
    * Creates a session for a remote client or, with `attach`, takes over an existing session from another connection.
    * The session outlives this View.
    *
-   * @throws ZooKeeperError `CONNECTION_LOSS` without a leader, `OVERLOADED`. When attaching: `SESSION_EXPIRED` if the
-   *   session has ended, `SESSION_MOVED` if another connection attached the session first.
+   * @throws ZooKeeperError `CONNECTION_LOSS` without a leader, or while the View's state is being repaired.
+   * @throws ZooKeeperError `OVERLOADED` if the View has too many sessions.
+   * @throws ZooKeeperError `SESSION_CLOSED` or `REPLICA_FAILED` if the View has ended.
+   * @throws ZooKeeperError `SESSION_EXPIRED` if the session to attach has ended.
+   * @throws ZooKeeperError `SESSION_MOVED` if another connection attached the session first.
    */
   async openRemote(core: RemoteCore, attach?: Attachment): Promise<RemoteCore> {
     if (this.#refusal !== undefined) throw refusalError(this.#refusal)
     if (!this.isEstablished || this.#isDiverged) throw refusalError(LEADERLESS)
     // Remote clients get a lower limit, so that their abandoned sessions cannot keep this process from opening its own.
-    this.#checkRoom(SESSIONS_PER_VIEW_MAX - SESSIONS_RESERVED)
+    this.#checkSessionLimit(SESSIONS_PER_VIEW_MAX - SESSIONS_RESERVED)
     const answer = new Deferred<RemoteCore>()
     const caller = callerFor(answer, core)
     this.#sessions.requested.add({ core, caller, password: core.password, attach })
@@ -215,7 +218,7 @@ export class View implements SessionHost {
     return answer.promise
   }
 
-  #checkRoom(max: number): void {
+  #checkSessionLimit(max: number): void {
     if (this.#sessions.size < max) return
     throw new ZooKeeperError('OVERLOADED', `too many sessions: the limit is ${max}`)
   }
@@ -237,20 +240,20 @@ export class View implements SessionHost {
   #collect(outbox: Outbox): void {
     const { lastZxid, digest } = this.localState.tree
     outbox.giveCredit(lastZxid, digest)
-    this.#listen()
+    this.#reportTraceSubscribers()
     for (const core of this.#unsent) outbox.request(core.takeRequests())
     this.#unsent.clear()
     // Sessions are requested only when there is a leader. A session's first lease starts when the request is sent, so
     // the lease could run out during the wait for a leader.
     const { identity, requested } = this.#sessions
-    if (identity === undefined || !this.#isServed) return
+    if (identity === undefined || !this.#hasLeader) return
     outbox.request(requested.take(identity, this.#heartbeats.now()))
   }
 
   /**
    * Tells the replica which trace channels have subscribers, if that has changed. The replica traces only for those.
    */
-  #listen(): void {
+  #reportTraceSubscribers(): void {
     const on = this.#traces.change()
     if (on !== undefined) this.#outbox.push({ kind: 'trace', on })
   }
@@ -289,7 +292,7 @@ export class View implements SessionHost {
         for (const entry of input.entries) this.#onTxn(entry)
         return this.#outbox.countInput()
       case 'served':
-        this.#isServed = true
+        this.#hasLeader = true
         return this.#outbox.flush()
       case 'creditWanted':
         return this.flushLater()
@@ -335,13 +338,13 @@ export class View implements SessionHost {
    */
   #onDivergence(entry: Positioned): void {
     this.#outbox.push({ kind: 'diverged', zxid: entry.zxid })
-    this.#distrust()
+    this.#markDiverged()
     this.localState.fireTxn(entry)
     for (const core of this.#sessions.own.values()) core.refresh()
     this.#options.onDivergence?.(entry.zxid)
   }
 
-  #distrust(): void {
+  #markDiverged(): void {
     this.#isDiverged = true
     for (const core of this.#sessions.own.values()) {
       core.refreshRefusal()
@@ -353,7 +356,7 @@ export class View implements SessionHost {
     const firings = this.localState.endSnapshot(tail, entries)
     if (firings === undefined) {
       this.#outbox.push({ kind: 'diverged', zxid: tail.end })
-      this.#distrust()
+      this.#markDiverged()
       for (const core of this.#sessions.own.values()) core.refresh()
       this.#options.onDivergence?.(tail.end)
       return
@@ -369,7 +372,7 @@ export class View implements SessionHost {
   #onStatus(status: ReplicaStatus): void {
     const before = this.#status
     this.#status = status
-    this.#isServed = status.established
+    this.#hasLeader = status.established
     this.#statusAt = this.clock.wall()
     if (status.established !== (before?.established === true)) {
       // Heartbeats that were sent without a leader are lost, so a new leader needs one at once.
@@ -379,7 +382,7 @@ export class View implements SessionHost {
       this.flushLater()
     }
     this.#options.onStatus?.(status)
-    this.#listen()
+    this.#reportTraceSubscribers()
   }
 
   #endAll(state: 'closed' | 'failed', refusal: Refusal, pending: ZooKeeperError): void {

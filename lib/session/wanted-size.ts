@@ -1,4 +1,7 @@
-/** Tells a replica's thread that its shared directory is being resized, so that it hosts the slots that the change needs. */
+/**
+ * Tells a replica's thread that its shared directory is being resized. The thread then runs replicas in the free slots
+ * that the change needs.
+ */
 import type { ViewChannel } from '../host/view-channel.js'
 import type { ReplicaHandle } from './handle.js'
 
@@ -14,7 +17,11 @@ export function bindThread(replica: ReplicaHandle, thread: ViewChannel): void {
   resizes.set(replica, { thread, sizes: [] })
 }
 
-/** Has no effect on a replica without a shared directory. @returns A function to call once when the resize has ended. */
+/**
+ * Has no effect on a replica without a shared directory.
+ *
+ * @returns A function to call once when the resize has ended.
+ */
 export function wantSize(replica: ReplicaHandle, size: number): () => void {
   const { thread, sizes = [] } = resizes.get(replica) ?? {}
   sizes.push(size)

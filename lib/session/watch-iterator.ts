@@ -3,7 +3,7 @@
  *
  * The View adds events to a buffer, and the application takes them from it. The buffer has a limit. If it overflows,
  * the session ends or the signal is aborted, the iterator first returns the buffered events. It then throws the reason
- * once and is done. Leaving the loop removes the watch.
+ * once and is done. If the session was closed, the iterator throws nothing. Leaving the loop removes the watch.
  */
 import { assert } from '../base/assert.js'
 import { Fifo } from '../base/fifo.js'

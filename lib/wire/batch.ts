@@ -129,7 +129,7 @@ export interface BatchFormat<M> {
   readonly decodeTxn: (bytes: Uint8Array, begin: number, end: number) => Txn
 }
 
-/** @throws WireError */
+/** @throws WireError if `bytes` is not exactly one array of valid messages. */
 export function readBatch<M>(bytes: Uint8Array, format: BatchFormat<M>): M[] {
   const { count, first } = arrayAt(bytes, 0)
   const messages: M[] = []

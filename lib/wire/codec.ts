@@ -8,7 +8,7 @@ import type { Packable } from './pack.js'
 
 export interface Codec<T> {
   readonly encode: (value: T) => Packable
-  /** @throws WireError */
+  /** @throws WireError if `value` is not a valid encoding of a `T`. */
   readonly decode: (value: unknown) => T
 }
 

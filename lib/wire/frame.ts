@@ -9,7 +9,7 @@ export const FRAME_HEADER_BYTES = 4
 
 export type FrameErrorCode = 'FRAME_DAMAGED' | 'FRAME_EMPTY' | 'FRAME_TOO_LARGE'
 
-/** Thrown if a stream contains no valid frames. The stream cannot be read any further. */
+/** Thrown at the first invalid frame of a stream. The stream cannot be read any further. */
 export class FrameError extends Error {
   override readonly name = 'FrameError'
   readonly code: FrameErrorCode

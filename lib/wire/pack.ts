@@ -1,7 +1,8 @@
 /**
  * MessagePack by msgpackr, restricted to arrays with a fixed order of fields: no records and no extension types.
  *
- * The whole thread shares the encoder's buffer, and each call uses it from its beginning. So results are copied at once.
+ * The whole thread shares the encoder's buffer, and each call uses it from its beginning. So results are copied at
+ * once.
  *
  * `msgpackr/pack` does not load msgpackr's native addon. The addon returns strings as slices of longer strings. Such
  * slices are slow as `Map` keys, and the tree uses decoded paths as keys.

@@ -1,7 +1,7 @@
 /**
- * Encodes the messages between a replica and a View. All messages of one turn in one direction are in one
- * `ArrayBuffer`, which is posted to the other thread. Both ends run the same version of this library, so no
- * version or limit is checked.
+ * Encodes the messages between a replica and a View. Each batch of messages is one `ArrayBuffer`, which is posted to
+ * the other thread. Both ends run the same version of this library, so no version is checked. The size of a batch is
+ * not limited.
  */
 import type {
   PeerStatus,

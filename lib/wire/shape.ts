@@ -37,7 +37,11 @@ export function checkEnd({ length }: Uint8Array, position: number): void {
     throw new WireError(`found ${length - position} extra bytes after a MessagePack value`)
 }
 
-/** Returns the number of items of the array at `position`, and the position of the first one. @throws WireError */
+/**
+ * Returns the number of items of the array at `position`, and the position of the first one.
+ *
+ * @throws WireError if no array begins there, or too few bytes are left for its items.
+ */
 export function arrayAt(
   bytes: Uint8Array,
   position: number,

@@ -42,14 +42,14 @@ export function packZnodes(nodes: readonly ZnodeRecord[]): Uint8Array {
   return known.get(nodes) ?? pack(ZNODES.encode(nodes))
 }
 
-/** @throws WireError */
+/** @throws WireError if the bytes do not have the expected format. */
 export function unpackZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   const nodes = ZNODES.decode(unpack(bytes))
   known.set(nodes, bytes)
   return nodes
 }
 
-/** Decodes a batch that this process has encoded, and so skips `endOfValue`. */
+/** Decodes a batch that this process has encoded, and so skips the check of its MessagePack shape. */
 export function unpackOwnZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   return ZNODES.decode(unpackOwn(bytes))
 }
@@ -59,7 +59,7 @@ export function packSnapshotTail(tail: SnapshotTail): Uint8Array<ArrayBuffer> {
   return pack(SNAPSHOT_TAIL.encode(tail))
 }
 
-/** @throws WireError */
+/** @throws WireError if the bytes do not have the expected format. */
 export function unpackSnapshotTail(bytes: Uint8Array): SnapshotTail {
   return SNAPSHOT_TAIL.decode(unpack(bytes))
 }

@@ -26,9 +26,9 @@ export function storeTxn(txn: Txn): StoredTxn {
 }
 
 /**
- * Checks and copies the bytes of a txn.
+ * Returns the txn from `begin` to `end`, as a copy that stays encoded.
  *
- * @throws WireError
+ * @throws WireError if the bytes are not a valid txn.
  */
 export function decodeTxn(bytes: Uint8Array, begin = 0, end: number = bytes.length): StoredTxn {
   decodePart(bytes, begin, end, noCopy)
