@@ -72,7 +72,7 @@ export class Admission {
     if (CONFIGURATION.has(refusal)) this.#lastRefusal = detail
   }
 
-  /** There is now a link to the peer, so earlier refusals of it are deleted. */
+  /** There is now a link to the peer, so its refusal and the last anonymous refusal are deleted. */
   linked(peer: Member): void {
     this.#objections.delete(peer.replicaId)
     this.#lastRefusal = undefined
@@ -103,7 +103,7 @@ export class Admission {
 }
 
 /**
- * Returns why the two members must not be linked, if there is a reason. Their cluster ids may differ only if one
+ * Returns why the two members must not be linked, if there is a reason. Two cluster ids may differ only if one
  * replica is empty. An interrupted first start can leave a stale id in an empty replica; NEWLEADER replaces that id.
  */
 function judge(own: Member, peer: Member, haveVotersChanged: boolean): Objection | undefined {

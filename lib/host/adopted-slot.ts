@@ -37,7 +37,7 @@ export class AdoptedSlot {
   }
 
   /**
-   * @param failed  Called when the replica has stopped for good by itself. Its files are closed then.
+   * @param failed  Called when the replica has failed and will not restart. It closes its files by itself.
    * @returns `undefined` if another process is about to host the slot.
    * @throws ZooKeeperError if the slot cannot be opened.
    */

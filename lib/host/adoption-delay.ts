@@ -17,6 +17,7 @@ const OWN_VOTE_MS = 150
 const JITTER_MS = 100
 
 export interface AdoptionConditions {
+  /** The number of voters. */
   readonly size: number
   /** The number of free voting slots. */
   readonly free: number
@@ -29,7 +30,7 @@ export interface AdoptionConditions {
   readonly random: number
   /** Time in ms since the leader was lost or, if later, since the last adoption; 0 while there is a leader. */
   readonly leaderlessMs: number
-  /** True if adoption should wait `RESTART_MS`, so that the slot's previous process can restart and take it. */
+  /** True if the slot's previous process is expected to restart and take the slot within `RESTART_MS`. */
   readonly isAwaited: boolean
 }
 

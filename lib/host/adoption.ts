@@ -22,7 +22,7 @@ import type { ThreadOptions } from './thread-options.js'
 
 const log = createDebug('vivarium:adoption')
 
-/** The intervals between two checks: short for a while after a change, then longer. */
+/** The intervals between two checks for free or wanted slots: short for a while after a change, then longer. */
 const OFTEN_MS = 25
 const OFTEN_FOR_MS = 5000
 const SELDOM_MS = 500
@@ -63,8 +63,11 @@ export class Adoption {
   /** The target number of voting slots while this process resizes the ensemble; 0 at all other times. */
   #wantedSize = 0
   readonly #onVacant: () => void
-  /** True if no further slot should be handed back to the process that currently waits for a voting slot. */
-  #isServed = false
+  /**
+   * True if the process that waits for a voting slot has had its chance: this process handed a slot back during the
+   * wait, or adopted a slot that the waiting process had left free.
+   */
+  #waiterHadChance = false
   #timer: NodeJS.Timeout | undefined
   /** The running adoption or hand-over. There is only one at a time. */
   #working: Promise<void> | undefined
@@ -239,9 +242,9 @@ export class Adoption {
    */
   #toHandBack(): AdoptedSlot | undefined {
     const isWanted = isLocked(this.#slots.wantedPath)
-    if (!isWanted) this.#isServed = false
+    if (!isWanted) this.#waiterHadChance = false
     // If any slot is free, the waiting process takes that one.
-    if (!isWanted || this.#isServed || this.#voterIds.some((id) => !this.#isHeld(id)))
+    if (!isWanted || this.#waiterHadChance || this.#voterIds.some((id) => !this.#isHeld(id)))
       return undefined
     const lent = lentSlots(this.#slots)
     const next = lent.find((id) => id !== this.#leader) ?? lent[0]
@@ -300,8 +303,8 @@ export class Adoption {
       log('replica %d hosts slot %d', this.#ownId, id)
       this.#adopted.set(id, slot)
       // A process that still waits for a slot has missed this one while it was free, so that process is assumed to
-      // hang. Marking it as served prevents handing a slot back to it.
-      this.#isServed = isLocked(this.#slots.wantedPath)
+      // hang. No slot is handed back to it.
+      this.#waiterHadChance = isLocked(this.#slots.wantedPath)
       if (this.#leaderlessSince !== undefined) this.#leaderlessSince = performance.now()
     } catch (error) {
       this.#notBefore.set(id, performance.now() + RETRY_MS)
@@ -312,7 +315,7 @@ export class Adoption {
 
   async #handBack(slot: AdoptedSlot): Promise<void> {
     log('replica %d hands back slot %d', this.#ownId, slot.id)
-    this.#isServed = true
+    this.#waiterHadChance = true
     this.#handedBackAt.set(slot.id, performance.now())
     await this.#release(slot)
   }

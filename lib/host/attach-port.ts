@@ -73,7 +73,7 @@ export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): Me
  * of the thread, and ends its sessions.
  *
  * @returns `undefined` if the value is no attach port, was used before, or is closed.
- * @throws ZooKeeperError INSTALLATION if it comes from another version of this package.
+ * @throws ZooKeeperError INSTALLATION if the port comes from another version of this package.
  */
 export function takeAttachPort(given: unknown): AttachPort | undefined {
   const port = isPort(given) ? moved(given) : undefined

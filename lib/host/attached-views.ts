@@ -1,7 +1,7 @@
 /**
  * The Views of the application's threads, as the replica's thread sees them. Each has its own port, so its messages do
- * not pass through the main thread. When a worker thread ends for any reason, its port closes. The replica then detaches
- * the View and ends its sessions.
+ * not pass through the main thread. When a worker thread ends for any reason, its port closes. The replica then
+ * detaches the View and ends its sessions.
  */
 import type { MessagePort } from 'node:worker_threads'
 import type { ViewInput } from '../replica/view-message.js'

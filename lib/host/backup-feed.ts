@@ -6,7 +6,7 @@ import { sizeOfTxn } from '../tree/size.js'
 
 type Entries = (ViewInput & { readonly kind: 'snapshotEnd' })['entries']
 
-/** The greatest number of bytes of txns in one frame. A single txn may be larger. */
+/** A log frame ends with the txn that brings its size to at least this many bytes. */
 const LOG_FRAME_BYTES = 32 * 1024
 
 export class BackupFeed {

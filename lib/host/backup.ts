@@ -37,9 +37,14 @@ export interface Backup extends WrittenBackup {
 }
 
 /**
- * Writes a backup. If replicas run, it contains everything that was committed in this directory before the call.
+ * Writes a backup. If replicas run, it contains everything that was committed in this directory before the call. A
+ * failure leaves no partial file.
  *
- * @throws ZooKeeperError STORAGE, SLOT_TAKEN, DAMAGED, CONNECTION_LOSS; `signal.reason`. No file is left then.
+ * @throws ZooKeeperError STORAGE if `dir` has no readable database, or the backup cannot be written completely.
+ * @throws ZooKeeperError SLOT_TAKEN if a living process holds a database but accepts no queries.
+ * @throws ZooKeeperError DAMAGED if the stopped replica's database is damaged.
+ * @throws ZooKeeperError CONNECTION_LOSS if the running replica does not answer, or does not catch up in time.
+ * @throws `signal.reason` if the signal aborts.
  */
 export async function backupDirectory(
   dir: string,
@@ -64,7 +69,7 @@ export async function backupDirectory(
 /**
  * Chooses a running replica, and waits until it has everything that any replica of the directory has committed.
  *
- * @returns `undefined` if none runs.
+ * @returns `undefined` if no replica runs, or if `id` names one that does not run.
  */
 async function choose(
   clients: readonly QueryClient[],
@@ -101,7 +106,7 @@ export async function statusOf(client: QueryClient): Promise<StatusAnswer | unde
   }
 }
 
-/** Orders the replicas to read from. The leader comes last, because it has the most work. */
+/** The replica with the highest rank is read. The leader ranks below its learners, because it has the most work. */
 function rankOf(status: StatusAnswer | undefined): number {
   if (status?.state === undefined) return 0
   if (!status.established) return 1

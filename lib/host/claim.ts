@@ -13,7 +13,7 @@ import { StorageError } from '../storage/storage-error.js'
  * @param dir  The path without symbolic links.
  * @returns A function that releases the claim. Further calls of it do nothing, because another replica may have the
  *   claim by then.
- * @throws ZooKeeperError SLOT_TAKEN
+ * @throws ZooKeeperError SLOT_TAKEN if the directory is claimed already.
  */
 export function claimDirectory(dir: string): () => void {
   const { dev, ino } = statSync(dir, { bigint: true })
@@ -46,7 +46,7 @@ const KEY = Symbol.for('vivarium.slots')
  *
  * @param realPath  From `fs.realpath`, so that two names of one directory are one claim.
  * @returns A function that releases the claim. Call it once the replica has closed its files.
- * @throws StorageError SLOT_TAKEN
+ * @throws StorageError SLOT_TAKEN if the path is claimed already.
  */
 export function claimPath(realPath: string): () => void {
   const paths = claimedPaths()

@@ -1,4 +1,4 @@
-/** The machine's clocks. No other file of the replica's thread reads them. */
+/** The machine's clocks. The replica and the Views get the time from here. */
 import { performance } from 'node:perf_hooks'
 // The timers are imported, because jsdom replaces the global `setTimeout` with one that returns a number.
 import { clearTimeout, setTimeout } from 'node:timers'
@@ -9,7 +9,7 @@ export function mono(): number {
   return performance.now()
 }
 
-/** Reads both clocks together. Called once per input. */
+/** Reads the monotonic clock and the wall clock together. */
 export function instant(): Instant {
   return { mono: performance.now(), wall: Date.now() }
 }

@@ -15,7 +15,7 @@ const STICKY = 0o1000
  * Creates the directory with access only for this user. Creates missing parents with the process's default mode.
  *
  * @returns The path without symbolic links, so that a link and its target are the same directory.
- * @throws ZooKeeperError STORAGE
+ * @throws ZooKeeperError STORAGE if the directory cannot be created, or `dir` is not a directory.
  */
 export function makeDirectory(dir: string): string {
   try {
@@ -34,14 +34,14 @@ export function makeDirectory(dir: string): string {
  * the system refuses a new entry with ENOENT, as in /proc.
  */
 function makeWithParents(path: string, mode: number): void {
-  if (isMade(path, mode)) return
+  if (tryMakeDirectory(path, mode)) return
   makeWithParents(dirname(path), USUAL)
-  if (!isMade(path, mode))
+  if (!tryMakeDirectory(path, mode))
     throw new Error(`ENOENT: the file system refuses to create the directory ${path}`)
 }
 
 /** @returns false if a parent is missing; true if the directory was created or existed before. */
-function isMade(path: string, mode: number): boolean {
+function tryMakeDirectory(path: string, mode: number): boolean {
   try {
     mkdirSync(path, { mode })
     return true
@@ -56,8 +56,9 @@ function isMade(path: string, mode: number): boolean {
 /**
  * Checks whether every user of this machine may write to the directory.
  *
- * @returns A warning; `undefined` if other users may not write there.
- * @throws ZooKeeperError STORAGE if a new ensemble would start in a directory that all users share, such as /tmp.
+ * @param isShared  True if the ensemble consists of the processes that share `dir`; false with `peers`.
+ * @returns A warning if every user may write there; otherwise `undefined`.
+ * @throws ZooKeeperError STORAGE if a new shared ensemble would start in a directory of all users, such as /tmp.
  */
 export function exposureOf(dir: string, isShared: boolean): string | undefined {
   // Windows has no POSIX permission bits.

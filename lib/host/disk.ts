@@ -88,7 +88,7 @@ export class Disk {
    * Writes everything that was requested since the last call, in one transaction.
    *
    * @returns The tickets (ids of `persist` effects) whose writes are now on the disk.
-   * @throws StorageError
+   * @throws StorageError if the transaction fails.
    */
   flush(): readonly Ticket[] {
     const tickets = this.#tickets
@@ -132,7 +132,7 @@ export class Disk {
   /**
    * Discards all writes that are not on the disk, and reads the disk again.
    *
-   * @throws StorageError; the disk is closed then.
+   * @throws StorageError if the storage cannot be opened. The disk is closed then.
    */
   reload(): Recovered {
     this.close()

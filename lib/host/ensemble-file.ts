@@ -114,8 +114,8 @@ export function checkComplete(dir: string): void {
 }
 
 /**
- * Reads the file. Writes it if it is missing, or if it contains the path of another directory because this one was
- * copied or moved.
+ * Checks `size` against `ensemble.json`, and creates that file if it is missing. If no process holds a slot, also
+ * updates a file that an earlier release wrote, or that names another path because the directory was copied or moved.
  *
  * @param size  The option of this process: the present size, or an earlier one.
  * @returns The directory outside of `dir` where processes of an earlier release listen; `undefined` if there are
@@ -149,7 +149,7 @@ export function unshare(dir: string): void {
 /**
  * Returns the number of voting slots; `undefined` if the directory is not shared.
  *
- * @throws StorageError
+ * @throws StorageError if `ensemble.json` is damaged or has a newer format.
  */
 export function sizeOf(dir: string): number | undefined {
   return read(dir)?.size
@@ -225,7 +225,7 @@ export function isInhabited(dir: string): boolean {
 }
 
 /**
- * Creates the file. If several processes start at once, one of them writes it and the others read it.
+ * Creates `ensemble.json`. If several processes start at once, one of them writes it and the others read it.
  *
  * @throws StorageError FOREIGN_REPLICA if the data belongs to a listed member. Slot 1 would otherwise begin a second
  *   ensemble in its directory.

@@ -44,7 +44,7 @@ interface HostOptions {
   readonly replica: ReplicaOptions
   readonly place: Place
   readonly random: Random
-  /** Returns a new storage that is not open yet. Called at the start and for each load from the disk. */
+  /** Returns a new storage that is not open yet. Called each time the disk is loaded again. */
   readonly storage: () => Storage
   /** Releases the slot. Called after the storage was closed for the last time. */
   readonly releaseSlot: () => void
@@ -94,6 +94,7 @@ export class Host {
   /** The deadline for which the timer is set. */
   #timerAt = Infinity
   #paceTimer: NodeJS.Timeout | undefined
+  /** True if the deadline's timer has fired, and no turn has handled that yet. */
   #isDue = false
   /** True if there has been a leader since this host started. */
   #hasServed = false
@@ -181,18 +182,18 @@ export class Host {
   /** Releases the database synchronously. Used when the process is about to exit. */
   release(): void {
     this.#stop()
-    this.#letGo()
+    this.#closeDiskAndReleaseSlot()
   }
 
   /** Closes everything. Resolves when no socket, timer or file is open any more. */
   async close(): Promise<void> {
     if (!this.#isOver) this.#flush()
     this.#stop()
-    this.#letGo()
+    this.#closeDiskAndReleaseSlot()
     await this.#transport.close()
   }
 
-  #letGo(): void {
+  #closeDiskAndReleaseSlot(): void {
     this.#disk.close()
     this.#options.releaseSlot()
   }
@@ -335,7 +336,7 @@ export class Host {
   }
 
   /**
-   * Stores a changed identity, and closes the links that do not fit it. A new database id closes all links, because the
+   * Records a new identity, and closes the links that do not fit it. A new database id closes all links, because the
    * peers know only the old id. A replica that was empty and has now joined a cluster closes its links to members of
    * other clusters.
    */
@@ -451,7 +452,7 @@ export class Host {
    * Tells the replica and the Views that the disk has failed and will be loaded again. As after a crash, unacknowledged
    * writes may be on the disk or not. `Storage.open` makes the surviving writes durable, so they may be acknowledged.
    */
-  #onRefusal(reason: string, retry: Retry): void {
+  #onDiskError(reason: string, retry: Retry): void {
     log('loading from the disk again in %d ms: %s', retry.delayMs, reason)
     // Drops a pending `start` input, because its data comes from the storage that was just closed.
     this.#inbox = this.#inbox.filter(({ kind }) => kind !== 'start')
@@ -467,7 +468,7 @@ export class Host {
       if (this.#isOver) return
       const reason = reasonOf(error)
       const retry = this.#disk.retry(error)
-      if (retry !== undefined) return this.#onRefusal(reason, retry)
+      if (retry !== undefined) return this.#onDiskError(reason, retry)
       log('the replica has failed: %o', error)
       this.#fail(error instanceof StorageError ? error.code : 'REPLICA_FAILED', reason)
     }
@@ -478,7 +479,7 @@ export class Host {
     this.#stop()
     // Reports the failure before unlocking, so that `session.alive` is false before another process takes the slot.
     this.#options.failed(code, reason)
-    this.#letGo()
+    this.#closeDiskAndReleaseSlot()
     for (const view of this.#views.ids) {
       this.#options.toView(view, [{ kind: 'failed', reason, code }])
     }

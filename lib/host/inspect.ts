@@ -41,7 +41,7 @@ export type LoadedTree = ReturnType<typeof loadTree>
 export interface DatabaseInspection {
   readonly id: number
   readonly path: string
-  /** Set if a living process has the database open. It was not read then, and all other fields are absent. */
+  /** A message, set if a living process has the database open. Only `id` and `path` are set besides it. */
   readonly held?: string
   readonly bytes?: number
   readonly walBytes?: number
@@ -80,6 +80,7 @@ export interface RecoveredState {
  * Inspects the databases of a directory. The result is ordered by id.
  *
  * @throws ZooKeeperError STORAGE if there is no database, or no such directory.
+ * @throws ZooKeeperError DAMAGED if a restore into the directory has not finished.
  */
 export async function inspectDirectory(
   dir: string,
@@ -99,8 +100,9 @@ export async function inspectDirectory(
 /**
  * Reads the state of the given replica, or of the one with the newest log.
  *
- * @throws ZooKeeperError SLOT_TAKEN if a living process has one of the databases open, DAMAGED if the database is
- *   damaged, STORAGE if there is none.
+ * @throws ZooKeeperError SLOT_TAKEN if a living process has one of the databases open.
+ * @throws ZooKeeperError DAMAGED if the chosen database is damaged, or a restore has not finished.
+ * @throws ZooKeeperError STORAGE if there is no database.
  */
 export function recoverState(dir: string, id: number | undefined): Promise<RecoveredState> {
   return readNewest(dir, id, ({ id: found, path }, contents) => {
@@ -167,7 +169,7 @@ function none(dir: string, id: number | undefined): ZooKeeperError {
 /**
  * Returns the path without symbolic links.
  *
- * @throws ZooKeeperError STORAGE
+ * @throws ZooKeeperError STORAGE if `dir` is missing or inaccessible.
  */
 export function realDirectory(dir: string): string {
   try {

@@ -20,7 +20,10 @@ export class KnownVoters {
     this.#known = this.#merged([])
   }
 
-  /** Adds the addresses of a decided list. Returns all addresses to dial, the preferred ones first. */
+  /**
+   * Replaces the known addresses by those of a decided list and of the options. Returns all addresses to dial, the
+   * decided ones first.
+   */
   decided(voters: readonly ListedVoter[]): Addresses {
     this.#known = this.#merged(voters.map(({ id, address }) => [id, address]))
     return this.#known

@@ -47,8 +47,8 @@ export async function openLentSlot<T>(
 }
 
 /**
- * Waits until one of the slots is free. The lock `wanted` is held only during the wait. If it were held longer, another
- * slot would be handed back that no process takes.
+ * Waits until a voting slot is free, no slot is lent, or the time `end` has come. The lock `wanted` is held only during
+ * the wait. If it were held longer, another slot would be handed back that no process takes.
  */
 async function waitForFreeSlot(slots: Slots, end: number): Promise<void> {
   const isFree = (id: number): boolean => !isLocked(slots.slot(id).lockPath)

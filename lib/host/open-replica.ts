@@ -20,7 +20,14 @@ export interface OpenedReplica extends OpenedSlot {
   readonly slots: Slots
 }
 
-/** @throws StorageError or TransportError with a code, or `NoSlotError`. No file or socket stays open then. */
+/**
+ * After a failure, no file or socket stays open.
+ *
+ * @throws ZooKeeperError DAMAGED if a restore into the directory has not finished.
+ * @throws StorageError if the files of the directory or the slot cannot be used.
+ * @throws TransportError if an address is invalid, or the replica cannot listen.
+ * @throws NoSlotError if living processes hold all slots.
+ */
 export async function openReplica(
   options: ThreadOptions,
   events: HostEvents,
@@ -72,8 +79,8 @@ async function openAnySlot(
 
 /**
  * @returns `undefined` if a living process has the slot.
- * @throws StorageError or TransportError; SLOT_TAKEN or ADDRESS_IN_USE if a process without the slot's lock uses its
- *   address.
+ * @throws SLOT_TAKEN or ADDRESS_IN_USE if a process without the slot's lock keeps using the configured address.
+ * @throws The error of `openSlot` if it fails for another reason.
  */
 async function openIfFree(
   options: ThreadOptions,

@@ -34,10 +34,12 @@ export interface OpenedSlot {
 }
 
 /**
- * Opens a slot. A slot is free if no process holds its lock and no process answers on its socket.
+ * Opens a slot. A slot is free if no process holds its lock and no process answers on its socket. After a failure, no
+ * file or socket stays open.
  *
- * @throws StorageError or TransportError with a code; SLOT_TAKEN if a living process has the slot. No file or socket
- *   stays open then.
+ * @throws StorageError SLOT_TAKEN if a living process has the slot.
+ * @throws StorageError with another code if the slot's files cannot be used.
+ * @throws TransportError if an address is invalid, or the replica cannot listen.
  */
 export async function openSlot(
   options: ThreadOptions,

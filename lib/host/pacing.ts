@@ -17,7 +17,7 @@ import type { PeerBatch, Run } from './peer-batch.js'
 
 /** The delay in ms of a message that is not urgent. A longer gap between two proposals ends a burst of writes. */
 export const PACE_MS = 5
-/** The number of proposals at the start of a burst that are never delayed. So occasional writes reach everybody at once. */
+/** This many proposals at the start of a burst are never delayed. So occasional writes reach all learners at once. */
 export const BURST_PROPOSALS = 16
 /** For this time after a learner has forwarded a request, the leader does not delay messages to that learner. */
 const REQUESTER_MS = 250

@@ -15,7 +15,7 @@ import { parseAddress } from '../transport/address.js'
  */
 const ANSWER_MS_MAX = 500
 
-/** True if a process listens at the address; false if not, or if unclear. Rejects only for a malformed address. */
+/** True if a process listens at the address; false if not, or if unclear. Rejects only for an invalid address. */
 export async function isAnswered(listen: string): Promise<boolean> {
   const address = parseAddress(listen)
   if (address.kind === 'unix' && !existsSync(address.path)) return false

@@ -69,7 +69,7 @@ export class QueryClient {
     socket.once('close', () => this.#fail('the replica has closed the connection'))
   }
 
-  /** @throws ZooKeeperError CONNECTION_LOSS */
+  /** @throws ZooKeeperError CONNECTION_LOSS if the connection ends, or the replica stays silent or refuses. */
   async ask(query: Query): Promise<Answer> {
     if (this.#failure !== undefined) throw this.#failure
     const answer = await new Promise<Answer>((resolve, reject) => {
@@ -83,7 +83,7 @@ export class QueryClient {
   /**
    * Returns the frames of a backup in pieces as they arrive, over a connection of its own.
    *
-   * @throws ZooKeeperError CONNECTION_LOSS
+   * @throws ZooKeeperError CONNECTION_LOSS if the replica does not listen, stays silent, or refuses the backup.
    */
   async *backup(): AsyncGenerator<Uint8Array> {
     const socket = await opened(this.#path)

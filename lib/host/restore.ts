@@ -57,7 +57,9 @@ type Loaded = CheckedBackup & { readonly restoration: Restoration }
 /**
  * Reads a whole backup and verifies the digest of its state.
  *
- * @throws ZooKeeperError DAMAGED, NEWER_FORMAT, OLDER_FORMAT, STORAGE
+ * @throws ZooKeeperError DAMAGED if the file is not an intact backup.
+ * @throws ZooKeeperError NEWER_FORMAT or OLDER_FORMAT if the backup has another format version.
+ * @throws ZooKeeperError STORAGE if the file cannot be read.
  */
 export async function checkBackup(file: string, options: RestoreOptions): Promise<CheckedBackup> {
   const { restoration: _, ...checked } = await load(file, options)
@@ -66,9 +68,12 @@ export async function checkBackup(file: string, options: RestoreOptions): Promis
 
 /**
  * Creates a database for each voter in a directory without an ensemble. The new ensemble has its own id, so members of
- * the old one refuse it.
+ * the old one refuse it. A failure leaves no new database.
  *
- * @throws ZooKeeperError NOT_EMPTY, SLOT_TAKEN, and the errors of `checkBackup`. No database is left then.
+ * @throws ZooKeeperError NOT_EMPTY if `dir` contains a database already.
+ * @throws ZooKeeperError SLOT_TAKEN if a running process uses `dir`.
+ * @throws ZooKeeperError STORAGE if a database cannot be written.
+ * @throws The error of `checkBackup` if the backup cannot be used.
  */
 export async function restoreBackup(
   file: string,
@@ -167,7 +172,7 @@ interface NewDatabase {
 
 /**
  * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts on partly written
- * data. The files of an interrupted restore are replaced.
+ * data. The files of an interrupted restore are replaced. Returns the id of the new cluster.
  */
 async function writeDatabases(
   dir: string,
@@ -248,13 +253,13 @@ async function fill(
     const meta = { clusterId, databaseId, voter: true, ...epochs, registry }
     storage.write([{ kind: 'meta', meta }])
     storage.close()
-    checkWhole(path)
+    checkWalMerged(path)
   }
   return clusterId
 }
 
 /** Throws if the write-ahead log still exists. Closing merges that log into the database, unless the disk is full. */
-function checkWhole(path: string): void {
+function checkWalMerged(path: string): void {
   if (!existsSync(walPathOf(path))) return
   throw new ZooKeeperError(
     'STORAGE',

@@ -175,9 +175,9 @@ export class SharedSlots implements Slots {
   }
 
   /**
-   * Records the size in the file, unless another process has recorded a newer one. Returns the newest size. If the file
-   * cannot be written, the replica continues: its log contains the list. The size is recorded again when the leader is
-   * lost, and after the next start.
+   * Records the size in `ensemble.json`, unless another process has recorded a newer one. Returns the newest size. If
+   * the file cannot be written, the replica continues: its log contains the voters. The size is recorded again when the
+   * leader is lost, and after the next start.
    */
   #record(size: number): number {
     try {

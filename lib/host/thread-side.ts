@@ -18,7 +18,7 @@ const MAIN_VIEW = 0
 
 export interface ThreadSideOptions {
   readonly options: ThreadOptions
-  /** Memory that is shared with the main thread. */
+  /** Memory that is shared with the main thread. It contains `FLAG_GONE` and `FLAG_RELEASED`. */
   readonly flags: Int32Array
   /** Memory that is shared with the main thread. It counts the batches that the main thread's View has received. */
   readonly taken: Int32Array
@@ -39,7 +39,7 @@ export class ThreadSide {
   #host: Host | undefined
   #adoption: Adoption | undefined
   #queryServer: QueryServer | undefined
-  /** The last list of voters that was sent to the process that hosts this replica. */
+  /** For an adopted slot: the voter ids that were last sent to the adopter's thread, joined by commas. */
   #voterIds = ''
   #isEnding = false
 

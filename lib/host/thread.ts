@@ -79,7 +79,8 @@ export class ReplicaThread extends ViewChannel {
   /**
    * Resolves when the replica has its slot and listens.
    *
-   * @throws ZooKeeperError NO_SLOT, SLOT_TAKEN, FOREIGN_REPLICA, NEWER_FORMAT, OLDER_FORMAT, DAMAGED, STORAGE, INSTALLATION …
+   * @throws ZooKeeperError INSTALLATION if the platform is not supported, or a file or module is missing.
+   * @throws ZooKeeperError with the code from `openingFailureOf` if the replica cannot open a slot or listen.
    */
   static async start(options: ThreadOptions, events: ThreadEvents): Promise<ReplicaThread> {
     checkPlatform(options.ensemble)
@@ -137,12 +138,12 @@ export class ReplicaThread extends ViewChannel {
   #fail(code: ErrorCode, reason: string, cause?: unknown): void {
     Atomics.store(this.gone, FLAG_GONE, 1)
     const error = new ZooKeeperError(code, reason, { cause })
-    const isAsked = this.#isClosing
+    const wasClosing = this.#isClosing
     this.#isClosing = true
     // Even a replica that never became ready must be closed: it may be listening, and would not end by itself.
-    if (!isAsked) this.#post({ kind: 'close', timeoutMs: 0 })
+    if (!wasClosing) this.#post({ kind: 'close', timeoutMs: 0 })
     if (this.#settle !== undefined) return this.#settled(error)
-    if (!isAsked) this.#events.failed(error)
+    if (!wasClosing) this.#events.failed(error)
   }
 
   /** Asks the thread to release its database, because the process is about to exit. */
@@ -193,7 +194,7 @@ export function releaseThreads(): void {
 /**
  * Refuses unsupported systems with a clear message. Otherwise an unclear error would follow later.
  *
- * @throws ZooKeeperError INSTALLATION
+ * @throws ZooKeeperError INSTALLATION if Node.js has no `zlib.crc32`, or a shared directory is used on Windows.
  */
 export function checkPlatform(
   ensemble: Pick<Ensemble, 'kind'>,

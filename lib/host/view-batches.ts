@@ -1,4 +1,4 @@
-/** Collects the inputs for each View until they are sent. Also knows which Views want reports about disk transactions. */
+/** Collects the inputs for each View until they are sent. Also knows which Views trace disk transactions. */
 import type { FsyncTrace, ViewInput } from '../replica/view-message.js'
 
 export class ViewBatches {

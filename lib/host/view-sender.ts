@@ -43,8 +43,8 @@ export class ViewSender {
   }
 
   #needed(inputs: readonly ViewInput[]): readonly ViewInput[] {
-    const isTold = this.#isAhead(this.#statusSent, 1)
-    return inputs.filter(({ kind }) => kind !== 'trace' && !(kind === 'status' && isTold))
+    const isStatusUnread = this.#isAhead(this.#statusSent, 1)
+    return inputs.filter(({ kind }) => kind !== 'trace' && !(kind === 'status' && isStatusUnread))
   }
 
   /** True if batch number `batch` is at least `by` ahead of the last batch that the View's thread has received. */

@@ -51,7 +51,7 @@ export class BackupWriter {
   readonly #path: string
   readonly #temporary: string
   readonly #file: number
-  /** The descriptor is closed only once, because another file may get its number afterwards. */
+  /** True until `#file` is closed. It must not be closed twice, because another file may get its number. */
   #isOpen = true
   #size = 0
   /** Received bytes of a frame that is not complete yet. */
@@ -77,7 +77,11 @@ export class BackupWriter {
     return this.#size
   }
 
-  /** Takes the next bytes. A frame may be spread over several calls. @throws StorageError */
+  /**
+   * Takes the next bytes of the backup, and writes each frame that they complete.
+   *
+   * @throws StorageError if a frame is invalid, or cannot be written.
+   */
   async take(bytes: Uint8Array): Promise<void> {
     this.#rest.push(bytes)
     this.#restBytes += bytes.length
@@ -92,7 +96,11 @@ export class BackupWriter {
     }
   }
 
-  /** Syncs the temporary file and renames it to the final path. @throws StorageError */
+  /**
+   * Syncs the temporary file and renames it to the final path.
+   *
+   * @throws StorageError if the `end` frame has not arrived, or the disk fails.
+   */
   async finish(): Promise<WrittenBackup> {
     const end = this.#end
     if (end === undefined) {
@@ -185,7 +193,7 @@ export class BackupWriter {
   }
 }
 
-/** Writes a whole backup synchronously. @throws StorageError */
+/** @throws StorageError if the backup cannot be written, or would replace a file that is not a backup. */
 export function writeBackupSync(path: string, parts: Iterable<BackupPart>): WrittenBackup {
   const temporary = temporaryNameOf(path)
   const encoder = new BackupEncoder()
@@ -216,7 +224,7 @@ export function writeBackupSync(path: string, parts: Iterable<BackupPart>): Writ
 }
 
 /**
- * Checks that the path is free or has an older backup. Another file, such as a database or a device, must not be
+ * Throws unless the path is free, an empty file or a backup. Another file, such as a database or a device, must not be
  * replaced.
  */
 function checkReplaceable(path: string): void {
@@ -261,7 +269,9 @@ interface Frame {
 /**
  * The parts of a backup file. All checksums are compared before the first part is yielded.
  *
- * @throws StorageError DAMAGED for a file that is no backup, was cut or changed; NEWER_FORMAT, OLDER_FORMAT; STORAGE.
+ * @throws StorageError DAMAGED if the file is not a backup, or was cut or changed.
+ * @throws StorageError NEWER_FORMAT or OLDER_FORMAT if the backup has another format version.
+ * @throws StorageError STORAGE if the file cannot be read.
  */
 export function* readBackup(path: string): Generator<ReadPart> {
   for (const _ of framesIn(path));

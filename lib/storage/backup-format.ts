@@ -29,7 +29,6 @@ export function formatIn(line: Uint8Array): number | undefined {
   return digits === null ? undefined : Number(digits[1])
 }
 
-/** The origin of a backup. */
 export interface BackupOrigin {
   readonly clusterId: string
   /** Ids of all voters, ascending. */
@@ -89,7 +88,7 @@ export function readHeader(bytes: Uint8Array): FrameHeader | undefined {
   return { kind, length: view.getUint32(1, true), checksum: view.getUint32(5, true) }
 }
 
-/** @param place  Index of the frame in the file, from 0. */
+/** True if the frame's checksum is right. `place` is the index of the frame in the file, from 0. */
 export function isSound(
   { kind, checksum }: FrameHeader,
   place: number,
@@ -119,7 +118,7 @@ function bytesOf(part: BackupPart): Uint8Array {
   }
 }
 
-/** @throws WireError */
+/** @throws WireError if the bytes are not a valid part of that kind. */
 export function decodePart(kind: BackupPart['kind'], bytes: Uint8Array): BackupPart {
   switch (kind) {
     case 'about': {

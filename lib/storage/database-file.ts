@@ -31,11 +31,11 @@ export const FORMAT_VERSION = 2
 
 const MAGIC = 'SQLite format 3\0'
 const HEADER_BYTES = 100
-/** `PRAGMA synchronous` as a number. */
+/** The number that `PRAGMA synchronous` returns for FULL. */
 const SYNCHRONOUS_FULL = 2
 /**
- * The page size of a new database. Each commit writes at least two pages. With 8 KiB, single writes are about 8 % slower,
- * and pipelined writes of 1 KiB are that much faster.
+ * The page size of a new database. Each commit writes at least two pages. With 8 KiB, single writes are about 8 %
+ * slower, and pipelined writes of 1 KiB are that much faster.
  */
 export const PAGE_BYTES = 4096
 /** The size to which a longer WAL is truncated. */
@@ -177,8 +177,8 @@ function writeEmptyDatabase(path: string, meta: MetaRow): void {
 export type HeaderFinding = 'sound' | 'damaged'
 
 /**
- * @throws StorageError DAMAGED if the file is not a database of Vivarium, NEWER_FORMAT or OLDER_FORMAT if it has
- *   another version. The file is not changed.
+ * @throws StorageError DAMAGED if the file is not a database of Vivarium.
+ * @throws StorageError NEWER_FORMAT or OLDER_FORMAT if the file has another format version.
  */
 export function inspectHeader(path: string): HeaderFinding {
   const header = Buffer.alloc(HEADER_BYTES)
@@ -250,8 +250,8 @@ export function openDatabase(path: string): Database.Database {
 }
 
 /**
- * Checks that SQLite really uses the settings. Call it after a write transaction. Until then, SQLite reports a
- * requested value even if it cannot apply that value.
+ * Throws unless SQLite syncs each commit, uses a WAL and locks exclusively. Call it after a write transaction. Until
+ * then, SQLite reports a requested value even if it cannot apply that value.
  */
 export function checkSettings(path: string, database: Database.Database): void {
   expectSetting(path, database, 'synchronous', SYNCHRONOUS_FULL)

@@ -11,7 +11,7 @@ export class ReadError extends Error {
   readonly code = 'EIO'
 }
 
-/** Blocks this thread. Only a replica's thread may do that. */
+/** Blocks this thread, including its event loop. */
 export function sleep(ms: number): void {
   Atomics.wait(NEVER, 0, 0, ms)
 }
@@ -20,7 +20,7 @@ export function sleep(ms: number): void {
  * Reads data that was checked and valid a moment ago. So if reading fails now, the disk must be the reason, and another
  * attempt follows after each pause.
  *
- * @throws ReadError
+ * @throws ReadError if the last attempt fails too.
  */
 export function retryRead<T>(read: () => T): T {
   for (let attempt = 0; ; attempt += 1) {

@@ -56,7 +56,7 @@ export function createFile(path: string): void {
   }
 }
 
-/** The group that may write to a file; `undefined` if only its owner may. */
+/** Returns the id of the file's group if that group may write to the file; otherwise `undefined`. */
 export function groupOf(path: string): number | undefined {
   const { mode, gid } = statSync(path)
   return (mode & GROUP_WRITES) === 0 ? undefined : gid
@@ -125,8 +125,8 @@ function demand(what: string, path: string): string {
 }
 
 /**
- * Gives the file to the directory's group. Returns false if that group may not write to the directory, or if the
- * directory is sticky: users of a sticky directory do not share their files.
+ * Gives the file to the directory's group. Returns false if that group may not write to the directory, if the directory
+ * is sticky (its users do not share their files), or if `fchown` fails.
  */
 function giveToGroupOf(dir: string, file: number): boolean {
   const { mode, gid } = statSync(dir)

@@ -6,8 +6,8 @@
  * acknowledged writes are lost.
  *
  * So writes are counted in generations. A completed checkpoint ends a generation, and the next write begins another.
- * The database stores the generation of its newest write (position-row.ts). A file beside it, `N.db.witness`, stores the
- * newest generation with an acknowledged write. A database with that generation is complete.
+ * The database stores the generation of its newest write (position-row.ts). A file beside it, `N.db.witness`, stores
+ * the newest generation with an acknowledged write. A database with that generation is complete.
  */
 import { closeSync, fdatasyncSync, openSync, readFileSync, writeSync } from 'node:fs'
 import type Database from 'better-sqlite3'
@@ -35,7 +35,7 @@ export function ackedGenerationPathOf(path: string): string {
   return `${path}.witness`
 }
 
-/** Reads the number in the `.witness` file of the database at `path`; `undefined` if it is missing or unreadable. */
+/** Reads the number in the `.witness` file of the database at `path`; `undefined` if it is missing or damaged. */
 function readAckedGeneration(path: string): number | undefined {
   let text: string
   try {

@@ -108,7 +108,7 @@ export class Housekeeping {
     this.#pendingBytes += bytes
   }
 
-  /** Called after each commit. Limits the WAL even if `step` is never called. */
+  /** Called after each commit. Limits the size of the WAL even if `step` is never called. */
   afterWrite(): void {
     this.#walBytes += PAGES_PER_COMMIT * this.#pageBytes + this.#pendingBytes
     this.#pendingBytes = 0

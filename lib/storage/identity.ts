@@ -9,7 +9,7 @@ export function mintDatabaseId(random: () => number): string {
 
 /**
  * @param isChanged  True if the voters may have changed since the database was created. Then their ids may differ.
- * @throws StorageError FOREIGN_REPLICA
+ * @throws StorageError FOREIGN_REPLICA if the replica ids differ, or the voter ids differ and `isChanged` is false.
  */
 export function checkIdentity(
   path: string,

@@ -13,7 +13,7 @@ import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
  * Runs `look` while no replica uses the database. A missing lock file (in a copy or backup) counts as unlocked, and
  * is not created. If a replica has started during `look`, the result is discarded.
  *
- * @throws StorageError SLOT_TAKEN if a living process holds the lock.
+ * @throws StorageError SLOT_TAKEN if a living process holds the lock, or the lock file was created during `look`.
  */
 export function whileUnowned<T>(lockPath: string, look: () => T): T {
   if (!existsSync(lockPath)) {

@@ -50,9 +50,10 @@ export interface Opened {
 
 /**
  * Creates the database if there is none. A damaged database is kept aside, and an empty one replaces it. The
- * replica then loses its right to vote.
+ * replica then loses its right to vote. After a failure, no file stays open.
  *
- * @throws StorageError, or an error of SQLite or the file system. Nothing is open then.
+ * @throws StorageError if the file is foreign, has another format version, or is the only voter's damaged database.
+ * @throws The error of SQLite or the file system, or a ReadError, if the disk fails.
  */
 export function openIncarnation(options: OpeningOptions): Opened {
   const { path } = options
@@ -113,7 +114,7 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
     // If SQLite reads a wrong byte in the WAL, it treats that place as the end, without an error.
     if (walFramesOf(database) !== wal.frames)
       throw new ReadError('two attempts to read its WAL found different contents')
-    markWhole(database, hadWal)
+    markCleanIfComplete(database, hadWal)
     const contents = readContents(database)
     const isChanged =
       identity.haveVotersChanged === true ||
@@ -136,8 +137,10 @@ function open(options: OpeningOptions, hadWal: boolean): Opened {
 /**
  * Marks a database that was not closed cleanly as clean, if nothing is missing. The mark is written through the
  * WAL. So it reaches the database together with the rest of the WAL, even if this thread ends meanwhile.
+ *
+ * @throws Damage if acknowledged writes may be missing.
  */
-function markWhole(database: Database.Database, hadWal: boolean): void {
+function markCleanIfComplete(database: Database.Database, hadWal: boolean): void {
   const meta = readMeta(database)
   const position = readPosition(database)
   // `readContents` will report what is wrong with these rows.
@@ -184,7 +187,8 @@ function create(
 /**
  * Replaces a damaged database by an empty one.
  *
- * @throws StorageError if an empty database would not solve the problem.
+ * @throws `finding` if it is a StorageError, which an empty database would not solve.
+ * @throws StorageError if the database belongs to another replica, or to the only voter.
  */
 function replace(options: OpeningOptions, finding: Damage | StorageError): Opened {
   if (finding instanceof StorageError) throw finding

@@ -49,7 +49,7 @@ export function batchId(snapshot: number, batch: number): number {
   return snapshot * 2 ** 32 + batch
 }
 
-/** @throws Damage */
+/** @throws Damage if a row in use is missing or invalid, or SQLite reports corruption. */
 export function readContents(database: Database.Database): Contents {
   try {
     const meta = readMeta(database)

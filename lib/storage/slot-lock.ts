@@ -28,7 +28,7 @@ export class SlotLock {
    * SQLite locks in stages and each process can block the other's next stage. If the lock is held, all retries
    * fail.
    *
-   * @throws StorageError SLOT_TAKEN if another process holds it.
+   * @throws StorageError SLOT_TAKEN if another process holds the lock.
    */
   acquire(): void {
     for (let attempt = 1; attempt < ATTEMPTS; attempt += 1) {

@@ -13,7 +13,7 @@ export interface StorageIdentity {
   readonly replicaId: number
   /** Ids of all voters, ascending. */
   readonly voterIds: readonly number[]
-  /** If true, the database is accepted even if it stores other voter ids than `voterIds`. */
+  /** True if the ensemble's voters have changed, so that the database may store other ids than `voterIds`. */
   readonly haveVotersChanged?: boolean | undefined
 }
 
@@ -21,19 +21,19 @@ export interface Storage {
   /**
    * Locks the replica's files, checks all data, and durably increases the incarnation. Can be called once.
    *
-   * @throws StorageError; then nothing was changed and no lock is held.
+   * @throws StorageError if the files are locked or unusable, or the disk fails. The storage is closed then.
    */
   open(): Recovered
   /**
    * Executes the writes in order, as one transaction that is on the disk when this returns.
    *
-   * @throws StorageError. After the first failure every write throws the same error, because after a failed
+   * @throws StorageError if the transaction fails. Every later write throws the same error, because after a failed
    *   fsync the next one may succeed without having written anything.
    */
   write(writes: readonly Write[]): void
   /** Size of the database, including log and snapshots; 0 while it is not open. */
   readonly bytes: number
-  /** The first write error, if any. Every later write throws it again. */
+  /** The first error of `open`, `write` or `maintain`, if any. Every later write throws it again. */
   readonly failed: StorageError | undefined
   /**
    * Does housekeeping in small steps until `budgetMs` have passed: moves the write-ahead log into the database,

@@ -13,7 +13,10 @@ export type Address =
  */
 export const SOCKET_PATH_BYTES_MAX = 100
 
-/** @throws TransportError `BAD_ADDRESS` or `PATH_TOO_LONG` */
+/**
+ * @throws TransportError `BAD_ADDRESS` if the text is not a valid `unix:/path` or `tcp://host:port`.
+ * @throws TransportError `PATH_TOO_LONG` if the absolute socket path exceeds `SOCKET_PATH_BYTES_MAX`.
+ */
 export function parseAddress(text: string): Address {
   if (text.startsWith('unix:')) return parseUnix(text)
   if (text.startsWith('tcp://')) return parseTcp(text)
@@ -33,7 +36,7 @@ export function isLoopback(host: string): boolean {
   return isIP(host) === 4 && host.startsWith('127.')
 }
 
-/** @throws TransportError `PATH_TOO_LONG`. The caller can then use a shorter path, for example with a hash. */
+/** @throws TransportError `PATH_TOO_LONG` if the path exceeds `SOCKET_PATH_BYTES_MAX`. */
 export function checkSocketPath(path: string): void {
   const bytes = Buffer.byteLength(path)
   if (bytes <= SOCKET_PATH_BYTES_MAX) return

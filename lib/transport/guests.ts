@@ -53,7 +53,7 @@ export class Guests {
    * Admits a new guest (a member that is not in the list of peers), and returns the `Pairing` that dials it back.
    *
    * @param check  Throws if the member's TLS certificate matches none of the addresses.
-   * @throws HandshakeError if the guest is not allowed.
+   * @throws HandshakeError if the guest is not allowed, or there are `GUESTS_MAX` guests already.
    */
   admit(member: Member, check: (addresses: readonly Address[]) => void): Pairing {
     const address = this.#addressOf(member)

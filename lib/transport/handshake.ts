@@ -167,7 +167,7 @@ export function prove(secret: Uint8Array, hello: Uint8Array, other: Uint8Array):
 /**
  * Parses an address that another member has sent.
  *
- * @throws HandshakeError
+ * @throws HandshakeError if the text is not a valid address.
  */
 export function readAddress(text: string): Address {
   try {
@@ -203,7 +203,7 @@ function decodeHello(bytes: Buffer, own: Versions): Hello {
   }
 }
 
-/** Checks and copies the known fields. Other fields are ignored. */
+/** Parses the identity in a HELLO. Throws if a known field has an invalid value, and ignores other fields. */
 function decodeMember(text: string, oldest: number): Member {
   const raw = parseObject(text)
   const protocol = raw['protocol'] === undefined ? oldest : integerOf(raw, 'protocol', oldest)

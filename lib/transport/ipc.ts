@@ -73,7 +73,7 @@ export interface Listener {
  * Listens on `address` and passes on every accepted socket, without a listener for data.
  *
  * @param group  A group whose members may connect to a Unix socket, in addition to its owner.
- * @throws TransportError
+ * @throws TransportError if the address is taken, or the system refuses to listen on it.
  */
 export async function listen(
   address: Address,

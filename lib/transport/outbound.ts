@@ -83,7 +83,10 @@ export class Outbound {
     return this.#queue !== undefined && !this.#isClosed
   }
 
-  /** True if the peer has ended the TLS handshake without a reason. Such a peer may not use TLS at all. */
+  /**
+   * True if the TLS handshake has begun, and has neither succeeded nor been refused. If the socket ends in this state,
+   * the peer possibly does not use TLS.
+   */
   get isPlainPeer(): boolean {
     return this.#isEncrypting
   }
@@ -102,7 +105,7 @@ export class Outbound {
     this.#opened.cut()
   }
 
-  /** Acknowledges received bytes to the peer. */
+  /** Counts bytes that were received from the peer, and acknowledges them once there are enough. */
   report(bytes: number): void {
     if (!this.#isClosed) this.#opened.report(bytes)
   }

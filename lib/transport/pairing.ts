@@ -87,7 +87,7 @@ export class Pairing {
   #dialedAtMs = -Infinity
   /** The time at which the last stable link (see `STABLE_MS`) ended. */
   #goneSinceMs: number = performance.now()
-  /** True if TLS is optional and the peer refused it at the last attempt. The next attempt is then without TLS. */
+  /** True if TLS is optional and the last attempt broke off in the TLS handshake. The next one is without TLS. */
   #isPlainNext = false
   #isClosed = false
 

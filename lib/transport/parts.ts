@@ -127,7 +127,7 @@ export interface PartEvents {
   receipt(bytes: number): boolean
 }
 
-/** Reassembles frames from the parts of one stream. Checks everything, because peer and network may be faulty. */
+/** Reassembles frames from the parts of one stream. Checks the length, lane and checksum of each part. */
 export class PartReader {
   readonly #frameBytesMax: number
   readonly #events: PartEvents

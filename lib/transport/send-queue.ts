@@ -82,7 +82,7 @@ export class SendQueue {
   /**
    * Queues a frame. Its bytes must not change any more.
    *
-   * @returns false if the frame would exceed the limit. Then it is not queued.
+   * @returns false if the frame would take the queue over `queueBytesMax`. Then it is not queued.
    */
   push(frame: Uint8Array, lane: Lane): boolean {
     assert(!this.#isStopped, 'a frame must not be queued after stop()')
@@ -100,7 +100,7 @@ export class SendQueue {
     return true
   }
 
-  /** Counts received bytes, and acknowledges them once there are enough. */
+  /** Counts received bytes, and acknowledges them once they add up to `RECEIPT_BYTES_MIN`. */
   report(bytes: number): void {
     this.#unreportedBytes += bytes
     if (this.#unreportedBytes >= RECEIPT_BYTES_MIN) this.#flush()

@@ -29,7 +29,8 @@ import { TransportError } from './transport-error.js'
 /**
  * Creates a private directory beside `path`, and returns a temporary socket path inside that directory.
  *
- * @throws TransportError `PATH_TOO_LONG` or `LISTEN_FAILED`
+ * @throws TransportError `PATH_TOO_LONG` if the temporary path would be too long for a socket.
+ * @throws TransportError `LISTEN_FAILED` if the directory cannot be created.
  */
 export function temporaryName(path: string): string {
   const prefix = `${dirname(path)}/.`
@@ -52,8 +53,9 @@ export function removeTemporary(name: string): void {
  * Makes `path` free for a new socket. Deletes the file of a socket without a listener. Resolves when there is no file
  * at `path`.
  *
- * @throws TransportError `SLOT_TAKEN` if a process answers; `NOT_A_SOCKET` for any other file, also a symbolic link;
- *   `LISTEN_FAILED` if it is unclear whether a process listens.
+ * @throws TransportError `SLOT_TAKEN` if a process answers.
+ * @throws TransportError `NOT_A_SOCKET` if `path` is another kind of file, even a symbolic link to a socket.
+ * @throws TransportError `LISTEN_FAILED` if it is unclear whether a process listens, or the file cannot be deleted.
  */
 export async function makeWay(path: string): Promise<void> {
   const found = statOf(path)
@@ -79,7 +81,8 @@ export class SocketFile {
    * Gives the socket at `temporary` its real name. Only the socket's owner and the members of `group`, if given, can
    * connect.
    *
-   * @throws TransportError `SLOT_TAKEN` if another listener was faster; `LISTEN_FAILED` for other errors.
+   * @throws TransportError `SLOT_TAKEN` if another listener has taken `path` first.
+   * @throws TransportError `LISTEN_FAILED` for any other error of the file system.
    */
   constructor(temporary: string, path: string, group: number | undefined) {
     try {

@@ -83,7 +83,11 @@ export class SocketTransport implements Transport {
   #linkNumber = 0
   #refusals = 0
 
-  /** @throws TransportError `BAD_ADDRESS`, `PATH_TOO_LONG`, `INSECURE_LISTENER` */
+  /**
+   * @throws TransportError `BAD_ADDRESS` or `PATH_TOO_LONG` if `listen` or the address of a peer is invalid.
+   * @throws TransportError `INSECURE_LISTENER` if other machines could connect without a secret or TLS, and `insecure`
+   *   is not set.
+   */
   constructor(options: SocketTransportOptions) {
     this.#options = options
     this.#ownId = options.identity().replicaId
@@ -293,8 +297,8 @@ export class SocketTransport implements Transport {
   }
 
   /**
-   * Checks that the sender knows the secret. This comes before all other checks, so that other processes cannot make
-   * this replica dial an address or use memory.
+   * Throws if only one side has a secret, or if the HELLO was not sealed with this replica's secret. This comes before
+   * a guest is admitted, so that other processes cannot make this replica dial an address or use memory.
    */
   #checkSeal(hello: Hello): void {
     const isSecured = this.#secret.length > 0

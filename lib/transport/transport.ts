@@ -2,7 +2,7 @@
  * The interface of a transport. A transport has links between the members of an ensemble. The links carry frames, which
  * are opaque to the transport.
  *
- * A link may break at any moment. Then the last frames before the break are lost. Otherwise no frame is lost or
+ * A link may break at any moment. Then the last frames before the break may be lost. Otherwise no frame is lost or
  * repeated. The host's policy decides which members may be linked.
  */
 import type { Member } from '../protocol/member.js'
@@ -30,7 +30,7 @@ export interface Link {
    */
   send(frame: Uint8Array, lane?: Lane): void
   /**
-   * Ends the link. Nothing more is received, and queued frames are lost. `down` follows, but never during this
+   * Ends the link. Nothing more is received, and queued frames may be lost. `down` follows, but never during this
    * call. Does nothing once the link is closed.
    */
   close(reason: string): void
