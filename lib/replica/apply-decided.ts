@@ -19,7 +19,7 @@ export function applyDecided(tree: Tree, entry: Entry<Txn>): void {
 /**
  * Checks the log's txns that the tree has not applied yet, by applying them to an overlay. The tree does not change.
  *
- * @throws DivergenceError like {@link applyDecided}.
+ * @throws DivergenceError if a txn gives a wrong digest or does not fit the state.
  */
 export function tryOut(tree: Tree, history: History<Txn>): void {
   const overlay = new Overlay(tree)

@@ -36,7 +36,7 @@ export class Forwards {
     let bytes = 0
     let isBatchLarge = false
     for (const given of requests) {
-      const request = leader < MEMBER_CHANGES_PROTOCOL ? understood(given) : given
+      const request = leader < MEMBER_CHANGES_PROTOCOL ? forOlderLeader(given) : given
       const size = sizeOfRequest(request)
       const isLarge = this.#isLarge(request, size)
       if (batch.length === 0 || isLarge !== isBatchLarge || bytes + size > PROPOSAL_BYTES_MAX) {
@@ -65,7 +65,7 @@ export class Forwards {
  * request would block the session's later requests. The `create` always fails, with the code that stands for
  * RECONFIG_DISABLED in the log (protocol/change-refusal.ts).
  */
-function understood(request: Request): Request {
+function forOlderLeader(request: Request): Request {
   if (request.kind === 'createSession' || request.body.kind !== 'reconfigure') return request
   const root = { path: '/', data: undefined, ephemeral: false, sequential: false }
   return { ...request, body: { kind: 'create', ...root } }

@@ -40,8 +40,8 @@ export class LeaderState {
   }
 
   /**
-   * The proposer, if the link belongs to one of this leader's learners. Otherwise the sender does not currently follow
-   * this leader, and its message must be ignored.
+   * The proposer, if the link belongs to a learner that this leader has sent UPTODATE. Otherwise `undefined`, and the
+   * sender's message must be ignored.
    */
   over(link: LinkNumber): Proposer | undefined {
     return this.#proposer?.leads(link) === true ? this.#proposer : undefined
@@ -84,7 +84,7 @@ export class LeaderState {
     for (const effect of this.#deaths.watch(owners, this.#zab.links)) this.#emit(effect)
   }
 
-  /** Registers the incarnation of a learner. If the learner is a listed voter, its database also gets the vote. */
+  /** Registers the incarnation of a learner. If it is a listed voter without a vote, its database gets the vote. */
   learnerServing(link: LinkNumber): void {
     const state = this.#zab.links.get(link)
     const { role } = this.#zab

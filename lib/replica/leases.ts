@@ -94,7 +94,7 @@ export class Leases {
     return !lease.isConfirmed || now - lease.since > lease.timeoutMs / 2
   }
 
-  /** Called when a quorum has answered that ping. Confirms the reports that arrived before it. */
+  /** Called when a quorum has answered that ping. Confirms the reports that arrived before the ping was sent. */
   confirm(ping: number): Confirmation[] {
     let count = 0
     while (count < this.#reports.length && (this.#reports[count]?.ping ?? Infinity) <= ping)

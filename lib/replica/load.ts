@@ -1,4 +1,4 @@
-/** Loads the state that a replica starts with: its newest snapshot, and the part of the log that it knows to be decided. */
+/** Loads a replica's initial state: its newest snapshot, and the part of the log that it knows to be decided. */
 import { assert, InvariantError } from '../base/assert.js'
 import { DivergenceError } from '../tree/divergence-error.js'
 import type { RecoveredSnapshot } from '../tree/record.js'
@@ -51,8 +51,8 @@ export function loadTree(recovered: Recovered, preload?: Preload): Tree {
   const txns = between(entries, snapshot?.tail.start ?? 0, decided).length
   // Applying a txn costs a View about as much as loading a znode. So with more txns than znodes, Views are not
   // preloaded, and get a snapshot of the finished tree instead.
-  const isQuicker = txns <= (snapshot?.batches ?? 0) * BATCH_ZNODES
-  return treeOf(recovered, isQuicker ? preload : undefined)
+  const isPreloadQuicker = txns <= (snapshot?.batches ?? 0) * BATCH_ZNODES
+  return treeOf(recovered, isPreloadQuicker ? preload : undefined)
 }
 
 function treeOf(recovered: Recovered, preload: Preload | undefined): Tree {

@@ -236,7 +236,7 @@ export class LoadedReplica {
     return this.#leader.isOutvoted(replica, zxid)
   }
 
-  /** Tells the leader that this replica's state does not match the txns. */
+  /** The effect that tells the leader that this replica's state diverged at `zxid`; none without a link to a leader. */
   divergenceReport(zxid: Zxid): Effect[] {
     if (this.#leaderLink === undefined) return []
     return [{ kind: 'send', link: this.#leaderLink, message: { kind: 'divergence', zxid } }]
@@ -318,7 +318,7 @@ export class LoadedReplica {
         return this.#leader.watchDeaths()
       case 'pingQuorum':
         return this.#confirm(effect.number)
-      case 'logOffered':
+      case 'logCheckWanted':
         return tryOut(this.#tree, this.history)
       case 'snapshotWanted':
         return this.#snapshots.send(now, effect.link, this.#tree, effect.start)

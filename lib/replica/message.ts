@@ -56,14 +56,15 @@ export interface SnapEndMessage {
   readonly tail: SnapshotTail
 }
 
-/** Learner → leader: the learner's tree failed the consistency check for the txn at this zxid. */
+/** Learner → leader: the learner has found a wrong digest, or a txn that does not fit its tree, at this zxid. */
 export interface DivergenceMessage {
   readonly kind: 'divergence'
   readonly zxid: Zxid
 }
 
 /**
- * Tells a member that its database is an old copy. Contains the newest incarnation of that database that the sender knows.
+ * Tells a member that its database is an old copy. `newest` is the newest incarnation of that database that the sender
+ * knows.
  */
 export interface OldCopyMessage {
   readonly kind: 'oldCopy'

@@ -46,7 +46,7 @@ export interface ReplicaBounds {
   readonly learnerWindowBytes: number
   readonly largeRequestBytes: number
   readonly counterMax: number
-  /** Interval at which a leader checks containers, ms. */
+  /** Interval at which a leader looks for empty containers to delete, ms. */
   readonly containerIntervalMs: number
 }
 

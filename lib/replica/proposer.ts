@@ -47,7 +47,10 @@ import type { VoterChanges } from './voter-change.js'
 /** A task that becomes a txn. */
 type Work =
   | { readonly kind: 'request'; readonly request: Request }
-  /** Ends an expired session, unless it is attached to another View before this task has its turn. */
+  /**
+   * Ends a session after its timeout or the end of its process, unless it is attached to another View before this task
+   * has its turn.
+   */
   | { readonly kind: 'expire'; readonly session: SessionId; readonly attached: Zxid }
   | { readonly kind: 'clean'; readonly path: string }
   | { readonly kind: 'register'; readonly member: NewMember; readonly vote: boolean }
@@ -61,7 +64,7 @@ export interface NewMember extends Pick<
   readonly process: ProcessIdentity | undefined
 }
 
-/** The number of znodes that the leader has deleted because they had expired. */
+/** The number of znodes whose deletion the leader has proposed because they had expired. */
 export interface Cleaned {
   readonly containersDeleted: number
   readonly ttlDeleted: number
@@ -185,7 +188,7 @@ export class Proposer {
     return this.#leases.nextExpiry
   }
 
-  /** Ends the expired sessions. Returns their number. */
+  /** Queues the closing of the expired sessions, and returns their number. Also schedules a ping to renew leases. */
   expire(now: number): number {
     this.#leading.pingAt(now + this.#leases.pingPauseMs)
     const sessions = this.#leases.expired(now)
@@ -205,7 +208,7 @@ export class Proposer {
     }
   }
 
-  /** Returns how many expired containers and TTL znodes were deleted since the last call. */
+  /** Returns how many deletions of expired containers and TTL znodes were proposed since the last call. */
   takeCleaned(): Cleaned {
     const cleaned = this.#cleaned
     this.#cleaned = NOTHING_CLEANED
@@ -213,8 +216,8 @@ export class Proposer {
   }
 
   /**
-   * Called when the process of that incarnation has certainly ended. Ends its sessions at once, and returns their
-   * number.
+   * Called when the process of that incarnation has certainly ended. Queues the closing of its sessions, except remote
+   * ones, and returns their number.
    */
   processGone(replica: number, incarnationKey: number): number {
     this.#gone.add(incarnationKey)
@@ -223,7 +226,8 @@ export class Proposer {
 
   /**
    * Queues a txn that registers a member's new incarnation. With `vote`, the txn also grants the member's database the
-   * right to vote, unless the member is removed from the voters before the txn is proposed.
+   * right to vote, unless the member is removed from the voters before the txn is proposed. Without `vote`, an
+   * incarnation that is already registered gets no txn.
    */
   register(member: NewMember, vote: boolean): void {
     const known = this.#tree.members.get(member.replicaId)

@@ -9,7 +9,8 @@
  * Events from outside never make a call throw. If one throws, an invariant does not hold, and this replica must not be
  * used any more.
  *
- * This file only routes inputs. loaded-replica.ts changes the state, proposer.ts does a leader's work.
+ * This file routes inputs, and handles divergence and disk failures. loaded-replica.ts changes the state, proposer.ts
+ * does a leader's work.
  */
 import { assert, unreachable } from '../base/assert.js'
 import type { Random } from '../base/random.js'
@@ -27,7 +28,7 @@ import { unloaded } from './status.js'
 import type { ReplicaOptions } from './options.js'
 import type { ReplicaStatus, ViewInput, ViewOutput } from './view-message.js'
 import { Views } from './views.js'
-import type { GiveNow } from './views.js'
+import type { SendToViewNow } from './views.js'
 import { PendingRequests } from './pending-requests.js'
 
 /** What to do about a wrong state. `reload`: read the disk again. `refill`: also wait for a leader's snapshot. */
@@ -54,8 +55,8 @@ export class Replica {
   #divergence: { readonly zxid: Zxid; readonly remedy: Remedy } | undefined
   #isOver = false
 
-  /** @param giveNow  Passes the state to Views while it is being loaded. If absent, Views wait for the load. */
-  constructor(options: ReplicaOptions, random: Random, giveNow?: GiveNow) {
+  /** @param sendToViewNow  Passes the state to Views while it is being loaded. If absent, Views wait for the load. */
+  constructor(options: ReplicaOptions, random: Random, sendToViewNow?: SendToViewNow) {
     assert(
       options.voterIds.every((id, index, ids) => index === 0 || (ids[index - 1] ?? 0) < id),
       'voter ids must be in ascending order',
@@ -63,7 +64,7 @@ export class Replica {
     this.#options = options
     this.#voterIds = options.voterIds
     this.#random = random
-    this.#views = new Views(options.bounds, giveNow)
+    this.#views = new Views(options.bounds, sendToViewNow)
   }
 
   /** Monotonic ms at which the next `timeout` is due; `Infinity` if none is. */
@@ -231,8 +232,8 @@ export class Replica {
   }
 
   /**
-   * Handles an input while the state is being loaded from disk. Requests and other messages of Views are kept. All
-   * other inputs were for the former `LoadedReplica`, and are dropped.
+   * Handles an input while the state is being loaded from disk. Inputs from Views take effect, except heartbeats. A new
+   * link is closed. All other inputs are dropped.
    */
   #whileReloading(input: Input): Effect[] {
     if (input.kind === 'viewAttached') this.#views.attach(input.view, input.creditBytes)
@@ -303,8 +304,8 @@ export class Replica {
   }
 
   /**
-   * Unloads the replica. If it had diverged, the next load is checked again, because the leader's snapshot that
-   * repaired the state may not have reached the disk.
+   * Unloads the replica. If it had diverged, the next load verifies the digests of the whole log again, because the
+   * leader's snapshot that repaired the state may not have reached the disk.
    */
   #diskFailed(reason: string): Effect[] {
     if (this.#divergence !== undefined) this.#divergence = { ...this.#divergence, remedy: 'reload' }

@@ -51,8 +51,8 @@ export class Restoration {
   }
 
   /**
-   * Ends all sessions and deletes their ephemerals, because their processes belong to the old ensemble. All other
-   * znodes stay as they are.
+   * Ends all sessions and deletes their ephemerals, because their processes belong to the old ensemble. Also empties
+   * the list of voters in `/zookeeper/config`.
    *
    * @param wall Now, ms since 1970.
    * @param taken The time of the backup.

@@ -19,7 +19,10 @@ import type { JournalWriter, Ticket } from '../zab/journal.js'
 import type { Write } from './effect.js'
 import type { ReplicaBounds } from './options.js'
 
-/** For a large tree, a snapshot is taken only when the log has grown to this share of the tree's size. */
+/**
+ * For a large tree, a snapshot is taken only when the log has grown to this share of the tree's size, or to
+ * `LOG_BYTES_BEFORE_SNAPSHOT_MAX` if that is less.
+ */
 const TREE_SHARE = 0.5
 
 interface Running {
@@ -127,7 +130,7 @@ export class SnapshotTaker {
     this.#trim(history, Math.min(start, pinned))
   }
 
-  /** Trims the log, but keeps `logBytesRetained` before `newest`. Skips a trim that is too small to be worth a write. */
+  /** Trims the log, but keeps `logBytesRetained` before `newest`. Waits until there is more than twice as much. */
   #trim(history: History<Txn>, newest: Zxid): void {
     const retained = this.#bounds.logBytesRetained
     if (newest <= history.base || history.bytesBetween(history.base, newest) <= 2 * retained) return

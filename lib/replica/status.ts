@@ -51,7 +51,7 @@ export class Reports {
   }
 
   /**
-   * Must be called when this replica's role or links have changed. The status is then reported at the end of the step.
+   * Must be called when the learners or the voters have changed. The status is then reported at the end of the step.
    */
   changed(): void {
     this.#reporter.changed()

@@ -12,7 +12,7 @@ type Facts = Omit<ElectionTrace, keyof Timed> | Omit<SnapshotTrace, keyof Timed>
 
 export class Traces {
   readonly #views: Views
-  /** When this replica lost its leader. */
+  /** When this replica was loaded or lost its leader; `undefined` while it has a leader. */
   #leaderlessSince: Instant | undefined
   #pending: Trace[] = []
 

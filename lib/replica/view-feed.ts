@@ -74,7 +74,7 @@ export class ViewFeed {
     if (lacking > tree.size) this.restart()
   }
 
-  /** Called when the View's state is wrong. It gets a snapshot. */
+  /** Schedules a new snapshot for the View, and drops a snapshot that is being sent. */
   restart(): void {
     this.#needsSnapshot = true
     this.#walk = undefined

@@ -53,7 +53,7 @@ export interface ReplicaStatus {
   readonly lastCommitted: Zxid
   /** Members with a link that is up, ascending, without this one. */
   readonly connected: readonly number[]
-  /** All voters and all other members with a link, ascending by id. */
+  /** This replica, all voters and all other members with a link, ascending by id. */
   readonly peers: readonly PeerStatus[]
   /** Ids of all voters, ascending. */
   readonly voters: readonly number[]
@@ -111,7 +111,7 @@ export type TraceKind = Trace['kind']
 
 /** Replica → View. */
 export type ViewInput =
-  /** The first message: the replica's identity. */
+  /** The replica's identity. It is sent to each new View, and to all Views after each load from disk. */
   | {
       readonly kind: 'attached'
       readonly replica: number

@@ -12,16 +12,16 @@ import { ViewFeed } from './view-feed.js'
 import type { TraceKind, ViewInput } from './view-message.js'
 
 /** Gives an input to a View at once, before the step ends. */
-export type GiveNow = (view: number, input: ViewInput) => void
+export type SendToViewNow = (view: number, input: ViewInput) => void
 
 const NOBODY: readonly number[] = []
 
 export class Views {
   readonly #bounds: ReplicaBounds
-  readonly #giveNow: GiveNow | undefined
+  readonly #sendToViewNow: SendToViewNow | undefined
   readonly #feeds = new Map<number, ViewFeed>()
   /** Views with a smaller flow-control window than the default (`viewCreditBytes`). `preload` skips them. */
-  readonly #slow = new Set<number>()
+  readonly #smallWindowViews = new Set<number>()
   /** The Views that want each kind of trace. */
   readonly #listening = new Map<TraceKind, readonly number[]>()
   /** The latest heartbeat of each session since the last `takeHeartbeats`. */
@@ -30,16 +30,16 @@ export class Views {
   /** The number of snapshots that were sent to Views that have ended since. */
   #formerSnapshots = 0
 
-  constructor(bounds: ReplicaBounds, giveNow?: GiveNow) {
+  constructor(bounds: ReplicaBounds, sendToViewNow?: SendToViewNow) {
     this.#bounds = bounds
-    this.#giveNow = giveNow
+    this.#sendToViewNow = sendToViewNow
   }
 
   attach(view: number, creditBytes: number = this.#bounds.viewCreditBytes): void {
     const snapshotSliceBytes = Math.min(this.#bounds.snapshotSliceBytes, creditBytes)
     const bounds = { ...this.#bounds, viewCreditBytes: creditBytes, snapshotSliceBytes }
     this.#feeds.set(view, new ViewFeed(view, bounds))
-    if (creditBytes < this.#bounds.viewCreditBytes) this.#slow.add(view)
+    if (creditBytes < this.#bounds.viewCreditBytes) this.#smallWindowViews.add(view)
   }
 
   /**
@@ -47,15 +47,15 @@ export class Views {
    * state yet and at least the default flow-control window. `undefined` if there is no such View.
    */
   get preload(): Preload | undefined {
-    const giveNow = this.#giveNow
+    const sendToViewNow = this.#sendToViewNow
     const feeds = [...this.#feeds.values()].filter(
-      (feed) => feed.isNew && !this.#slow.has(feed.view),
+      (feed) => feed.isNew && !this.#smallWindowViews.has(feed.view),
     )
-    if (giveNow === undefined || feeds.length === 0) return undefined
+    if (sendToViewNow === undefined || feeds.length === 0) return undefined
     return (input) => {
       for (const feed of feeds) {
         feed.preloaded(input)
-        giveNow(feed.view, input)
+        sendToViewNow(feed.view, input)
       }
     }
   }
@@ -67,7 +67,7 @@ export class Views {
   detach(view: number): void {
     this.#formerSnapshots += this.#feeds.get(view)?.snapshots ?? 0
     this.#feeds.delete(view)
-    this.#slow.delete(view)
+    this.#smallWindowViews.delete(view)
     this.listen(view, [])
   }
 
@@ -134,7 +134,11 @@ export class Views {
     return snapshots
   }
 
-  /** Yields the messages that each View may get now. The caller must send all of them. @throws DivergenceError */
+  /**
+   * Yields the messages that each View may get now. The caller must send all of them.
+   *
+   * @throws DivergenceError if a znode that is read for a snapshot no longer matches its hash.
+   */
   *feed(tree: Tree, history: History<Txn>): Generator<Effect & { readonly kind: 'view' }> {
     // This replica's state is wrong until a leader's snapshot has arrived.
     if (history.needsSnapshot) return

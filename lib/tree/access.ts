@@ -27,7 +27,10 @@ const LONE_SURROGATE = /\p{Surrogate}/u
 /** Bytes that an ACL entry takes besides its scheme and id. */
 const ENTRY_BYTES = 8
 
-/** True if one of these identities has one of `perms`. */
+/**
+ * True if `acl` grants one of `perms` to everybody or to an identity in `auth`. Always true for an empty list, and for
+ * an identity of the scheme `super`.
+ */
 export function mayDo(
   acl: readonly Acl[],
   perms: number,

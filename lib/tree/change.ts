@@ -15,7 +15,7 @@ export interface Change {
   readonly parent: string
   /** The znode's ACL, just before a deletion or just after any other change. Absent: open to everybody. */
   readonly acl?: readonly Acl[] | undefined
-  /** The parent's ACL. Absent: open to everybody. */
+  /** The parent's ACL. Absent if the parent is open to everybody, and for a `data` change. */
   readonly parentAcl?: readonly Acl[] | undefined
 }
 

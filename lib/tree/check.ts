@@ -59,7 +59,7 @@ function checkZnode(tree: Tree, path: string, znode: Znode): void {
     'numChildren must equal the number of child names',
   )
   assert(
-    znode.created >= counted(path, znode),
+    znode.created >= nonSystemChildren(path, znode),
     'a znode must not have more children than were created under it',
   )
   assert(
@@ -72,9 +72,12 @@ function checkZnode(tree: Tree, path: string, znode: Znode): void {
     znode.pzxid <= tree.lastZxid && znode.mzxid <= tree.lastZxid,
     'a znode’s mzxid and pzxid must not exceed the tree’s last zxid',
   )
-  assert(znode.stat.numChildren === znode.numChildren, 'a cached stat must match its znode')
-  assert(znode.stat.mzxid === znode.mzxid, 'a cached stat must match its znode')
-  assert(znode.stat.pzxid === znode.pzxid, 'a cached stat must match its znode')
+  assert(
+    znode.stat.numChildren === znode.numChildren,
+    'a cached stat must have its znode’s numChildren',
+  )
+  assert(znode.stat.mzxid === znode.mzxid, 'a cached stat must have its znode’s mzxid')
+  assert(znode.stat.pzxid === znode.pzxid, 'a cached stat must have its znode’s pzxid')
   assert(!isSystemPath(path) || znode.czxid === 0, 'a system znode must have czxid 0')
   for (const name of znode.children ?? []) {
     assert(tree.get(joinPath(path, name)) !== undefined, 'each child that a znode lists must exist')
@@ -131,11 +134,11 @@ function checkQuotas(tree: Tree): void {
     assert(expected.bytes === bytes, 'a quota’s byte count must match a recount')
     assert(
       expected.limits.countHardLimit === limits.countHardLimit,
-      'a quota’s hard limit must match its zookeeper_limits znode',
+      'a quota’s countHardLimit must match its zookeeper_limits znode',
     )
     assert(
       expected.limits.byteHardLimit === limits.byteHardLimit,
-      'a quota’s hard limit must match its zookeeper_limits znode',
+      'a quota’s byteHardLimit must match its zookeeper_limits znode',
     )
   }
 }
@@ -165,7 +168,7 @@ function recount(path: string, znode: Znode): Digest {
 }
 
 /** The number of the znode's children, without system znodes, which no txn created. */
-function counted(path: string, znode: Znode): number {
+function nonSystemChildren(path: string, znode: Znode): number {
   const always = SYSTEM_RECORDS.filter(
     (record) => record.path !== '/' && parentOf(record.path) === path,
   )

@@ -1,6 +1,6 @@
 /**
- * Finds the containers and TTL znodes that the leader must delete. It changes nothing: the leader checks each znode
- * again when it prepares the deletion.
+ * Finds the containers and TTL znodes that the leader must delete. It changes nothing: the leader checks again that a
+ * znode is expired when it prepares the deletion.
  *
  * @see org.apache.zookeeper.server.ContainerManager
  */

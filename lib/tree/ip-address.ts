@@ -108,7 +108,7 @@ function hexadecimals(text: string, isEnd: boolean): number[] | undefined {
   return groups
 }
 
-/** Parses at most three decimal digits. */
+/** Parses one to three decimal digits. `undefined` for any other text, and for a number above `max`. */
 function numberOf(text: string, max: number): number | undefined {
   if (!/^[0-9]{1,3}$/.test(text)) return undefined
   const number = Number(text)

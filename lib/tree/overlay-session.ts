@@ -85,7 +85,7 @@ export class OverlaySession implements SessionSlot {
     return addDigest(hashSession(this.#identity, this.#lastCxid), this.#outcomesDigest)
   }
 
-  /** See {@link SessionState.attach}. */
+  /** Moves the session to another View. The session's cxids restart at 1, and its stored outcomes are dropped. */
   attach(origin: SessionOrigin, zxid: Zxid): void {
     assert(zxid > this.#attached, 'a session’s moves between Views must be in zxid order')
     this.#origin = origin
@@ -106,16 +106,16 @@ export class OverlaySession implements SessionSlot {
   }
 
   /**
-   * Drops the outcomes up to the cxid `settled`, and subtracts their hashes from the digest. The hashes come from
-   * `#proposed` for txns that the tree has not applied yet, and from the tree's session for applied txns. The tree's
-   * session still has these outcomes, because the overlay always drops an outcome before the tree does.
+   * Drops the outcomes up to the cxid `settled`, and subtracts their hashes from `#outcomesDigest`. The hashes come
+   * from `#proposed` for txns that the tree has not applied yet, and from the tree's session for applied txns. The
+   * tree's session still has these outcomes, because the overlay always drops an outcome before the tree does.
    */
   forget(settled: number): void {
     if (settled <= this.#settled) return
     const applied = this.#tree.lastZxid
     const committed = this.#tree.sessions.get(this.id)
     // If a proposed txn has moved the session to another View, the tree still has the outcomes for the former View.
-    // They must not be subtracted, because `attach` has already reset `#outcomesDigest`.
+    // Their hashes must not be subtracted from `#outcomesDigest`, because `attach` has already reset that sum to 0.
     const isSame = committed?.attached === this.#attached
     const inTree = isSame ? committed.digestBetween(this.#settled, settled) : 0
     let dropped = inTree

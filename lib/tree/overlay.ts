@@ -1,7 +1,7 @@
 /**
  * The state that the tree will have once every proposed txn is committed. It stores only the znodes, sessions and
- * members that proposed txns have changed, and reads all others from the tree. Only a leader has an overlay, and drops
- * it when it stops leading.
+ * members that proposed txns have changed, and reads all others from the tree. A leader keeps an overlay until it stops
+ * leading. Verifying a log and restoring a backup use temporary overlays.
  */
 import { assert } from '../base/assert.js'
 import { Fifo } from '../base/fifo.js'
@@ -59,8 +59,8 @@ export class Overlay implements Store {
    */
   readonly #ephemeralBytes: Map<SessionId, number> = new Map()
   /**
-   * Lets a rollback restore `#ephemeralBytes`. For each entry that changed since the savepoint, it has the old value, or
-   * `undefined` if the entry did not exist.
+   * Lets a rollback restore `#ephemeralBytes`. For each entry that changed since the savepoint, it has the old value,
+   * or `undefined` if the entry did not exist.
    */
   readonly #savepointBytes: Map<SessionId, number | undefined> = new Map()
   #lastZxid: Zxid
@@ -90,7 +90,10 @@ export class Overlay implements Store {
   }
 
   /**
-   * Applies a txn that was prepared earlier, for example by a former leader. Throws like `Tree.apply`.
+   * Applies a txn that was prepared earlier, for example by a former leader.
+   *
+   * @throws DivergenceError if the resulting digest differs from the txn's, or a znode no longer matches its hash.
+   * @throws InvariantError if the txn does not fit this state.
    */
   apply(entry: Positioned): void {
     this.begin(entry.zxid)

@@ -1,6 +1,6 @@
 /**
  * Checks one operation, alone or from a multi, in ZooKeeper's order: the first failing check decides the error. Reads
- * the overlay and changes nothing. The session was checked before.
+ * the overlay and changes nothing. The caller has checked that the session exists.
  *
  * @see org.apache.zookeeper.server.PrepRequestProcessor
  */

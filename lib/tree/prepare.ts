@@ -117,7 +117,7 @@ export function prepareCreateSession(
   return prepareOwn(overlay, body, zxid, wall)
 }
 
-/** Makes the txn by which the leader ends an expired session. The session must exist. */
+/** Makes the txn that ends a session without its request, as after its timeout. The session must exist. */
 export function prepareCloseSession(
   overlay: Overlay,
   session: SessionId,

@@ -141,7 +141,7 @@ export function quotaStatsData(tree: CountedTree, path: string): Uint8Array | un
   return quota && formatUsage(quota.count, quota.bytes)
 }
 
-/** False if the znode at `path` would set a quota with an invalid path or text. */
+/** False if `path` is a quota's limits or stats znode, and either the quota is for `/` or `data` cannot be parsed. */
 export function isQuotaData(path: string, data: Uint8Array | undefined): boolean {
   if (!path.startsWith(PREFIX) || !(path.endsWith(LIMITS) || path.endsWith(STATS))) return true
   if (path.lastIndexOf('/') < PREFIX.length) return false
@@ -157,7 +157,7 @@ export function isSetBySession(tree: Pick<CountedTree, 'get'>, root: string): bo
   return stats !== undefined && stats.data === undefined
 }
 
-/** True if the znode at `path` sets a quota. */
+/** True if `path` is the `zookeeper_limits` znode of a quota. */
 export function setsQuota(path: string): boolean {
   return path.startsWith(PREFIX) && quotaRoot(path, LIMITS) !== undefined
 }
@@ -224,7 +224,7 @@ const TEXT_BYTES_MAX = 1024
  * Parses the text of ZooKeeper's tools: `count=5,bytes=100`, and for hard limits
  * `count=-1,bytes=-1=;byteHardLimit=100;countHardLimit=5`. The odd `=` makes old parsers ignore the rest.
  *
- * @returns `undefined` if the text is not a list of key=number pairs. Missing data means no limits.
+ * @returns `undefined` if the text is too long or not a list of key=number pairs. Missing data means no limits.
  * @see org.apache.zookeeper.StatsTrack
  */
 export function parseLimits(data: Uint8Array | undefined): QuotaLimits | undefined {

@@ -91,7 +91,7 @@ function replayCreate(tree: Tree, zxid: Zxid, time: number, txn: CreateTxn): voi
   tree.insert(txn.path, znode, parentPath, parent)
   tree.digest = addDigest(tree.digest, znode.hash)
   // If the parent is missing, it was deleted before the snapshot reached it. A later txn then deletes this child too.
-  if (parent !== undefined) countHashed(tree, parent, txn.parentCreated, zxid)
+  if (parent !== undefined) updateParent(tree, parent, txn.parentCreated, zxid)
 }
 
 function replayDelete(tree: Tree, zxid: Zxid, path: string): void {
@@ -100,7 +100,7 @@ function replayDelete(tree: Tree, zxid: Zxid, path: string): void {
   const znode = tree.get(path)
   if (znode !== undefined) removeHashed(tree, path, znode, parentPath, parent)
   // Set the parent's pzxid even if the znode is missing: the parent's row may predate this delete (ZOOKEEPER-3125).
-  if (parent !== undefined) countHashed(tree, parent, parent.created, zxid)
+  if (parent !== undefined) updateParent(tree, parent, parent.created, zxid)
 }
 
 function replaySetData(tree: Tree, zxid: Zxid, time: number, txn: Omit<SetDataTxn, 'kind'>): void {
@@ -132,7 +132,7 @@ function removeHashed(
   tree.remove(path, znode, parentPath, parent)
 }
 
-function countHashed(tree: Tree, parent: Znode, created: number, zxid: Zxid): void {
+function updateParent(tree: Tree, parent: Znode, created: number, zxid: Zxid): void {
   const rest = subtractDigest(tree.digest, parent.hash)
   parent.childrenChanged(created, zxid)
   tree.digest = addDigest(rest, parent.hash)

@@ -8,7 +8,7 @@ const ENVELOPE_BYTES = 64
 /** Approximate bytes that an operation or an item of a list takes besides its strings and data. */
 const ITEM_BYTES = 16
 
-/** Bytes of the paths, data and access control lists. The limits for requests apply to this number. */
+/** Length of the paths, plus bytes of the data and ACLs. The limits for requests apply to this number. */
 export function payloadBytes(body: RequestBody | TxnBody | Operation | OperationTxn): number {
   if (body.kind === 'multi') return sum<Operation | OperationTxn>(body.operations, payloadBytes)
   const path = 'path' in body ? body.path.length : 0

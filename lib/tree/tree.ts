@@ -289,7 +289,7 @@ export class Tree implements Store {
     return { start, end: this.#lastZxid, digest: this.digest, sessions, members }
   }
 
-  /** Recounts everything and asserts that it matches. Takes time proportional to the size of the tree. */
+  /** Asserts that digest, counts and indexes match a recount. Takes time proportional to the size of the tree. */
   check(): void {
     assert(!this.isFuzzy, 'log replay must finish before the tree is checked')
     checkTree(this)

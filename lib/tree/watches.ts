@@ -55,7 +55,6 @@ export class WatchTable<W> {
     return this.#pathsOf.get(watcher) ?? []
   }
 
-  /** Paths that are watched recursively. */
   recursivePaths(): Iterable<string> {
     return this.#recursive.keys()
   }
@@ -101,7 +100,6 @@ export class WatchTable<W> {
     return true
   }
 
-  /** Removes every watch of the watcher. */
   removeAll(watcher: W): void {
     const paths = this.#pathsOf.get(watcher)
     if (paths === undefined) return

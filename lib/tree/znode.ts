@@ -44,7 +44,7 @@ export class Znode {
   children: Set<string> | undefined = undefined
   readonly #identity: Digest
   #content: Digest = 0
-  /** Hash of ACL and retention; 0 for the defaults. */
+  /** Hash of ACL, ACL version and retention; 0 for the defaults. */
   #access: Digest
   #hash: Digest = 0
 
@@ -106,7 +106,7 @@ export class Znode {
   /**
    * Compares the znode with its hash, before its state goes to other members. Reads all of its data.
    *
-   * @param zxid The tree's last zxid.
+   * @param zxid The zxid to report in the error.
    * @throws DivergenceError if a bit has flipped in memory since the last txn that changed the znode.
    */
   prove(path: string, zxid: Zxid): void {

@@ -11,10 +11,10 @@ export type ZabEffect<T> =
   /** These entries are decided. They follow directly after those delivered before. */
   | { readonly kind: 'deliver'; readonly entries: readonly Entry<T>[] }
   /**
-   * Leader: undecided log entries are about to be sent. The replica first applies them to an overlay (`tryOut`). If the
-   * log is wrong, that check throws, and nothing is sent.
+   * Leader: undecided log entries are about to be sent. The replica first applies them to an overlay (`tryOut`). If an
+   * entry cannot be applied or gives a wrong digest, `tryOut` throws, and nothing is sent.
    */
-  | { readonly kind: 'logOffered' }
+  | { readonly kind: 'logCheckWanted' }
   /**
    * Leader: this learner needs a snapshot. The replica calls `snapshotSent` after it has put the last part on the link.
    */

@@ -1,10 +1,11 @@
 /**
  * Role: following a leader, from discovery to broadcast.
  *
- * Before NEWLEADER only the accepted epoch is written to disk. Until then the leader's messages are collected in
- * memory. Then truncation, entries, epoch, registry and vote become durable in one transaction. So after a crash during
- * synchronization the disk has the old state or the new one, never a mixture (ZOOKEEPER-2355, -3642, -3911, -4643,
- * -4785, -5094). NEWLEADER is acknowledged when that transaction is on disk.
+ * Before NEWLEADER the disk gets only the accepted epoch, and snapshot slices, which recovery still ignores. The
+ * leader's log entries are collected in memory. At NEWLEADER, truncation, entries, epoch, registry and vote become
+ * durable in one transaction. So after a crash during synchronization the disk has the old state or the new one, never
+ * a mixture (ZOOKEEPER-2355, -3642, -3911, -4643, -4785, -5094). NEWLEADER is acknowledged when that transaction is on
+ * disk.
  */
 import { assert } from '../base/assert.js'
 import { epochOf, follows } from '../protocol/zxid.js'

@@ -196,8 +196,8 @@ export class History<T> {
     if (upTo <= this.#base) return
     const count = this.indexAfter(upTo)
     this.registry.fold(upTo)
-    // The trimmed entries may contain changes of the registry. So the newest decided registry is stored, in the same batch
-    // that trims the disk.
+    // The trimmed entries may contain changes of the registry. So the newest decided registry is stored in the same
+    // batch that trims the disk.
     this.keepVoters()
     this.#entries.splice(0, count)
     this.#bytes.splice(0, count)
@@ -231,7 +231,7 @@ export class History<T> {
     return this.#entries.slice(this.indexAfter(after), this.indexAfter(upTo))
   }
 
-  /** Entries above `after`, up to `upTo`, until their size reaches `bytesMax`. Returns at least one if there is any. */
+  /** Entries above `after`, up to `upTo`, as many as fit into `bytesMax`. The first one may exceed that limit. */
   chunk(after: Zxid, bytesMax: number, upTo: Zxid = this.lastZxid): readonly Entry<T>[] {
     assert(after >= this.#base, 'a read of the log must not start below its base zxid')
     const first = this.indexAfter(after)

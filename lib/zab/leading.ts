@@ -27,7 +27,9 @@ import type { Role } from './role.js'
 import { sendHistory, startSync } from './synchronization.js'
 import type { NewEpoch } from './synchronization.js'
 
-/** The phases of a leader, named as in the paper. Each holds what the leader is waiting for. */
+/**
+ * The phases of a leader, named as in the paper, except `gathering`. `ticket` is the write that the phase waits for.
+ */
 type Phase =
   /**
    * Waits until a quorum has asked to follow. The new epoch must be greater than all epochs that these members have
@@ -211,7 +213,10 @@ export class Leading<T> implements Role<T> {
     return this.#broadcast.pinned
   }
 
-  /** A part of a snapshot was sent to this learner. That is progress, so the leader's timeout starts again. */
+  /**
+   * Called when a part of a snapshot or of a large message has crossed the link. If the link is a learner's, the
+   * leader's timeout for becoming established starts again.
+   */
   progressed(link: LinkNumber): void {
     if (this.#learners.get(link) !== undefined) this.#progressAt = this.#zab.now
   }

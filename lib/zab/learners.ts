@@ -51,7 +51,7 @@ export class Learner {
     return this.link.member.replicaId
   }
 
-  /** True if the leader sends new proposals to this learner. */
+  /** True if the learner was sent NEWLEADER. From then on it gets new proposals. */
   get isForwarded(): boolean {
     return this.phase === 'newLeaderSent' || this.isSynchronized
   }

@@ -266,7 +266,7 @@ export class Looking<T> implements Role<T> {
 
   /**
    * Votes for the best of the members that vote for themselves, but never for one with an older log than this member's.
-   * Tells all others if the vote has changed.
+   * Tells all others if the vote has changed or the round is new.
    */
   #revote(isNewRound: boolean): void {
     let best = this.#isCandidate() ? this.#ownVote() : this.#noVote()

@@ -1,7 +1,7 @@
 /**
  * One member's side of Zab: the state that stays when its role changes, and the methods that take inputs. Each input is
- * handled completely. At the end of a step, `flush` and `take` return the effects. Time comes with each input,
- * randomness with the constructor. The roles contain the rules: looking.ts, following.ts, leading.ts.
+ * handled completely. At the end of a step, the caller runs `flush`, and gets the effects from `take`. Time comes with
+ * each input, randomness with the constructor. The roles contain the rules: looking.ts, following.ts, leading.ts.
  *
  * Source: "Zab: High-performance broadcast for primary-backup systems" (DSN 2011) and ZooKeeper's own implementation.
  * Where they leave a question open (three are in the issues.md of Zab.tla), comments describe the rule used here.
@@ -51,8 +51,8 @@ export class ZabMember<T> {
   /** Why this member stopped leading, as a text for users. `undefined` once it leads or follows again. */
   lastResignation: string | undefined
   #role: AnyRole<T> | undefined
-  /** The newest epoch in which `offerLog` has requested a check of the undecided log entries. */
-  #offeredIn: Epoch = 0
+  /** The newest epoch in which this leader has asked the replica to verify the digests of undecided log entries. */
+  #logCheckEpoch: Epoch = 0
   #abstainsUntil = 0
   #effects: ZabEffect<T>[] = []
 
@@ -191,16 +191,16 @@ export class ZabMember<T> {
   }
 
   /**
-   * Asks the replica to check the undecided log entries before they are sent to a learner. One check per epoch is
-   * enough, because this leader creates all later entries itself.
+   * Asks the replica to verify the digests of the undecided log entries before they are sent to a learner. One check
+   * per epoch is enough, because this leader creates all later entries itself.
    */
-  offerLog(epoch: Epoch): void {
-    if (this.#offeredIn === epoch) return
-    this.#offeredIn = epoch
-    this.#effects.push({ kind: 'logOffered' })
+  requestLogCheck(epoch: Epoch): void {
+    if (this.#logCheckEpoch === epoch) return
+    this.#logCheckEpoch = epoch
+    this.#effects.push({ kind: 'logCheckWanted' })
   }
 
-  /** Sends this member's state to all links but one. */
+  /** Sends this member's notification on every link other than `except`. */
   tellOthers(except: LinkNumber | undefined): void {
     const notification = this.role.notification()
     for (const { link } of this.links.all()) {
@@ -231,7 +231,7 @@ export class ZabMember<T> {
     return this.history.registry.matches(this.options.id, this.incarnation())
   }
 
-  /** Delivers everything up to `zxid`. */
+  /** Commits and delivers the log up to `zxid`. Stores any resulting gain or loss of this database's vote. */
   deliver(zxid: Zxid): void {
     const entries = this.history.commit(zxid)
     const isChanged = entries.some(({ registration }) => {

@@ -19,8 +19,8 @@ export interface Vote {
 export type MemberState = 'looking' | 'following' | 'leading' | 'observing'
 
 /**
- * Fast leader election: the sender's state and vote. It is sent when either changes, when a link comes up while
- * looking, and as an answer to a looking member.
+ * Fast leader election: the sender's state and vote. It is sent when either changes, when a link comes up while the
+ * sender looks or leads, and as an answer to a looking member. A looking member also repeats it at intervals.
  */
 export interface NotificationMessage {
   readonly kind: 'notification'
@@ -63,14 +63,17 @@ export interface AckEpochMessage {
   readonly lastZxid: Zxid
   readonly voter: boolean
   readonly empty: boolean
-  /** The last zxid of each epoch in the learner's log, ascending, beginning with the base of the log. */
+  /**
+   * The last zxid of each epoch in the learner's log, ascending, beginning with the base of the log. Only the newest
+   * `EPOCH_ENDS_MAX` values are sent.
+   */
   readonly epochEnds: readonly Zxid[]
   /** True if the learner's snapshot and log are wrong, so that it needs a SNAP. */
   readonly needsSnapshot: boolean
 }
 
 /**
- * Synchronization: the learner must cut its log after this zxid (up to there both logs are equal). Proposals follow.
+ * Synchronization: the learner must cut its log after `from` (up to there both logs are equal). Proposals follow.
  */
 export interface DiffMessage {
   readonly kind: 'diff'
@@ -89,7 +92,7 @@ export interface NewLeaderMessage {
   readonly kind: 'newLeader'
   readonly epoch: Epoch
   readonly clusterId: string
-  /** Last zxid of the leader's log. The learner's log must now end with it, too. */
+  /** Last zxid of the history that the leader has sent. The learner's log must now end with it. */
   readonly lastZxid: Zxid
   readonly registry: Registry
   /** True if a new cluster is being formed. Each voter then gains its right to vote when it stores this message. */

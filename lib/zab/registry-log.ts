@@ -71,7 +71,7 @@ export class RegistryLog {
     return grant?.zxid ?? this.#base.asOf
   }
 
-  /** True if the voters were changed after that position. */
+  /** True if a txn after `zxid` changes the voters. Changes that `#base` includes do not count. */
   isChangedAfter(zxid: Zxid): boolean {
     return this.#tail.some((each) => each.zxid > zxid && isVoterChange(each.change))
   }

@@ -59,8 +59,9 @@ export function sendHistory<T>(
   const { link } = learner.link
   const isVoter = zab.voterIds.includes(learner.id)
   const end = isVoter ? history.lastZxid : Math.max(after, history.committed)
-  // The leader checked the decided entries when it applied them. `offerLog` has the undecided ones checked too.
-  if (end > Math.max(after, history.committed)) zab.offerLog(epoch.epoch)
+  // The leader verified the digests of decided entries when it applied them. The digests of undecided entries must be
+  // verified before these entries are sent.
+  if (end > Math.max(after, history.committed)) zab.requestLogCheck(epoch.epoch)
   let sent = after
   while (sent < end) {
     const entries = history.chunk(sent, PROPOSAL_BYTES_MAX, end)
@@ -101,7 +102,7 @@ type SyncPlan =
  *
  * @param leaderEnds Last zxid of each epoch in the leader's log, ascending, beginning with the base of the log.
  * @param leaderBase Zxid after which the leader's log begins.
- * @param learnerEnds Like `leaderEnds`, for the learner.
+ * @param learnerEnds Last zxid of each epoch in the learner's log, in the same form.
  */
 function planSync(
   leaderEnds: readonly Zxid[],
