@@ -192,9 +192,16 @@ export class ConfigSet {
       throw badArguments("replace() needs a ConfigSet created with the option 'ready'")
     const changes = new Map(this.#encode(values))
     const end = [op.delete(this.#at(WRITING)), op.create(this.#at(READY))]
-    const undo = (): void => void this.#session.multi(end).catch(() => undefined)
+    let wasReady = false
+    const plan = (): Op[] => {
+      wasReady = this.#isThere(this.#at(READY))
+      return this.#beginning(wasReady)
+    }
+    // Restores `ready` only if it existed, because an earlier writer may have left incomplete values.
+    const undo = (): void =>
+      void this.#session.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
     // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
-    const beginning = this.#attempt(undefined, () => this.#beginning(), options?.signal)
+    const beginning = this.#attempt(undefined, plan, options?.signal)
     await abortable(beginning, options?.signal, undo)
     try {
       for (const name of this.#names()) {
@@ -274,14 +281,13 @@ export class ConfigSet {
    * Returns the operations that begin a `replace`: they create the znode `writing` and delete the znode `ready`. They
    * fail if this process has stale information on whether `ready` exists.
    */
-  #beginning(): Op[] {
+  #beginning(isReady: boolean): Op[] {
     const ready = this.#at(READY)
-    const isThere = this.#isThere(ready)
     return [
       // Increase the parent znode's version, so that the `#completenessChecks` of a concurrent `change` fail.
       op.setData(this.path, ''),
       op.create(this.#at(WRITING), '', { ephemeral: true }),
-      ...(isThere ? [] : [op.create(ready)]),
+      ...(isReady ? [] : [op.create(ready)]),
       op.delete(ready),
     ]
   }

@@ -107,11 +107,9 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
     checkSignal(options?.signal)
     // `AbortSignal.any` is not used, because the memory that it attaches to a long-lived signal is freed late or never.
     const either = new AbortController()
-    const stops: (() => void)[] = []
-    for (const signal of [options?.signal, this.#disposal.signal]) {
-      signal?.throwIfAborted()
-      if (signal !== undefined) stops.push(onAbort(signal, () => either.abort(signal.reason)))
-    }
+    const signals = [options?.signal, this.#disposal.signal].filter((each) => each !== undefined)
+    for (const signal of signals) signal.throwIfAborted()
+    const stops = signals.map((signal) => onAbort(signal, () => either.abort(signal.reason)))
     try {
       return await run(either.signal)
     } finally {

@@ -141,15 +141,16 @@ export class RateLimiter {
     if (this.#useOne()) return true
     this.#trying += 1
     try {
-      // Concurrent calls share a batch of permits. A call that gets none tries again, unless a new interval has begun.
-      let end: number | undefined
+      // Concurrent calls share a batch of permits. A call that gets none tries again, until the other calls have
+      // used `limit` permits. Without that bound, calls would queue for later intervals.
+      let missed = 0
       for (;;) {
         // An abort needs no undo: the permits that `#take` gets remain available to later calls.
         const taken = await abortable(this.#take(), signal, () => undefined)
         if (taken === 0 || this.#waiters.length > 0) return false
         if (this.#useOne(true)) return true
-        end ??= this.#end
-        if (this.#end !== end) return false
+        missed += taken
+        if (missed >= this.#limit) return false
       }
     } finally {
       this.#trying -= 1

@@ -1,5 +1,6 @@
 /** Steps that several recipes use for their requests. */
 import { codeOf } from '../base/kind.js'
+import { isError } from '../base/kind.js'
 import { parentOf } from '../protocol/path.js'
 import { onAbort } from '../session/abort.js'
 import { badArguments, describe } from '../session/arguments.js'
@@ -88,11 +89,16 @@ export async function createParents(
 /**
  * Encodes a value as JSON for a znode.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined` or a function.
- * @throws The TypeError of `JSON.stringify` for a BigInt or a cycle.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt or a cycle.
  */
 export function toJson(value: unknown): string {
-  const json: unknown = JSON.stringify(value)
+  let json: unknown
+  try {
+    json = JSON.stringify(value)
+  } catch (error) {
+    if (!isError(error) || error.name !== 'TypeError') throw error
+    throw badArguments(`the value to store must be serializable as JSON: ${error.message}`)
+  }
   if (typeof json === 'string') return json
   throw badArguments(`the value to store must be serializable as JSON, not ${describe(value)}`)
 }

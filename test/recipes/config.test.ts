@@ -196,3 +196,23 @@ test('a closed object leaves no watch behind, and invalid names are refused', as
   await t.throwsAsync(new ConfigSet(one, '/c').replace({}), wrong)
   t.throws(() => new Config(one, '/a', {} as unknown as { validate: typeof limits }), wrong)
 })
+
+test('an aborted `replace` leaves complete values complete, and incomplete values incomplete', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const set = new ConfigSet(one, '/app', { ready: true })
+  await set.replace({ a: 1 })
+  for (const isComplete of [true, false]) {
+    if (!isComplete) await one.delete('/app/ready')
+    const aborting = new AbortController()
+    await one.exists('/app/writing', { watch: () => aborting.abort() })
+    await t.throwsAsync(set.replace({ a: 2 }, { signal: aborting.signal }), { any: true })
+    await world.until(() => one.existsSync('/app/writing') === null)
+    t.is(one.existsSync('/app/ready') !== null, isComplete)
+  }
+})
+
+test('a value that JSON cannot express is refused with a code', async (t) => {
+  const { sessions } = await scene(t)
+  t.is(await codeOf(new ConfigSet(sessions[0], '/app').change({ a: 1n })), 'BAD_ARGUMENTS')
+})

@@ -136,3 +136,12 @@ test('calls of tryAcquire do not queue for later intervals if writes are slow', 
   const { length } = results.filter(Boolean)
   t.true(length > 0 && length <= 11, `${length} permits`)
 })
+
+test('a burst of tryAcquire below the limit gets its permits also at the end of an interval', async (t) => {
+  const { world, sessions } = await scene(t)
+  const limiter = new RateLimiter(sessions[0], '/rate', { limit: 100, interval: 1000 })
+  await limiter.tryAcquire()
+  await world.advance(950)
+  const results = await Promise.all(Array.from({ length: 80 }, () => limiter.tryAcquire()))
+  t.is(results.filter(Boolean).length, 80)
+})
