@@ -140,7 +140,9 @@ export class Adoption {
 
   /** Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels this. */
   wantSize(size: number): void {
-    this.#wantedSize = this.#isShared ? size : 0
+    const wanted = this.#isShared ? size : 0
+    if (wanted === this.#wantedSize) return
+    this.#wantedSize = wanted
     this.#changed()
   }
 
@@ -222,7 +224,9 @@ export class Adoption {
     const free = ids.filter((id) => !this.#isHeld(id))
     const due = free.filter((id) => performance.now() >= (this.#notBefore.get(id) ?? 0))
     if (nextSize > size) return due.find((id) => id === nextSize)
-    return free.length * 2 >= nextSize ? due[0] : undefined
+    // A suspended process holds its slot, but cannot vote.
+    const missing = this.#unreached().filter((id) => id <= nextSize && !this.#adopted.has(id))
+    return missing.length * 2 >= nextSize ? due[0] : undefined
   }
 
   /**

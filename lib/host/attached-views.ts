@@ -27,6 +27,8 @@ export class AttachedViews {
   /** The ports of the Views in worker threads, by the number of the View. */
   readonly #ports = new Map<number, MessagePort>()
   readonly #senders = new Map<number, ViewSender>()
+  /** The target size of each View's resize in progress. */
+  readonly #wantedSizes = new Map<number, number>()
   /** The number of the next View. Numbers are never reused, because they identify the View in a `SessionOrigin`. */
   #next = 0
   #isClosing = false
@@ -112,13 +114,20 @@ export class AttachedViews {
   #detach(view: number): void {
     if (!this.#ports.delete(view)) return
     this.#senders.delete(view)
+    if (this.#wantedSizes.has(view)) this.#setWantedSize(view, 0)
     this.#host()?.detachView(view)
     if (this.#ports.size === 0) this.#onEmpty?.()
   }
 
+  #setWantedSize(view: number, size: number): void {
+    if (size === 0) this.#wantedSizes.delete(view)
+    else this.#wantedSizes.set(view, size)
+    this.#wantSize(Math.max(0, ...this.#wantedSizes.values()))
+  }
+
   onMessage(view: number, message: FromView): void {
     if (isBatch(message)) this.#host()?.onView(view, decodeViewOutputs(message))
-    else if (message.kind === 'wantSize') this.#wantSize(message.size)
+    else if (message.kind === 'wantSize') this.#setWantedSize(view, message.size)
     else this.#add(message)
   }
 }

@@ -5,6 +5,7 @@ import { readdirSync } from 'node:fs'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { join } from 'node:path'
+import { reasonOf } from '../base/kind.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { querySocketNameOf } from './query-message.js'
 import type { Answer, Query } from './query-message.js'
@@ -94,7 +95,7 @@ export class QueryClient {
     )
     socket.write(`${JSON.stringify({ ask: 'backup' } satisfies Query)}\n`)
     let head: Buffer | undefined = Buffer.alloc(0)
-    for await (const chunk of socket as AsyncIterable<Buffer>) {
+    for await (const chunk of this.#chunksOf(socket)) {
       if (head === undefined) {
         yield chunk
         continue
@@ -111,6 +112,14 @@ export class QueryClient {
 
   close(): void {
     this.#socket.destroy()
+  }
+
+  async *#chunksOf(socket: Socket): AsyncGenerator<Buffer> {
+    try {
+      yield* socket as AsyncIterable<Buffer>
+    } catch (error) {
+      throw error instanceof ZooKeeperError ? error : this.#lost(reasonOf(error))
+    }
   }
 
   #onData(bytes: Buffer): void {

@@ -3,8 +3,8 @@
  * behind the writes of other clients.
  *
  * The replica sends txns and snapshots only while the View has credit (replica/view-feed.ts). While too many batches
- * are unread, this class drops all traces. It also drops a status if an earlier status is still unread. After the View
- * has read the earlier status, it soon gets a current status.
+ * are unread, this class drops all traces. It also drops a status if an earlier status with the same leader is still
+ * unread.
  */
 import { VIEW_BATCHES_MAX } from '../base/limits.js'
 import type { ViewInput } from '../replica/view-message.js'
@@ -19,6 +19,8 @@ export class ViewSender {
   #sent = 0
   /** The number of the last batch that contained a status. */
   #statusSent = 0
+  /** The leader in the last status that was sent. */
+  #leader: number | undefined
 
   /** @param taken The memory from `makeTally`. The other thread increases it with `countBatch`. */
   constructor(taken: Int32Array, post: (batch: ArrayBuffer) => void) {
@@ -38,13 +40,20 @@ export class ViewSender {
 
   #send(inputs: readonly ViewInput[]): void {
     this.#sent += 1
-    if (inputs.some(({ kind }) => kind === 'status')) this.#statusSent = this.#sent
+    for (const input of inputs) {
+      if (input.kind !== 'status') continue
+      this.#statusSent = this.#sent
+      this.#leader = input.status.leader
+    }
     this.#post(encodeViewInputs(inputs))
   }
 
   #needed(inputs: readonly ViewInput[]): readonly ViewInput[] {
-    const isStatusUnread = this.#isAhead(this.#statusSent, 1)
-    return inputs.filter(({ kind }) => kind !== 'trace' && !(kind === 'status' && isStatusUnread))
+    const hasNewLeader = inputs.some(
+      (input) => input.kind === 'status' && input.status.leader !== this.#leader,
+    )
+    const dropsStatus = !hasNewLeader && this.#isAhead(this.#statusSent, 1)
+    return inputs.filter(({ kind }) => kind !== 'trace' && !(kind === 'status' && dropsStatus))
   }
 
   /** True if batch number `batch` is at least `by` ahead of the last batch that the View's thread has received. */

@@ -106,7 +106,7 @@ export class Reports {
   }
 }
 
-/** Ticks between two status reports while txns are logged. */
+/** Ticks between two status reports while txns are logged, or while there is no leader. */
 const BUSY_TICKS = 5
 /** Ticks between two status reports while nothing changes. */
 const QUIET_TICKS = 40
@@ -173,7 +173,9 @@ class StatusReporter {
     const isChanged = this.#isStale || facts.some((fact, index) => fact !== this.#reported[index])
     const { lastZxid } = zab.history
     const hasLogged = lastZxid !== this.#reportedZxid
-    const ticks = hasLogged || this.#isBusy ? BUSY_TICKS : QUIET_TICKS
+    // Without a leader, the host looks for a newer list of voters at each report.
+    const isQuiet = !hasLogged && !this.#isBusy && leaderOf(zab) !== undefined
+    const ticks = isQuiet ? QUIET_TICKS : BUSY_TICKS
     if (!isChanged && now < this.#reportedAt + this.#tickMs * ticks) return false
     this.#isStale = false
     this.#reported = facts

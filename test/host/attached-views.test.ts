@@ -1,10 +1,13 @@
 /** Views in other threads of the application, when the replica fails or the thread ends suddenly. */
+import { EventEmitter, once } from 'node:events'
+import { MessageChannel } from 'node:worker_threads'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../lib/base/random.js'
-import { makeAttachPort } from '../../lib/host/attach-port.js'
+import { GREETING, makeAttachPort } from '../../lib/host/attach-port.js'
 import { AttachedViews } from '../../lib/host/attached-views.js'
 import { Host } from '../../lib/host/host.js'
+import { makeTally } from '../../lib/host/thread-options.js'
 import { join } from '../../lib/index.js'
 import type { Session, ZooKeeperError } from '../../lib/index.js'
 import type { Write } from '../../lib/replica/effect.js'
@@ -97,4 +100,27 @@ test('if a port closes, its View is detached', async (t) => {
   t.is((await ended).state, 'failed')
   await t.throwsAsync(session.create('/a'), { code: 'REPLICA_FAILED' })
   await t.throwsAsync(session.replica.openSession(), { code: 'REPLICA_FAILED' })
+})
+
+test('a resize ends with its own thread, and does not end the resize of another thread', async (t) => {
+  const sizes = new EventEmitter()
+  const attached = new AttachedViews(
+    () => undefined,
+    (size) => sizes.emit('size', size),
+  )
+  t.teardown(() => attached.end())
+  const { port1, port2 } = new MessageChannel()
+  const other = 99
+  attached.onMessage(other, { kind: 'attach', port: port1, taken: makeTally() })
+  attached.onMessage(other, { kind: 'wantSize', size: 3 })
+  port2.postMessage(GREETING)
+  for (const [size, expected] of [
+    [0, 3],
+    [5, 5],
+  ]) {
+    port2.postMessage({ kind: 'wantSize', size })
+    t.deepEqual(await once(sizes, 'size'), [expected])
+  }
+  port2.close()
+  t.deepEqual(await once(sizes, 'size'), [3])
 })

@@ -70,3 +70,14 @@ test('batches are still sent after the shared batch counter overflows', (t) => {
   t.is(batches, 3)
   t.true((taken[0] ?? 0) < 0)
 })
+
+test('a blocked thread gets the status that reports the loss of the leader', (t) => {
+  const { kinds, lane: way } = lane()
+  for (let batch = 0; batch < VIEW_BATCHES_MAX; batch += 1) way.send([LEASE])
+  kinds.length = 0
+  for (const leader of [1, 1, undefined, undefined]) {
+    const established = leader !== undefined
+    way.send([{ kind: 'status', status: { ...STATUS.status, leader, established } }])
+  }
+  t.deepEqual(kinds, ['status', 'status'])
+})

@@ -172,3 +172,19 @@ test.serial(
     t.deepEqual(zk.replica.status().voters, [1])
   },
 )
+
+test.serial(
+  'the size shrinks although one remaining voter is dead and another is suspended',
+  async (t) => {
+    const dir = temporaryDirectory(t)
+    const zk = await join({ dir })
+    t.teardown(() => zk.close())
+    const [second, third] = await joinProcesses(t, dir, 4)
+    await zk.replica.reconfigure({ size: 5 })
+    second!.stop()
+    await third!.kill()
+    await eventually('both links are closed', () => zk.replica.status().connected.length === 2)
+    t.is((await zk.replica.reconfigure({ size: 4 })).length, 4)
+    await second!.kill()
+  },
+)
