@@ -5,7 +5,7 @@ import type { Given } from './command.js'
 import { EXIT, Failure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
-import { walk } from './read-commands.js'
+import { unlessGone, walk } from './read-commands.js'
 import type { TreeLine } from './tree-lines.js'
 import { openReader } from './znode-reader.js'
 import type { ZnodeReader } from './znode-reader.js'
@@ -28,7 +28,9 @@ export async function exportTree(
         ephemerals += 1
         continue
       }
-      const { line, isComplete } = await lineOf(reader, path, relativeTo(root, path))
+      const found = await unlessGone(lineOf(reader, path, relativeTo(root, path)))
+      if (found === undefined) continue
+      const { line, isComplete } = found
       isSilent ||= !isComplete
       output.result(line, () => `${JSON.stringify(line)}\n`)
     }

@@ -117,7 +117,10 @@ async function* walkBelow(
 }
 
 /** @returns `undefined` if the znode was deleted, or if its ACL forbids the read and `onHidden` is given. */
-async function unlessGone<T>(read: Promise<T>, onHidden?: () => void): Promise<T | undefined> {
+export async function unlessGone<T>(
+  read: Promise<T>,
+  onHidden?: () => void,
+): Promise<T | undefined> {
   try {
     return await read
   } catch (error) {

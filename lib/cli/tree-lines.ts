@@ -131,7 +131,7 @@ function retentionIn(place: string, container: unknown, ttl: unknown): number {
   }
   if (ttl === undefined) return container === true ? -1 : 0
   if (container === true)
-    throw bad(place, 'a container has no "ttl": remove either "container" or "ttl"')
+    throw bad(place, 'a container cannot have a "ttl": remove either "container" or "ttl"')
   if (Number.isSafeInteger(ttl) && Number(ttl) > 0 && Number(ttl) <= TTL_MS_MAX) return Number(ttl)
   throw bad(place, `"ttl" must be a number of ms from 1 to ${TTL_MS_MAX}`)
 }

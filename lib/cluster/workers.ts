@@ -254,7 +254,7 @@ export class Workers {
   #warnOfWaiting(): void {
     const waiting = this.#workers.filter(({ state }) => state !== 'ready')
     const numbers = waiting.map(({ number }) => number).join(', ')
-    warn(`the programs of workers ${numbers} have not joined yet`)
+    warn(`workers ${numbers} are not ready yet`)
   }
 }
 

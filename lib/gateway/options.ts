@@ -174,7 +174,7 @@ function checkSchemes(schemes: readonly string[], hasUsers: boolean): ReadonlySe
   if (!Array.isArray(schemes)) throw bad('requiredAuth must be a list of schemes')
   for (const scheme of schemes as readonly unknown[]) {
     if (scheme === 'sasl' && !hasUsers)
-      throw bad("requiredAuth contains 'sasl', so saslUsers must have at least one user")
+      throw bad("requiredAuth contains 'sasl', so saslUsers must be set")
     if (scheme !== 'ip' && scheme !== 'digest' && scheme !== 'sasl')
       throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ip, digest, sasl`)
   }

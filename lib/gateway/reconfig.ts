@@ -6,7 +6,7 @@
 import { refusalOf } from '../protocol/change-refusal.js'
 import { ERRNO } from '../protocol/error-code.js'
 import type { Outcome, ReconfigureOperation } from '../protocol/request.js'
-import { CONFIG_PATH, decodeVoterList, parseVoter } from '../protocol/voter-list.js'
+import { CONFIG_PATH, decodeVoterList, hasLongAddress, parseVoter } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import type { RemoteSession, RemoteSessions } from '../session/remote.js'
 import type { ReconfigRequest } from './jute/requests.js'
@@ -92,7 +92,7 @@ function changesOf(
   if (isWhole && (joiningServers ?? leavingServers) !== undefined) return []
   const joining = partsOf(isWhole ? newMembers : joiningServers).map(parseVoter)
   const voters = joining.filter((voter) => voter !== undefined)
-  if (voters.length < joining.length) return []
+  if (voters.length < joining.length || voters.some(hasLongAddress)) return []
   // With `newMembers`, voters are removed from the highest id down, because an ensemble whose replicas share one
   // directory can remove only the voter with the highest id.
   const leaving = isWhole

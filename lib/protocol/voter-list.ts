@@ -7,6 +7,7 @@
  * ZooKeeper's members elect their leader on the second port. Here both ports are the same. A Unix socket is written
  * `server.1=unix:/path:participant`.
  */
+import { IDENTITY_UNITS_MAX } from '../base/limits.js'
 import type { Zxid } from './zxid.js'
 
 /** The znode that contains the list of voters. It is empty until the voters first change. */
@@ -61,6 +62,11 @@ export function parseVoter(line: string): ListedVoter | undefined {
   if (address === undefined || rest.length > 0) return undefined
   if (client === undefined) return { id, address }
   return isPort(CLIENT.exec(client)?.[1], 0) ? { id, address, client } : undefined
+}
+
+/** True if an address of the voter is too long for a request. */
+export function hasLongAddress({ address, client = '' }: ListedVoter): boolean {
+  return Math.max(address.length, client.length) > IDENTITY_UNITS_MAX
 }
 
 /** One line of the list. */

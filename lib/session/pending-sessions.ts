@@ -119,6 +119,13 @@ export class PendingSessions {
     }
   }
 
+  /** The requested sessions of the application, without those of remote clients. */
+  local(): ViewSession[] {
+    return [...this.#sessions.values()].flatMap(({ core, password }) =>
+      password === undefined ? core : [],
+    )
+  }
+
   /** The sessions that callers want to attach. */
   attachments(): Attachment[] {
     return [...this.#sessions.values()].flatMap(({ attach }) => attach ?? [])

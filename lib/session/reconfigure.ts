@@ -1,7 +1,8 @@
 /** `replica.reconfigure`: adds and removes voters, one at a time. */
+import { IDENTITY_UNITS_MAX } from '../base/limits.js'
 import type { Identity } from '../protocol/acl.js'
 import type { ReconfigureOperation } from '../protocol/request.js'
-import { CONFIG_PATH, VOTERS_MAX, decodeVoterList } from '../protocol/voter-list.js'
+import { CONFIG_PATH, VOTERS_MAX, decodeVoterList, hasLongAddress } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import {
@@ -132,6 +133,11 @@ function changesOf(options: object): ReconfigureOperation[] {
   if (!Array.isArray(remove))
     throw badArguments(`option 'remove' must be an array of ids, not ${describe(remove)}`)
   const added = Object.entries(add).map(([id, given]) => voterOf(Number(id), given))
+  const long = added.find(hasLongAddress)
+  if (long !== undefined)
+    throw badArguments(
+      `an address of member ${long.id} has more than ${IDENTITY_UNITS_MAX} characters`,
+    )
   const removed = remove.map((id, index) => checkInteger(`remove[${index}]`, id, ID_MAX))
   if (added.length + removed.length === 0)
     throw badArguments("reconfigure needs members to 'add' or to 'remove'")

@@ -2,7 +2,7 @@
  * Turns the arguments of a call into the body of a request. It checks and copies them, so that later changes by the
  * application have no effect.
  */
-import { ACL_BYTES_MAX, ACL_ENTRIES_MAX } from '../base/limits.js'
+import { ACL_BYTES_MAX, ACL_ENTRIES_MAX, IDENTITY_UNITS_MAX } from '../base/limits.js'
 import { MULTI_OPERATIONS_MAX, REQUEST_BYTES_MAX } from '../base/limits.js'
 import { PERMS } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -167,6 +167,11 @@ function aclEntry(entry: unknown): Acl {
   if (typeof scheme !== 'string' || typeof id !== 'string') {
     throw badArguments(`an entry of an ACL needs a scheme and an id, both strings`)
   }
+  const length = Math.max(scheme.length, id.length)
+  if (length > IDENTITY_UNITS_MAX)
+    throw badArguments(
+      `the scheme or id of an ACL entry has ${length} characters; the limit is ${IDENTITY_UNITS_MAX}`,
+    )
   return { perms, scheme, id }
 }
 

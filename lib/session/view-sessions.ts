@@ -33,6 +33,11 @@ export class ViewSessions {
     return this.#identity
   }
 
+  /** The sessions that may be reading. With `readOnly`, the application reads before its session is committed. */
+  readers(): ViewSession[] {
+    return [...this.own.values(), ...this.requested.local()]
+  }
+
   /** The number of sessions that this View has or has requested. */
   get size(): number {
     return this.own.size + this.requested.size

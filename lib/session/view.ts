@@ -156,7 +156,10 @@ export class View implements SessionHost {
       checkSignal(options?.signal)
       const asked = options?.timeout ?? SESSION_TIMEOUT_MS_DEFAULT
       checkDuration('timeout', asked, 1, Number.MAX_SAFE_INTEGER)
-      const timeoutMs = Math.min(Math.max(asked, SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX)
+      const timeoutMs = Math.min(
+        Math.max(Math.ceil(asked), SESSION_TIMEOUT_MS_MIN),
+        SESSION_TIMEOUT_MS_MAX,
+      )
       if (this.#refusal !== undefined) throw refusalError(this.#refusal)
       options?.signal?.throwIfAborted()
       this.#checkSessionLimit(SESSIONS_PER_VIEW_MAX)
@@ -346,7 +349,7 @@ export class View implements SessionHost {
 
   #markDiverged(): void {
     this.#isDiverged = true
-    for (const core of this.#sessions.own.values()) {
+    for (const core of this.#sessions.readers()) {
       core.refreshRefusal()
       core.failReads()
     }
@@ -362,7 +365,7 @@ export class View implements SessionHost {
       return
     }
     this.#isDiverged = false
-    for (const core of this.#sessions.own.values()) core.refreshRefusal()
+    for (const core of this.#sessions.readers()) core.refreshRefusal()
     notifyWatchers(firings)
     this.#sessions.onSnapshot(this.localState.tree)
     if (this.isReadOnly) this.#sessions.requested.answerAll()

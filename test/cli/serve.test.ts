@@ -184,7 +184,7 @@ const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['--super-digest', 'nobody'], /superDigest/],
   [['--secret-file', '/nonexistent'], /nonexistent/],
   [['--login-file', '/nonexistent'], /nonexistent/],
-  [['--require-auth', 'sasl'], /saslUsers must have at least one user/],
+  [['--require-auth', 'sasl'], /saslUsers must be set/],
   [['--require-auth', 'kerberos'], /kerberos/],
 ]
 

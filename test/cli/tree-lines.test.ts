@@ -31,7 +31,7 @@ const BAD: readonly [string, RegExp][] = [
   ['{"path":"/a","data":"","base64":""}', /^f:2: both/],
   ['{"path":"/a","acl":["world:anyone:x"]}', /^f:2: "acl"/],
   ['{"path":"/a","ttl":0}', /^f:2: "ttl"/],
-  ['{"path":"/a","ttl":1,"container":true}', /^f:2: a container has no "ttl"/],
+  ['{"path":"/a","ttl":1,"container":true}', /^f:2: a container cannot have a "ttl"/],
   [`{"path":"/a","data":"${'x'.repeat(2 ** 20 + 1)}"}`, /^f:2: .*1048577 bytes/],
 ]
 

@@ -356,3 +356,18 @@ test('on, once and off work as in an EventEmitter', async (t) => {
   replica.look()
   t.deepEqual(seen, ['once suspended', 'always suspended', 'always connected'])
 })
+
+test('a `readOnly` session that is not committed yet reads no diverged state, and reads again after the repair', async (t) => {
+  const { replica, handle, session: writer } = await openScene({ readOnly: true })
+  replica.snapshot()
+  replica.holdsTxns = true
+  void writer.create('/a')
+  await turn()
+  const before = await handle.openSession()
+  replica.deliverCorrupted()
+  const during = await handle.openSession()
+  for (const session of [before, during])
+    t.throws(() => session.existsSync('/a'), { code: 'CONNECTION_LOSS' })
+  replica.snapshot()
+  for (const session of [before, during]) t.truthy(session.existsSync('/a'))
+})
