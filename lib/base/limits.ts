@@ -28,7 +28,7 @@ export const CLEANER_INTERVAL_MS = 1000
 /** Expired znodes that a leader deletes in one check: 10,000 a minute. */
 export const CLEANED_MAX = 166
 /** Containers and TTL znodes that a leader examines in one check. */
-export const CLEANER_LOOKS_MAX = 20_000
+export const CLEANER_EXAMINED_MAX = 20_000
 /** Identities of one session, added by `addAuth`. */
 export const IDENTITIES_MAX = 64
 /** Bytes of the password of a remote session, as in ZooKeeper. */

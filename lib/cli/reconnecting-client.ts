@@ -28,7 +28,7 @@ export class ReconnectingClient {
     for (;;) {
       const reason = await endOf(connection)
       if (this.#isEnding || failureOf(reason).code !== 'CONNECTION_LOSS') throw reason
-      connection = await this.#goOn()
+      connection = await this.#reconnect()
     }
   }
 
@@ -38,7 +38,7 @@ export class ReconnectingClient {
     await this.#client.close()
   }
 
-  async #goOn(): Promise<Connection> {
+  async #reconnect(): Promise<Connection> {
     let onEnd: ((reason: Error) => void) | undefined
     const ended = new Promise<never>((_resolve, reject) => {
       onEnd = reject

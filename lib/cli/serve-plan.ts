@@ -120,8 +120,8 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const members =
     isAlone || own === undefined ? { size: 1 } : membersOf(own, voters, config.listensEverywhere)
   const loginFile = flags['login-file'] ?? config.loginFile
-  if (loginFile === undefined && config.needsLogins !== undefined) {
-    throw usageFailure(`${config.needsLogins}: vivarium.loginFile must name the file of passwords`)
+  if (loginFile === undefined && config.saslLine !== undefined) {
+    throw usageFailure(`${config.saslLine}: vivarium.loginFile must name the file of passwords`)
   }
   const logins = readLogins(loginFile, config.loginSection)
   const administration = adminOf(flags)

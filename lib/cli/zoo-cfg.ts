@@ -41,7 +41,7 @@ export interface ZooCfg {
   readonly loginFile: string | undefined
   readonly loginSection: string
   /** The line of zoo.cfg that turns on SASL and so requires `loginFile`. Error messages quote it. */
-  readonly needsLogins: string | undefined
+  readonly saslLine: string | undefined
   readonly tls: TlsKeys
   /** The file with the secret that all members share. This key exists only in vivarium. */
   readonly secretFile: string | undefined
@@ -144,7 +144,7 @@ function propertiesOf(text: string): Property[] {
 function authOf(
   settings: Settings,
   properties: readonly Property[],
-): Pick<ZooCfg, 'requiredAuth' | 'loginFile' | 'loginSection' | 'needsLogins'> {
+): Pick<ZooCfg, 'requiredAuth' | 'loginFile' | 'loginSection' | 'saslLine'> {
   const provider = properties.find(({ value }) => value.endsWith('.SASLAuthenticationProvider'))
   const requiredAuth = requiredAuthOf(settings)
   const saslKey = settings.flag('sessionRequireClientSASLAuth')
@@ -154,7 +154,7 @@ function authOf(
     requiredAuth,
     loginFile: settings.text('vivarium.loginFile'),
     loginSection: settings.text('sasl.serverconfig') ?? 'Server',
-    needsLogins: requiredAuth.includes('sasl')
+    saslLine: requiredAuth.includes('sasl')
       ? settings.quote(saslKey)
       : provider && quoted(provider),
   }

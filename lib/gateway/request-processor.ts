@@ -154,7 +154,7 @@ export class RequestProcessor {
     if (request.kind === 'sasl') return this.#login(session, pending, request)
     if (!this.#hasRequiredAuth) {
       const answer = refusal(WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH)
-      return this.#part(
+      return this.#refuseAndClose(
         session,
         pending,
         answer,
@@ -177,7 +177,7 @@ export class RequestProcessor {
       case 'reconfig':
         return this.#reconfigure(session, pending, request)
       case 'unknown':
-        return this.#part(
+        return this.#refuseAndClose(
           session,
           pending,
           refusal(ERRNO.UNIMPLEMENTED),
@@ -244,7 +244,7 @@ export class RequestProcessor {
   }
 
   /** Refuses a request after the earlier ones are answered, and then closes the connection. Ignores later requests. */
-  #part(
+  #refuseAndClose(
     session: RemoteSession,
     pending: Pending,
     answer: Answer,
@@ -318,7 +318,7 @@ export class RequestProcessor {
     const err = isRequired ? WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH : ERRNO.AUTH_FAILED
     // Even an error answer has a (null) token, because clients read the token before they look at the error.
     const answer: Answer = { err, body: { kind: 'sasl', token: undefined } }
-    this.#part(session, pending, answer, 'AUTH_FAILED', `SASL: ${step.detail}`)
+    this.#refuseAndClose(session, pending, answer, 'AUTH_FAILED', `SASL: ${step.detail}`)
   }
 
   #loginStep(token: Uint8Array): LoginStep {

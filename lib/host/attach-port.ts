@@ -10,7 +10,7 @@ import { MessageChannel, receiveMessageOnPort } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { ownFile } from './own-file.js'
-import { makeTally } from './thread-options.js'
+import { makeBatchCounter } from './thread-options.js'
 import type { Port } from './thread-options.js'
 
 interface Ticket {
@@ -61,7 +61,7 @@ export interface AttachPort extends Pick<Ticket, 'gone' | 'taken' | 'dir'> {
 /** Creates a channel for a new View. Sends one end to the thread behind `replica`, and returns the other end. */
 export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): MessagePort {
   const { port1, port2 } = new MessageChannel()
-  const taken = makeTally()
+  const taken = makeBatchCounter()
   const ticket: Ticket = { kind: 'vivarium ticket', version: packageVersion(), gone, taken, dir }
   port1.postMessage(ticket)
   replica.postMessage({ kind: 'attach', port: port1, taken } satisfies AttachMessage, [port1])

@@ -39,7 +39,7 @@ export const FLAG_RELEASED = 1
 export const FLAGS = 2
 
 /** Creates the shared memory that counts the batches which the thread of a View has received. */
-export function makeTally(): Int32Array {
+export function makeBatchCounter(): Int32Array {
   return new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
 }
 

@@ -17,7 +17,7 @@ import {
   FLAGS,
   countBatch,
   isBatch,
-  makeTally,
+  makeBatchCounter,
 } from './thread-options.js'
 import type { Ensemble, FromThread, ThreadOptions, ToThread } from './thread-options.js'
 import { UNREADABLE, ViewChannel } from './view-channel.js'
@@ -42,7 +42,7 @@ export class ReplicaThread extends ViewChannel {
   /** Resolves when the thread has ended for any reason. All its files and sockets are closed then. */
   readonly ended: Promise<void>
   protected readonly port: Worker
-  readonly #taken: Int32Array = makeTally()
+  readonly #taken: Int32Array = makeBatchCounter()
   readonly #events: ThreadEvents
   #isClosing = false
   #settle: ((error: ZooKeeperError | undefined) => void) | undefined

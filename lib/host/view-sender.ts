@@ -22,7 +22,7 @@ export class ViewSender {
   /** The leader in the last status that was sent. */
   #leader: number | undefined
 
-  /** @param taken The memory from `makeTally`. The other thread increases it with `countBatch`. */
+  /** @param taken The memory from `makeBatchCounter`. The other thread increases it with `countBatch`. */
   constructor(taken: Int32Array, post: (batch: ArrayBuffer) => void) {
     this.#taken = taken
     this.#post = post

@@ -46,7 +46,7 @@ export class Barrier {
       } catch (error) {
         if (codeOf(error) === 'NO_NODE') await createParents(this.#session, this.path, signal)
         else if (codeOf(error) !== 'NODE_EXISTS') throw error
-        else if (await this.#keep(ephemeral, signal)) return
+        else if (await this.#keepClosed(ephemeral, signal)) return
       }
     }
   }
@@ -81,7 +81,10 @@ export class Barrier {
    * @param ephemeral The option of `close`. If true, the znode stays as it is.
    * @returns false if the barrier is open by now.
    */
-  async #keep(ephemeral: boolean | undefined, signal: AbortSignal | undefined): Promise<boolean> {
+  async #keepClosed(
+    ephemeral: boolean | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
     const stat = this.#session.existsSync(this.path)
     if (stat === null) return false
     if (ephemeral === true || stat.ephemeralOwner === 0) return true

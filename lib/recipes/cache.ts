@@ -76,7 +76,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   readonly #children = new Map<string, number>()
   readonly #listeners = new Listeners<CacheEvents<Decoded[E]>>(['change', 'end', 'resume'])
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
-  readonly #untold: CacheChange<Decoded[E]>[] = []
+  readonly #pendingChanges: CacheChange<Decoded[E]>[] = []
   readonly #watch: ResumingWatch
   #isLive = true
 
@@ -103,7 +103,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       close: () => this.close(),
     })
     this.#catchUp()
-    this.#untold.length = 0
+    this.#pendingChanges.length = 0
   }
 
   /** True while the cache is updated. False after `close`, and between the end of a session and `resume`. */
@@ -222,7 +222,11 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
 
   /** Emits all queued changes. A listener that reads the cache may queue more changes, which are emitted too. */
   #notify(): void {
-    for (let change = this.#untold.shift(); change !== undefined; change = this.#untold.shift()) {
+    for (
+      let change = this.#pendingChanges.shift();
+      change !== undefined;
+      change = this.#pendingChanges.shift()
+    ) {
       this.#listeners.emit('change', change)
     }
   }
@@ -291,7 +295,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       const isSame = stat.mzxid === before.stat.mzxid
       const after = isSame ? Object.freeze({ ...before, stat }) : this.#read(path, stat)
       this.#entries.set(path, after)
-      if (!isSame) this.#untold.push({ kind: 'changed', path, before, after })
+      if (!isSame) this.#pendingChanges.push({ kind: 'changed', path, before, after })
       return
     }
     if (before !== undefined) this.#forget(path, before)
@@ -301,13 +305,13 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   #add(path: string, after: CacheEntry<Decoded[E]>): void {
     this.#entries.set(path, after)
     this.#count(path, 1)
-    this.#untold.push({ kind: 'created', path, before: undefined, after })
+    this.#pendingChanges.push({ kind: 'created', path, before: undefined, after })
   }
 
   #forget(path: string, before: CacheEntry<Decoded[E]>): void {
     this.#entries.delete(path)
     this.#count(path, -1)
-    this.#untold.push({ kind: 'deleted', path, before, after: undefined })
+    this.#pendingChanges.push({ kind: 'deleted', path, before, after: undefined })
   }
 
   #count(path: string, change: 1 | -1): void {

@@ -81,7 +81,7 @@ export class Config<T> {
   #fault: unknown
   /** The stat of the znode that was read last. */
   #seen: Stat | null | undefined
-  #unsent: (() => void)[] = []
+  #pendingEvents: (() => void)[] = []
   #isLive = true
 
   /**
@@ -111,7 +111,7 @@ export class Config<T> {
       this.#shown = { value: this.#initial.value, version: -1 }
     }
     this.#refresh()
-    this.#unsent.length = 0
+    this.#pendingEvents.length = 0
     this.#watch = new ResumingWatch(session, path, 'persistent', {
       kind: 'config',
       onEvent: () => this.#notify(),
@@ -306,7 +306,12 @@ export class Config<T> {
    */
   #notify(): void {
     this.#refresh()
-    for (let emit = this.#unsent.shift(); emit !== undefined; emit = this.#unsent.shift()) emit()
+    for (
+      let emit = this.#pendingEvents.shift();
+      emit !== undefined;
+      emit = this.#pendingEvents.shift()
+    )
+      emit()
   }
 
   #refresh(): void {
@@ -340,7 +345,7 @@ export class Config<T> {
       this.#shown = { value, version }
       this.#fault = undefined
       this.#latest.push(value)
-      this.#unsent.push(() => this.#listeners.emit('change', value, version))
+      this.#pendingEvents.push(() => this.#listeners.emit('change', value, version))
     } catch (error) {
       this.#refuse(error)
     }
@@ -348,7 +353,7 @@ export class Config<T> {
 
   #refuse(error: unknown): void {
     this.#fault = error
-    this.#unsent.push(() => this.#listeners.emit('invalid', error))
+    this.#pendingEvents.push(() => this.#listeners.emit('invalid', error))
   }
 
   /** @returns false if the znode already exists. */

@@ -208,7 +208,7 @@ export class PersistentEphemeral {
         const place = { session, path: this.path }
         const isGone = (): true | undefined => {
           // Calls of `ready` wait while the session's lease has lapsed. Resolve them if the lease is valid again.
-          this.#answer()
+          this.#resolveWaiters()
           return !this.#isThere(session) || undefined
         }
         await awaitState(place, isGone, signal)
@@ -224,14 +224,14 @@ export class PersistentEphemeral {
   }
 
   /** Resolves the promises of `ready` if the znode certainly exists. */
-  #answer(): void {
+  #resolveWaiters(): void {
     const { token } = this
     if (token === undefined) return
     for (const waiter of this.#waiting) waiter.resolve(token)
   }
 
   #notify(token: number, session: Session): void {
-    this.#answer()
+    this.#resolveWaiters()
     this.#listeners.emit('created', token, session)
     if ((this.#creator ?? session) !== session) this.#listeners.emit('resume', session)
     this.#creator = session

@@ -33,7 +33,7 @@ export class QueueIndex {
   readonly #existing = new Map<string, Item>()
   readonly #locked = new Set<string>()
   /** The names of the items that `claim` has returned and `giveBack` has not released yet. */
-  readonly #given = new Set<string>()
+  readonly #claimed = new Set<string>()
   /** The free items in their order. Some may have been deleted or taken since; `#serve` skips those. */
   readonly #heap = new Heap<Item>(compare)
   /** The names in the heap, so that no item is added twice. */
@@ -86,7 +86,7 @@ export class QueueIndex {
 
   /** Ends a claim. Call it for every claimed item, also if the item was processed or could not be locked. */
   giveBack({ name }: Item): void {
-    this.#given.delete(name)
+    this.#claimed.delete(name)
     this.#offer(name)
     this.#serve()
   }
@@ -156,7 +156,7 @@ export class QueueIndex {
   }
 
   #isFree(name: string): boolean {
-    return this.#existing.has(name) && !this.#locked.has(name) && !this.#given.has(name)
+    return this.#existing.has(name) && !this.#locked.has(name) && !this.#claimed.has(name)
   }
 
   /** Gives the first free items to the waiting claims. The claim that has waited longest comes first. */
@@ -166,7 +166,7 @@ export class QueueIndex {
       if (item === undefined) return
       this.#queued.delete(item.name)
       if (!this.#isFree(item.name)) continue
-      this.#given.add(item.name)
+      this.#claimed.add(item.name)
       this.#waiters.shift()?.take(item)
     }
   }

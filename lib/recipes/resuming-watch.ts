@@ -62,13 +62,13 @@ export class ResumingWatch {
   #watch(session: Session): void {
     const onEnd = (error: Error): void => {
       const isReported = this.#options.onEnd(error)
-      if (codeOf(error) === 'SESSION_EXPIRED') void this.#goOn(session, isReported)
+      if (codeOf(error) === 'SESSION_EXPIRED') void this.#resume(session, isReported)
     }
     this.#stop = observe(session, this.#path, this.#mode, { ...this.#options, onEnd })
   }
 
   /** Continues in the next session. Never rejects. */
-  async #goOn(expired: Session, isReported: boolean): Promise<void> {
+  async #resume(expired: Session, isReported: boolean): Promise<void> {
     if (this.#stop === undefined) return
     this.#object?.forget()
     this.#object = new ResumableObject(expired, this.#place, this.#options.close)

@@ -21,7 +21,7 @@ export function applyDecided(tree: Tree, entry: Entry<Txn>): void {
  *
  * @throws DivergenceError if a txn gives a wrong digest or does not fit the state.
  */
-export function tryOut(tree: Tree, history: History<Txn>): void {
+export function verifyUnappliedLog(tree: Tree, history: History<Txn>): void {
   const overlay = new Overlay(tree)
   for (const entry of history.between(tree.lastZxid, history.lastZxid))
     follow(overlay, entry, () => overlay.apply(entry))

@@ -23,7 +23,7 @@ import type { ZabMessage } from '../zab/message.js'
 import { quietTickMs } from '../zab/options.js'
 import { ZabMember } from '../zab/member.js'
 import { isOldCopy } from '../zab/registry-log.js'
-import { applyDecided, tryOut } from './apply-decided.js'
+import { applyDecided, verifyUnappliedLog } from './apply-decided.js'
 import type { ReplicaCounter } from './counters.js'
 import type { Effect, Write } from './effect.js'
 import { Forwards } from './forward.js'
@@ -319,7 +319,7 @@ export class LoadedReplica {
       case 'pingQuorum':
         return this.#confirm(effect.number)
       case 'logCheckWanted':
-        return tryOut(this.#tree, this.history)
+        return verifyUnappliedLog(this.#tree, this.history)
       case 'snapshotWanted':
         return this.#snapshots.send(now, effect.link, this.#tree, effect.start)
       case 'snapshotBegins':

@@ -7,7 +7,7 @@ import { assert } from '../base/assert.js'
 import {
   CLEANED_MAX,
   CLEANER_INTERVAL_MS,
-  CLEANER_LOOKS_MAX,
+  CLEANER_EXAMINED_MAX,
   LOG_BYTES_MAX,
 } from '../base/limits.js'
 import { loggedCodeOf } from '../protocol/change-refusal.js'
@@ -202,7 +202,7 @@ export class Proposer {
     this.#cleanAt = now.mono + CLEANER_INTERVAL_MS
     // Adds no deletions while some from an earlier interval are still queued.
     if (this.#cleaning > 0) return
-    for (const path of this.#expired.next(now, CLEANER_LOOKS_MAX, CLEANED_MAX)) {
+    for (const path of this.#expired.next(now, CLEANER_EXAMINED_MAX, CLEANED_MAX)) {
       this.#intake.push({ kind: 'clean', path })
       this.#cleaning += 1
     }

@@ -18,7 +18,7 @@ import { DivergenceError } from '../tree/divergence-error.js'
 import type { SessionState } from '../tree/session-state.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { voterIdsOf } from '../zab/registry-log.js'
-import { tryOut } from './apply-decided.js'
+import { verifyUnappliedLog } from './apply-decided.js'
 import type { Effect } from './effect.js'
 import type { Input, Instant, LinkNumber } from './input.js'
 import { LoadedReplica } from './loaded-replica.js'
@@ -140,9 +140,10 @@ export class Replica {
     this.#loaded.count('reloads', this.#loads)
     this.#loaded.count('refills', this.#refills)
     this.#loads += 1
-    // Checks the reloaded log after a divergence. If its digests match, only the memory was corrupt. Otherwise `tryOut`
+    // Checks the reloaded log after a divergence. If its digests match, only the memory was corrupt. Otherwise `verifyUnappliedLog`
     // throws, and the replica needs a leader's snapshot.
-    if (this.#divergence?.remedy === 'reload') tryOut(this.#loaded.tree, this.#loaded.history)
+    if (this.#divergence?.remedy === 'reload')
+      verifyUnappliedLog(this.#loaded.tree, this.#loaded.history)
     this.#loaded.start(now)
     this.#loaded.carryOut(now)
     return NO_EFFECTS

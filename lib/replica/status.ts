@@ -256,9 +256,12 @@ function progressOf(zab: ZabMember<Txn>, id: number): Progress {
   return leaderOf(zab) === id ? { ...UNKNOWN, state: 'upToDate' } : UNKNOWN
 }
 
-function learnerProgress(history: History<Txn>, { phase, isForwarded, acked }: Learner): Progress {
+function learnerProgress(
+  history: History<Txn>,
+  { phase, getsProposals, acked }: Learner,
+): Progress {
   // Until the learner has been sent the leader's history, the two logs may differ, so the lag is unknown.
-  if (!isForwarded) return { ...UNKNOWN, state: 'synchronizing' }
+  if (!getsProposals) return { ...UNKNOWN, state: 'synchronizing' }
   const state = phase === 'serving' ? 'upToDate' : 'synchronizing'
   return { state, acked, ...lagOf(history, acked) }
 }

@@ -77,7 +77,7 @@ export class Heartbeats {
     const longest = timeouts.reduce((a, b) => Math.max(a, b))
     const shortest = timeouts.reduce((a, b) => Math.min(a, b))
     this.#nextBeatMono = now.mono + heartbeatIntervalMs(shortest)
-    const beating = [...this.#sessions.values()].filter((core) => core.takeBeat())
+    const beating = [...this.#sessions.values()].filter((core) => core.takeHeartbeatDue())
     if (beating.length === 0) return
     this.#beat(
       this.#log.send(now, longest),

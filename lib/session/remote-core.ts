@@ -102,7 +102,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
     // Nothing to do: the View tracks no lease for a gateway's client, which detects a lost connection itself.
   }
 
-  takeBeat(): boolean {
+  takeHeartbeatDue(): boolean {
     const touched = this.#touched
     this.#touched = false
     return touched

@@ -174,7 +174,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /** Every heartbeat includes this session, because the session lives as long as its process runs. */
-  takeBeat(): boolean {
+  takeHeartbeatDue(): boolean {
     return true
   }
 

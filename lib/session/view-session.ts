@@ -33,7 +33,7 @@ export interface ViewSession {
   /** Called when a quorum has confirmed the heartbeat that was sent at time `sent`. */
   confirm(sent: Moment): void
   /** @returns true if the next heartbeat must include the session. */
-  takeBeat(): boolean
+  takeHeartbeatDue(): boolean
   /** Returns all unsent requests with their cxids, and marks them as sent. */
   takeRequests(): SessionRequest[]
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */

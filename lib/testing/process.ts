@@ -410,7 +410,7 @@ export class Process implements Endpoint {
   #onWritten(writes: readonly Write[]): void {
     const { listener } = this.#world
     const takesBack = writes.some(({ kind }) => kind === 'truncate' || kind === 'resetLog')
-    if (takesBack) listener.takenBack(this)
+    if (takesBack) listener.logTruncated(this)
     const snapshot = writes.find((write) => write.kind === 'snapshotComplete')
     if (snapshot !== undefined) listener.snapshotTaken(this, snapshot.tail)
   }

@@ -26,7 +26,7 @@ export interface WorldListener {
   /** A leader of a new epoch considers itself established. */
   established(process: Process, epoch: number): void
   /** A disk has truncated or reset its log. */
-  takenBack(process: Process): void
+  logTruncated(process: Process): void
   processEnded(process: Process): void
   viewStarted(view: ViewHost, random: Random): void
   /** A View is about to handle inputs from its replica. */
@@ -47,7 +47,7 @@ export const SILENT: WorldListener = {
   state: nothing,
   snapshotTaken: nothing,
   established: nothing,
-  takenBack: nothing,
+  logTruncated: nothing,
   processEnded: nothing,
   viewStarted: nothing,
   viewTaking: nothing,

@@ -43,11 +43,11 @@ export class Broadcast<T> {
   flush(): readonly Learner[] {
     const lost: Learner[] = []
     for (const learner of this.#learners.all()) {
-      if (learner.isForwarded && learner.sent < this.#zab.history.base) {
+      if (learner.getsProposals && learner.sent < this.#zab.history.base) {
         lost.push(learner)
         continue
       }
-      if (learner.isForwarded) this.#feed(learner)
+      if (learner.getsProposals) this.#feed(learner)
       if (learner.phase === 'serving') this.#sendCommit(learner)
     }
     this.#proposal = undefined
@@ -59,7 +59,7 @@ export class Broadcast<T> {
     const { history, options } = this.#zab
     let pinned = Infinity
     for (const learner of this.#learners.all()) {
-      if (!learner.isForwarded || learner.sent >= history.lastZxid || learner.sent < history.base)
+      if (!learner.getsProposals || learner.sent >= history.lastZxid || learner.sent < history.base)
         continue
       const lag = history.bytesBetween(learner.sent, history.lastZxid)
       if (lag <= WINDOWS_KEPT * options.windowBytes) pinned = Math.min(pinned, learner.sent)

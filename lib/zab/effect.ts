@@ -11,8 +11,8 @@ export type ZabEffect<T> =
   /** These entries are decided. They follow directly after those delivered before. */
   | { readonly kind: 'deliver'; readonly entries: readonly Entry<T>[] }
   /**
-   * Leader: undecided log entries are about to be sent. The replica first applies them to an overlay (`tryOut`). If an
-   * entry cannot be applied or gives a wrong digest, `tryOut` throws, and nothing is sent.
+   * Leader: undecided log entries are about to be sent. The replica first applies them to an overlay (`verifyUnappliedLog`). If an
+   * entry cannot be applied or gives a wrong digest, `verifyUnappliedLog` throws, and nothing is sent.
    */
   | { readonly kind: 'logCheckWanted' }
   /**

@@ -129,7 +129,7 @@ export class History<T> {
   }
 
   /** Copies the decided voters into `meta`. Even with a damaged log, a member must know if it is the only voter. */
-  keepVoters(): void {
+  storeDecidedRegistry(): void {
     this.#storeMeta({ registry: this.registry.snapshot(this.#committed) })
   }
 
@@ -198,7 +198,7 @@ export class History<T> {
     this.registry.fold(upTo)
     // The trimmed entries may contain changes of the registry. So the newest decided registry is stored in the same
     // batch that trims the disk.
-    this.keepVoters()
+    this.storeDecidedRegistry()
     this.#entries.splice(0, count)
     this.#bytes.splice(0, count)
     this.#base = upTo

@@ -52,7 +52,7 @@ export class Learner {
   }
 
   /** True if the learner was sent NEWLEADER. From then on it gets new proposals. */
-  get isForwarded(): boolean {
+  get getsProposals(): boolean {
     return this.phase === 'newLeaderSent' || this.isSynchronized
   }
 

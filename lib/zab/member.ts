@@ -237,7 +237,7 @@ export class ZabMember<T> {
     const isChanged = entries.some(({ registration }) => {
       return registration !== undefined && isVoterChange(registration)
     })
-    if (isChanged) this.history.keepVoters()
+    if (isChanged) this.history.storeDecidedRegistry()
     for (const { registration } of entries) {
       if (registration === undefined || isVoterChange(registration) || !registration.vote) continue
       if (registration.replica !== this.options.id) continue

@@ -155,7 +155,7 @@ test('the sample configuration of ZooKeeper causes no warning', (t) => {
     requiredAuth: [],
     loginFile: undefined,
     loginSection: 'Server',
-    needsLogins: undefined,
+    saslLine: undefined,
     secretFile: undefined,
     listensEverywhere: false,
     servers: [],
@@ -276,17 +276,14 @@ const KEPT: readonly (readonly [string, Partial<ZooCfg>])[] = [
   ['enforce.auth.enabled=false\nenforce.auth.schemes=digest', { requiredAuth: [] }],
   ['enforce.auth.schemes=digest', { requiredAuth: [] }],
   ['sessionRequireClientSASLAuth=true\nenforce.auth.schemes=digest', { requiredAuth: ['sasl'] }],
-  [
-    'sessionRequireClientSASLAuth=true',
-    { needsLogins: 'line 3: sessionRequireClientSASLAuth=true' },
-  ],
+  ['sessionRequireClientSASLAuth=true', { saslLine: 'line 3: sessionRequireClientSASLAuth=true' }],
   [
     `authProvider.1=${AUTH}.SASLAuthenticationProvider`,
     {
-      needsLogins: `line 3: authProvider.1=${AUTH}.SASLAuthenticationProvider`,
+      saslLine: `line 3: authProvider.1=${AUTH}.SASLAuthenticationProvider`,
     },
   ],
-  [`authProvider.1=${AUTH}.DigestAuthenticationProvider`, { needsLogins: undefined }],
+  [`authProvider.1=${AUTH}.DigestAuthenticationProvider`, { saslLine: undefined }],
   [
     'vivarium.loginFile=/jaas\nsasl.serverconfig=Mine',
     { loginFile: '/jaas', loginSection: 'Mine' },

@@ -7,7 +7,7 @@ import { Random } from '../../lib/base/random.js'
 import { GREETING, makeAttachPort } from '../../lib/host/attach-port.js'
 import { AttachedViews } from '../../lib/host/attached-views.js'
 import { Host } from '../../lib/host/host.js'
-import { makeTally } from '../../lib/host/thread-options.js'
+import { makeBatchCounter } from '../../lib/host/thread-options.js'
 import { join } from '../../lib/index.js'
 import type { Session, ZooKeeperError } from '../../lib/index.js'
 import type { Write } from '../../lib/replica/effect.js'
@@ -111,7 +111,7 @@ test('a resize ends with its own thread, and does not end the resize of another 
   t.teardown(() => attached.end())
   const { port1, port2 } = new MessageChannel()
   const other = 99
-  attached.onMessage(other, { kind: 'attach', port: port1, taken: makeTally() })
+  attached.onMessage(other, { kind: 'attach', port: port1, taken: makeBatchCounter() })
   attached.onMessage(other, { kind: 'wantSize', size: 3 })
   port2.postMessage(GREETING)
   for (const [size, expected] of [

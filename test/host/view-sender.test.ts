@@ -5,7 +5,7 @@
 import test from 'ava'
 import { VIEW_BATCHES_MAX } from '../../lib/base/limits.js'
 import { Random } from '../../lib/base/random.js'
-import { countBatch, makeTally } from '../../lib/host/thread-options.js'
+import { countBatch, makeBatchCounter } from '../../lib/host/thread-options.js'
 import { ViewSender } from '../../lib/host/view-sender.js'
 import type { ViewInput } from '../../lib/replica/view-message.js'
 import { decodeViewInputs } from '../../lib/wire/port.js'
@@ -20,7 +20,7 @@ function lane(): {
   readonly kinds: string[]
   readonly lane: ViewSender
 } {
-  const taken = makeTally()
+  const taken = makeBatchCounter()
   const kinds: string[] = []
   const post = (batch: ArrayBuffer): void => {
     kinds.push(...decodeViewInputs(batch).map(({ kind }) => kind))
@@ -59,7 +59,7 @@ test('a thread that never catches up still gets the replica’s status, one repo
 })
 
 test('batches are still sent after the shared batch counter overflows', (t) => {
-  const taken = makeTally()
+  const taken = makeBatchCounter()
   Atomics.store(taken, 0, 2 ** 31 - 1)
   let batches = 0
   const lane = new ViewSender(taken, () => {

@@ -210,11 +210,11 @@ export class Experiment implements WorldListener {
   }
 
   /** Called when a disk has dropped entries. Enough copies of each decided txn must remain. */
-  takenBack(process: Process): void {
-    this.inspector.takenBack(process)
+  logTruncated(process: Process): void {
+    this.inspector.logTruncated(process)
     const { last } = this.decided
     if (last === undefined) return
-    this.observe({ kind: 'takenBack', zxid: last.zxid, ...this.#lacking(last) })
+    this.observe({ kind: 'logTruncated', zxid: last.zxid, ...this.#lacking(last) })
   }
 
   state(where: string, { lastZxid: zxid, digest }: Tree): void {

@@ -125,7 +125,7 @@ export class Inspector {
   }
 
   /** Called when a disk has dropped entries. The log must then be compared again. */
-  takenBack(process: Process): void {
+  logTruncated(process: Process): void {
     this.#lifeOf(process).compared = 0
   }
 

@@ -122,7 +122,7 @@ export type Observation =
     }
   /** A disk has dropped entries. Counts the voting databases that now lack the newest decided txn. */
   | {
-      readonly kind: 'takenBack'
+      readonly kind: 'logTruncated'
       readonly zxid: Zxid
       readonly lacking: number
       readonly majority: number

@@ -31,7 +31,7 @@ test('trimming the log never reverts the stored list of voters', (t) => {
   ]
   history.append(entries)
   history.commit(2)
-  history.keepVoters()
+  history.storeDecidedRegistry()
   t.deepEqual(history.meta.registry.voterIds, [1])
   history.trim(1)
   t.deepEqual(history.meta.registry.voterIds, [1], 'a member with a damaged log votes alone')

@@ -8,12 +8,12 @@ const make = (): Durable => new Durable()
 const decided = (lacking: number): Observation => {
   return { kind: 'decided', entry: opens(1), lacking, majority: 2 }
 }
-const takenBack = (lacking: number): Observation => {
-  return { kind: 'takenBack', zxid: 1, lacking, majority: 2 }
+const logTruncated = (lacking: number): Observation => {
+  return { kind: 'logTruncated', zxid: 1, lacking, majority: 2 }
 }
 
 test('the checker rejects a decided txn that a majority lacks or later loses', (t) => {
-  isGreen(t, make, decided(0), decided(1), takenBack(1))
+  isGreen(t, make, decided(0), decided(1), logTruncated(1))
   isRed(t, make, decided(2))
-  isRed(t, make, decided(1), takenBack(2))
+  isRed(t, make, decided(1), logTruncated(2))
 })

@@ -8,10 +8,10 @@ import type { Checker, Observation } from '../observation.js'
 
 export class Durable implements Checker {
   readonly name = 'durable'
-  readonly sees = ['decided', 'takenBack'] as const
+  readonly sees = ['decided', 'logTruncated'] as const
 
   observe(observation: Observation): void {
-    if (observation.kind !== 'decided' && observation.kind !== 'takenBack') return
+    if (observation.kind !== 'decided' && observation.kind !== 'logTruncated') return
     const zxid = observation.kind === 'decided' ? observation.entry.zxid : observation.zxid
     const { lacking, majority } = observation
     demand(lacking < majority, this.name, () => {

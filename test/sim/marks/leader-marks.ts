@@ -43,7 +43,7 @@ export class LeaderMarks extends Watcher {
     if (role.epoch < this.#newestEpoch) hit('old-leader-proposes')
     const { loaded } = process.replica
     const last = loaded?.history.lastZxid ?? 0
-    if (role.learners.some((each) => each.isForwarded && each.sent < last)) hit('window-full')
+    if (role.learners.some((each) => each.getsProposals && each.sent < last)) hit('window-full')
   }
 
   override sent({ before }: Step, _link: number, message: Message): void {
