@@ -31,6 +31,12 @@ export const CLEANED_MAX = 166
 export const CLEANER_EXAMINED_MAX = 20_000
 /** Identities of one session, added by `addAuth`. */
 export const IDENTITIES_MAX = 64
+
+/**
+ * The greatest length in bytes of the path of a Unix socket. Node.js 20 silently cuts a path after 107 bytes (103 on
+ * macOS). Two peers whose paths have the same beginning would then share one socket.
+ */
+export const SOCKET_PATH_BYTES_MAX = 100
 /** Bytes of the password of a remote session, as in ZooKeeper. */
 export const PASSWORD_BYTES = 16
 /** Unanswered requests of one session. Also limits the request outcomes that are stored for the session. */

@@ -280,8 +280,8 @@ export class SupervisedWorker {
 }
 
 /**
- * Returns the delay before the next start. It doubles with each death. Up to half of it is random, so that many workers
- * do not start at the same moment.
+ * Returns the delay before the next start. It doubles with each death, up to `RETRY_MS_MAX`. Up to half of it is
+ * random, so that many workers do not start at the same moment.
  */
 function retryMs(failures: number): number {
   const most = Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** (failures - 1))

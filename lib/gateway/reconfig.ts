@@ -6,7 +6,7 @@
 import { refusalOf } from '../protocol/change-refusal.js'
 import { ERRNO } from '../protocol/error-code.js'
 import type { Outcome, ReconfigureOperation } from '../protocol/request.js'
-import { CONFIG_PATH, decodeVoterList, hasLongAddress, parseVoter } from '../protocol/voter-list.js'
+import { CONFIG_PATH, parseVoter, validateVoter, votersIn } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import type { RemoteSession, RemoteSessions } from '../session/remote.js'
 import type { ReconfigRequest } from './jute/requests.js'
@@ -34,7 +34,7 @@ export interface Changing {
 
 export function reconfigure(request: ReconfigRequest, changing: Changing): void {
   const { session } = changing
-  const known = decodeVoterList(session.data(CONFIG_PATH).data)
+  const known = votersIn(session.data(CONFIG_PATH))
   const [first, ...rest] = changesOf(request, known, changing.sessions.status().voters)
   const version = Number(request.curConfigId)
   const isVersion = Number.isSafeInteger(version) && version >= -1
@@ -91,8 +91,10 @@ function changesOf(
   const isWhole = newMembers !== undefined && newMembers !== ''
   if (isWhole && (joiningServers ?? leavingServers) !== undefined) return []
   const joining = partsOf(isWhole ? newMembers : joiningServers).map(parseVoter)
-  const voters = joining.filter((voter) => voter !== undefined)
-  if (voters.length < joining.length || voters.some(hasLongAddress)) return []
+  const voters = joining
+    .filter((voter) => voter !== undefined)
+    .filter((voter) => validateVoter(voter) === undefined)
+  if (voters.length < joining.length) return []
   // With `newMembers`, voters are removed from the highest id down, because an ensemble whose replicas share one
   // directory can remove only the voter with the highest id.
   const leaving = isWhole

@@ -64,8 +64,8 @@ export class Adoption {
   #wantedSize = 0
   readonly #onVacant: () => void
   /**
-   * True if the process that waits for a voting slot has had its chance: this process handed a slot back during the
-   * wait, or adopted a slot that the waiting process had left free.
+   * True if the process that waits for a voting slot gets no further slot handed back. Either one was already released
+   * for it, or it failed to take a free slot and is assumed to hang.
    */
   #waiterHadChance = false
   #timer: NodeJS.Timeout | undefined

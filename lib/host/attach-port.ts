@@ -2,7 +2,7 @@
  * The port through which another thread of the application attaches its own View to the replica of its process. One end
  * goes to the replica's thread. The application sends the other end to the thread of its choice.
  *
- * A first message, the `Ticket`, is queued when the port is created. The receiving thread reads the ticket
+ * A first message, the `PortInfo`, is queued when the port is created. The receiving thread reads it
  * synchronously to verify that the port is an attach port.
  */
 import { readFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { ownFile } from './own-file.js'
 import { makeBatchCounter } from './thread-options.js'
 import type { Port } from './thread-options.js'
 
-interface Ticket {
+interface PortInfo {
   readonly kind: 'vivarium ticket'
   /** The version of this package. Another version may not understand the messages. */
   readonly version: string
@@ -38,7 +38,7 @@ export type ToAttached = ArrayBuffer | CloseMessage
 export interface AttachMessage {
   readonly kind: 'attach'
   readonly port: MessagePort
-  /** Counts the batches that the View has received. The same shared memory as `Ticket.taken`. */
+  /** Counts the batches that the View has received. The same shared memory as `PortInfo.taken`. */
   readonly taken: Int32Array
 }
 
@@ -54,7 +54,7 @@ export interface CloseMessage {
   readonly timeoutMs: number
 }
 
-export interface AttachPort extends Pick<Ticket, 'gone' | 'taken' | 'dir'> {
+export interface AttachPort extends Pick<PortInfo, 'gone' | 'taken' | 'dir'> {
   readonly port: MessagePort
 }
 
@@ -62,8 +62,8 @@ export interface AttachPort extends Pick<Ticket, 'gone' | 'taken' | 'dir'> {
 export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): MessagePort {
   const { port1, port2 } = new MessageChannel()
   const taken = makeBatchCounter()
-  const ticket: Ticket = { kind: 'vivarium ticket', version: packageVersion(), gone, taken, dir }
-  port1.postMessage(ticket)
+  const info: PortInfo = { kind: 'vivarium ticket', version: packageVersion(), gone, taken, dir }
+  port1.postMessage(info)
   replica.postMessage({ kind: 'attach', port: port1, taken } satisfies AttachMessage, [port1])
   return port2
 }
@@ -77,14 +77,14 @@ export function makeAttachPort(dir: string, gone: Int32Array, replica: Port): Me
  */
 export function takeAttachPort(given: unknown): AttachPort | undefined {
   const port = isPort(given) ? moved(given) : undefined
-  const ticket: unknown = port && receiveMessageOnPort(port)?.message
-  if (port !== undefined && isTicket(ticket) && ticket.version === packageVersion())
-    return { port, gone: ticket.gone, taken: ticket.taken, dir: ticket.dir }
+  const info: unknown = port && receiveMessageOnPort(port)?.message
+  if (port !== undefined && isPortInfo(info) && info.version === packageVersion())
+    return { port, gone: info.gone, taken: info.taken, dir: info.dir }
   port?.close()
-  if (!isTicket(ticket)) return undefined
+  if (!isPortInfo(info)) return undefined
   throw new ZooKeeperError(
     'INSTALLATION',
-    `this thread has vivarium ${packageVersion()}, but the replica of this process has ${ticket.version}: use the same version in all threads`,
+    `this thread has vivarium ${packageVersion()}, but the replica of this process has ${info.version}: use the same version in all threads`,
   )
 }
 
@@ -122,7 +122,7 @@ function isPort(value: unknown): value is MessagePort {
   return 'postMessage' in value && 'start' in value && 'close' in value
 }
 
-function isTicket(value: unknown): value is Ticket {
+function isPortInfo(value: unknown): value is PortInfo {
   if (typeof value !== 'object' || value === null || !('kind' in value)) return false
   return value.kind === 'vivarium ticket'
 }

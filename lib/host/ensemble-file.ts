@@ -141,9 +141,13 @@ export function agreeOn(dir: string, size: number): string | undefined {
   return outsideOf(dir, read(dir))
 }
 
-/** Deletes `ensemble.json` so that a listed member can use the directory, unless a process still holds a slot. */
+export function isShared(dir: string): boolean {
+  return existsSync(join(dir, FILE))
+}
+
+/** Deletes `ensemble.json`. No process may be sharing the directory. */
 export function unshare(dir: string): void {
-  if (existsSync(join(dir, FILE)) && !isInhabited(dir)) rmSync(join(dir, FILE), { force: true })
+  rmSync(join(dir, FILE), { force: true })
 }
 
 /**

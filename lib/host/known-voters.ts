@@ -4,6 +4,7 @@
  */
 import type { Member } from '../protocol/member.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
+import { addressIn } from '../transport/address.js'
 
 type Addresses = ReadonlyMap<number, readonly string[]>
 
@@ -58,11 +59,13 @@ export class KnownVoters {
   }
 }
 
-/** Returns the voters' addresses to send in a handshake, up to a total length of `TOLD_UNITS_MAX`. */
+/** Returns the voters' valid addresses to send in a handshake, up to a total length of `TOLD_UNITS_MAX`. */
 export function voterAddressesOf(voters: readonly ListedVoter[]): Member['voterAddresses'] {
   let units = 0
   return voters.flatMap(({ id, address }) => {
     units += address.length
-    return address === '' || units > TOLD_UNITS_MAX ? [] : [[id, address] as const]
+    return addressIn(address) === undefined || units > TOLD_UNITS_MAX
+      ? []
+      : [[id, address] as const]
   })
 }

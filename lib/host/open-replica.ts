@@ -1,6 +1,7 @@
 /** Finds a slot for this process's replica and opens it. */
+import { codeOf } from '../base/kind.js'
 import { isLocked } from '../storage/slot-lock.js'
-import { checkComplete, unshare } from './ensemble-file.js'
+import { checkComplete, isInhabited, isShared, unshare } from './ensemble-file.js'
 import { openLentSlot } from './lent-slots.js'
 import { isTaken, openSlot } from './open-slot.js'
 import type { HostEvents, OpenedSlot } from './open-slot.js'
@@ -34,19 +35,25 @@ export async function openReplica(
 ): Promise<OpenedReplica> {
   const { dir, ensemble, hosted } = options
   checkComplete(dir)
-  if (ensemble.kind === 'listed') unshare(dir)
+  const wasShared = isShared(dir)
+  const endsSharing = ensemble.kind === 'listed' && wasShared && !isInhabited(dir)
   const slots =
     ensemble.kind === 'listed'
       ? new ListedSlots(dir, ensemble)
       : new SharedSlots(dir, ensemble.size)
+  let opened: OpenedSlot | undefined
   try {
-    const opened =
+    opened =
       hosted === undefined
         ? await openAnySlot(options, slots, events)
         : await openSlot(options, slots.slot(hosted.id), events)
+    if (endsSharing) unshare(dir)
     return { ...opened, slots }
   } catch (error) {
+    await opened?.host.close()
     slots.close()
+    // This start has recorded a size that the databases contradict. That record would lock out the right size.
+    if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !isInhabited(dir)) unshare(dir)
     throw error
   }
 }

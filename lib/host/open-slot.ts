@@ -4,6 +4,7 @@
 import { randomBytes } from 'node:crypto'
 import { Random } from '../base/random.js'
 import type { ErrorCode } from '../protocol/error-code.js'
+import type { Recovered } from '../replica/load.js'
 import type { ReplicaOptions } from '../replica/options.js'
 import { DEFAULT_BOUNDS, DEFAULT_REPLICA_TIMING } from '../replica/options.js'
 import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
@@ -65,6 +66,7 @@ export async function openSlot(
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
     const opened = { storage, recovered: storage.open() }
+    if (options.ensemble.kind === 'shared') checkHasFirstSlot(slot.path, opened.recovered)
     // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
     // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
     const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
@@ -107,6 +109,21 @@ export async function openSlot(
     lock.release()
     throw error
   }
+}
+
+/**
+ * Refuses a database whose newest list of voters lacks slot 1, which always votes in a shared directory. Such a database
+ * could elect a second leader there.
+ */
+function checkHasFirstSlot(path: string, recovered: Recovered): void {
+  let voterIds = recovered.meta.registry.voterIds ?? recovered.voterIds
+  for (const { registration } of recovered.entries)
+    if (registration !== undefined && 'voterIds' in registration) voterIds = registration.voterIds
+  if (voterIds === undefined || voterIds.includes(1)) return
+  throw new StorageError(
+    'FOREIGN_REPLICA',
+    `${path} belongs to an ensemble with voters ${voterIds.join(', ')} that was configured with \`peers\`: move the file to a directory of its own`,
+  )
 }
 
 /** True if the error says that another process holds the slot's lock or listens on its address. */

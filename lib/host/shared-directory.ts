@@ -17,7 +17,7 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { SOCKET_PATH_BYTES_MAX } from '../transport/address.js'
+import { SOCKET_PATH_BYTES_MAX } from '../base/limits.js'
 
 const SOCKET_SUFFIX_BYTES = '/99999.sock'.length
 

@@ -164,7 +164,7 @@ class ExitHook {
   readonly #onExit = (): void => this.release()
 
   release(): void {
-    // All threads are asked before the first one is awaited, so that their disks work at the same time.
+    // Asks every thread to release its database before waiting for any, so that they do it in parallel.
     for (const thread of this.#threads) thread.askRelease()
     const end = performance.now() + RELEASE_MS_MAX
     for (const thread of this.#threads) thread.awaitRelease(end)

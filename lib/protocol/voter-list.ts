@@ -7,11 +7,14 @@
  * ZooKeeper's members elect their leader on the second port. Here both ports are the same. A Unix socket is written
  * `server.1=unix:/path:participant`.
  */
-import { IDENTITY_UNITS_MAX } from '../base/limits.js'
+import { IDENTITY_UNITS_MAX, SOCKET_PATH_BYTES_MAX } from '../base/limits.js'
 import type { Zxid } from './zxid.js'
 
 /** The znode that contains the list of voters. It is empty until the voters first change. */
 export const CONFIG_PATH = '/zookeeper/config'
+
+/** The data version of that znode after a change of the voters, as in ZooKeeper. */
+export const CONFIG_VERSION = -1
 
 /** The greatest number of voters; more than any sensible ensemble has. */
 export const VOTERS_MAX = 64
@@ -44,6 +47,15 @@ export function decodeVoterList(data: Uint8Array | undefined): ListedVoter[] {
   return voters.sort((a, b) => a.id - b.id)
 }
 
+/** Returns the voters in `/zookeeper/config`; none if a client wrote its data with `setData`. */
+export function votersIn(
+  config:
+    | { readonly data: Uint8Array | undefined; readonly stat: { readonly version: number } }
+    | undefined,
+): ListedVoter[] {
+  return config?.stat.version === CONFIG_VERSION ? decodeVoterList(config.data) : []
+}
+
 /** False if two addresses certainly name different endpoints. A host name may be an alias of an IP address. */
 export function mayBeSame(one: string, other: string): boolean {
   const [a, b] = [one, other].map((address) => /^tcp:\/\/(.*):(\d+)$/.exec(address))
@@ -64,9 +76,17 @@ export function parseVoter(line: string): ListedVoter | undefined {
   return isPort(CLIENT.exec(client)?.[1], 0) ? { id, address, client } : undefined
 }
 
-/** True if an address of the voter is too long for a request. */
-export function hasLongAddress({ address, client = '' }: ListedVoter): boolean {
-  return Math.max(address.length, client.length) > IDENTITY_UNITS_MAX
+/** Returns why the voter cannot be put into the list; `undefined` if it can. */
+export function validateVoter(voter: ListedVoter): string | undefined {
+  const { address, client } = voter
+  if (Math.max(address.length, client?.length ?? 0) > IDENTITY_UNITS_MAX)
+    return `an address has more than ${IDENTITY_UNITS_MAX} characters`
+  const path = address.startsWith('unix:') ? address.slice('unix:'.length) : ''
+  if (new TextEncoder().encode(path).length > SOCKET_PATH_BYTES_MAX)
+    return `the path of its socket has more than ${SOCKET_PATH_BYTES_MAX} bytes`
+  const parsed = parseVoter(encodeVoter(voter))
+  if (parsed?.address === address && parsed.client === client) return undefined
+  return `expected valid hosts and ports up to 65535, not '${address}'${client === undefined ? '' : ` and '${client}'`}`
 }
 
 /** One line of the list. */

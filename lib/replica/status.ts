@@ -2,7 +2,7 @@
  * Builds the status of a replica, and decides when to report it: at once after an important change, otherwise at
  * intervals.
  */
-import { CONFIG_PATH, decodeVoterList } from '../protocol/voter-list.js'
+import { CONFIG_PATH, votersIn } from '../protocol/voter-list.js'
 import { epochOf } from '../protocol/zxid.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Tree } from '../tree/tree.js'
@@ -90,7 +90,7 @@ export class Reports {
     if (config !== undefined && config.mzxid !== this.#votersAt) {
       this.#votersAt = config.mzxid
       this.changed()
-      const voters = decodeVoterList(config.data)
+      const voters = votersIn(config)
       // The list is empty in a restored ensemble whose voters have not changed yet.
       if (voters.length > 0) effects.push({ kind: 'voters', voters, decidedAt: config.mzxid })
     }

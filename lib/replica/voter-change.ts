@@ -13,9 +13,9 @@ import type { ReconfigureOperation, SessionRequest } from '../protocol/request.j
 import {
   CONFIG_PATH,
   VOTERS_MAX,
-  decodeVoterList,
   encodeVoterList,
   mayBeSame,
+  votersIn,
 } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import { epochOf } from '../protocol/zxid.js'
@@ -79,7 +79,7 @@ export class VoterChanges {
     const isQuorum = this.#leading.isQuorumOf(ids, (learner) => this.#isNear(learner))
     if (!isQuorum) return refusal('NEW_CONFIG_NO_QUORUM')
     if (!ids.includes(this.#zab.options.id)) return this.#ownRemoval(ids)
-    const data = encodeVoterList(this.#listOf(ids, config?.data, add), zxid)
+    const data = encodeVoterList(this.#listOf(ids, votersIn(config), add), zxid)
     // As in ZooKeeper, it is no error to remove a member that is not in the list.
     const removed = ids.length < voterIds.length ? remove : undefined
     return { kind: 'propose', txn: { kind: 'reconfigure', voterIds: ids, removed, data } }
@@ -150,10 +150,9 @@ export class VoterChanges {
 
   #listOf(
     ids: readonly number[],
-    data: Uint8Array | undefined,
+    known: readonly ListedVoter[],
     add: ListedVoter | undefined,
   ): ListedVoter[] {
-    const known = decodeVoterList(data)
     const { areVotersSlots, addresses } = this.#options
     return ids.map((id) => {
       if (id === add?.id) return add

@@ -95,9 +95,8 @@ export type ReplicaEvents = {
    */
   quorum: (established: boolean) => void
   /**
-   * A copy of the state in this process differed from the leader's at that zxid, and is being replaced. It is the copy
-   * of this thread or that of the replica. The event fires each time a difference is detected. No wrong state is served
-   * meanwhile.
+   * This thread and the replica each keep a copy of the state. One copy differed from the leader's state at `zxid`, and
+   * is being replaced. The event fires for each difference. No wrong state is served meanwhile.
    */
   divergence: (zxid: Zxid) => void
   /**

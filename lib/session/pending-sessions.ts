@@ -131,7 +131,7 @@ export class PendingSessions {
     return [...this.#sessions.values()].flatMap(({ attach }) => attach ?? [])
   }
 
-  /** For `readOnly`: gives the application its new sessions before they are committed. Skips remote sessions. */
+  /** Resolves the application's `openSession` calls without waiting for the commit, as `join({ readOnly })` allows. */
   answerAll(): void {
     for (const { caller, password, attach } of this.#sessions.values()) {
       if (password === undefined && attach === undefined) caller.resolve()

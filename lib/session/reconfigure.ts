@@ -1,8 +1,7 @@
 /** `replica.reconfigure`: adds and removes voters, one at a time. */
-import { IDENTITY_UNITS_MAX } from '../base/limits.js'
 import type { Identity } from '../protocol/acl.js'
 import type { ReconfigureOperation } from '../protocol/request.js'
-import { CONFIG_PATH, VOTERS_MAX, decodeVoterList, hasLongAddress } from '../protocol/voter-list.js'
+import { CONFIG_PATH, VOTERS_MAX, validateVoter, votersIn } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import {
@@ -133,11 +132,10 @@ function changesOf(options: object): ReconfigureOperation[] {
   if (!Array.isArray(remove))
     throw badArguments(`option 'remove' must be an array of ids, not ${describe(remove)}`)
   const added = Object.entries(add).map(([id, given]) => voterOf(Number(id), given))
-  const long = added.find(hasLongAddress)
-  if (long !== undefined)
-    throw badArguments(
-      `an address of member ${long.id} has more than ${IDENTITY_UNITS_MAX} characters`,
-    )
+  for (const voter of added) {
+    const problem = validateVoter(voter)
+    if (problem !== undefined) throw badArguments(`member ${voter.id} cannot be added: ${problem}`)
+  }
   const removed = remove.map((id, index) => checkInteger(`remove[${index}]`, id, ID_MAX))
   if (added.length + removed.length === 0)
     throw badArguments("reconfigure needs members to 'add' or to 'remove'")
@@ -185,13 +183,13 @@ function ask(
     if (!answer.isOpen) return close()
     if (change === undefined) {
       // This replica has applied the txn that opened the session, and so every earlier change of the voters too.
-      answer.resolve(decodeVoterList(session.data(CONFIG_PATH).data))
+      answer.resolve(votersIn(session.data(CONFIG_PATH)))
       return close()
     }
     session.request(change, (outcome) => {
       if (outcome.kind === 'error') answer.reject(requestError(change, outcome, (path) => path))
       // This code runs while the txn of the change is applied, so it reads the list that this txn has written.
-      else answer.resolve(decodeVoterList(session.data(CONFIG_PATH).data))
+      else answer.resolve(votersIn(session.data(CONFIG_PATH)))
       close()
     })
   }

@@ -148,7 +148,7 @@ function copyAcl(acl: unknown): readonly Acl[] {
   if (acl.length > ACL_ENTRIES_MAX) {
     throw badArguments(`an ACL has ${acl.length} entries; the limit is ${ACL_ENTRIES_MAX}`)
   }
-  const copy = acl.map(aclEntry)
+  const copy = Array.from(acl, aclEntry)
   const bytes = bytesOfAcl(copy)
   if (bytes <= ACL_BYTES_MAX) return copy
   throw badArguments(`an ACL has ${bytes} bytes; the limit is ${ACL_BYTES_MAX}`)
@@ -179,7 +179,7 @@ export function multiBody(paths: PathResolver, ops: readonly Op[]): MultiOperati
   if (!Array.isArray(ops))
     throw badArguments(`multi needs an array of operations, not ${describe(ops)}`)
   checkCount(ops.length)
-  const operations = ops.map((op: Op | undefined) => operation(paths, op))
+  const operations = Array.from(ops, (op: Op | undefined) => operation(paths, op))
   const body: MultiOperation = { kind: 'multi', operations }
   const bytes = payloadBytes(body)
   if (bytes > REQUEST_BYTES_MAX) {

@@ -128,7 +128,7 @@ export class View implements SessionHost {
     return gone !== undefined && Atomics.load(gone, 0) !== 0
   }
 
-  /** The number of sessions that exist and have not ended. */
+  /** The number of this View's sessions that have not ended. */
   get sessionCount(): number {
     return this.#sessions.own.size
   }

@@ -1,17 +1,12 @@
 /** Parses the addresses of members: `unix:/path` and `tcp://host:port`. */
 import { isIP } from 'node:net'
 import { resolve } from 'node:path'
+import { SOCKET_PATH_BYTES_MAX } from '../base/limits.js'
 import { TransportError } from './transport-error.js'
 
 export type Address =
   | { readonly kind: 'unix'; readonly path: string }
   | { readonly kind: 'tcp'; readonly host: string; readonly port: number }
-
-/**
- * The greatest length in bytes of the path of a Unix socket. Node.js 20 silently cuts a path after 107 bytes (103 on
- * macOS). Two peers whose paths have the same beginning would then share one socket.
- */
-export const SOCKET_PATH_BYTES_MAX = 100
 
 /**
  * @throws TransportError `BAD_ADDRESS` if the text is not a valid `unix:/path` or `tcp://host:port`.
@@ -21,6 +16,16 @@ export function parseAddress(text: string): Address {
   if (text.startsWith('unix:')) return parseUnix(text)
   if (text.startsWith('tcp://')) return parseTcp(text)
   throw bad(text, "it must start with 'unix:' or 'tcp://'")
+}
+
+/** @returns `undefined` if the text is not an address. The list of voters may contain any text. */
+export function addressIn(text: string): Address | undefined {
+  try {
+    return parseAddress(text)
+  } catch (error) {
+    if (error instanceof TransportError) return undefined
+    throw error
+  }
 }
 
 /** Returns the text of an address in the form that `parseAddress` reads. */

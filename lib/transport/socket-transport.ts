@@ -9,7 +9,7 @@ import { FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX } from '../base/limits.js'
 import type { Member } from '../protocol/member.js'
 import { Acceptor } from '../tls/acceptor.js'
 import { Credentials, type CheckedTls } from '../tls/credentials.js'
-import { isLoopback, parseAddress, type Address } from './address.js'
+import { addressIn, isLoopback, parseAddress, type Address } from './address.js'
 import { Guests } from './guests.js'
 import { HandshakeError, decodeHandshake, isSealed, type Hello } from './handshake.js'
 import { Inbound, type InboundEvents } from './inbound.js'
@@ -336,16 +336,6 @@ export class SocketTransport implements Transport {
 
   get #handshakeTimeoutMs(): number {
     return this.#options.handshakeTimeoutMs ?? HANDSHAKE_TIMEOUT_MS
-  }
-}
-
-/** @returns `undefined` if the text is not an address. The list of voters may contain any text. */
-function addressIn(text: string): Address | undefined {
-  try {
-    return parseAddress(text)
-  } catch (error) {
-    if (error instanceof TransportError) return undefined
-    throw error
   }
 }
 

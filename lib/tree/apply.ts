@@ -10,11 +10,10 @@ import { ERRNO } from '../protocol/error-code.js'
 import { parentOf } from '../protocol/path.js'
 import type { OperationResult, Outcome, OutcomeResult, SessionId } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
-import { CONFIG_PATH } from '../protocol/voter-list.js'
+import { CONFIG_PATH, CONFIG_VERSION } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { addDigest, hashMember, subtractDigest } from './digest.js'
 import type { Store } from './store.js'
-import { CONFIG_VERSION } from './system-nodes.js'
 import type {
   AttachSessionTxn,
   CloseSessionTxn,

@@ -20,6 +20,7 @@ import type {
   SetDataOperation,
 } from '../protocol/request.js'
 import { KEPT, isRetention } from '../protocol/retention.js'
+import { CONFIG_PATH, CONFIG_VERSION } from '../protocol/voter-list.js'
 import { expandAcl, mayDo } from './access.js'
 import { nextVersion } from './apply.js'
 import type { Overlay } from './overlay.js'
@@ -116,6 +117,8 @@ function prepareSetData(
   const znode = overlay.get(path)
   if (znode === undefined) return 'NO_NODE'
   if (!mayDo(znode.acl, PERMS.WRITE, auth)) return 'NO_AUTH'
+  // After a change of the voters, the members read each other's addresses from this znode.
+  if (znode.version === CONFIG_VERSION && path === CONFIG_PATH) return 'BAD_ARGUMENTS'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
   const bytes = (data?.length ?? 0) - (znode.data?.length ?? 0)
   // The quota is checked before the version, as in ZooKeeper.

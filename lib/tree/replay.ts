@@ -10,10 +10,9 @@
  */
 import { unreachable } from '../base/assert.js'
 import { parentOf } from '../protocol/path.js'
-import { CONFIG_PATH } from '../protocol/voter-list.js'
+import { CONFIG_PATH, CONFIG_VERSION } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { addDigest, subtractDigest } from './digest.js'
-import { CONFIG_VERSION } from './system-nodes.js'
 import type { Tree } from './tree.js'
 import type { CreateTxn, OperationTxn, SetAclTxn, SetDataTxn, Txn } from './txn.js'
 import { createZnode } from './znode.js'

@@ -10,9 +10,6 @@ import type { ZnodeRecord } from './record.js'
 /** The parent of all quotas; see quotas.ts. */
 export const QUOTA_PATH = '/zookeeper/quota'
 
-/** The version that the configuration znode has after every change of the voters, as in ZooKeeper. */
-export const CONFIG_VERSION = -1
-
 /** Everybody may read the configuration, and no client may write it (ZOOKEEPER-2014). */
 const READ_ONLY: readonly Acl[] = Object.freeze([
   Object.freeze({ perms: PERMS.READ, scheme: 'world', id: 'anyone' }),

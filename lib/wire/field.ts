@@ -62,7 +62,8 @@ export function codeOf(value: unknown): number {
 /** The 16 bytes of a remote session's password, as a copy. */
 export function passwordOf(value: unknown): Uint8Array {
   const bytes = bytesOf(value)
-  if (bytes.length !== PASSWORD_BYTES) throw unexpected('a session password of 16 bytes', value)
+  if (bytes.length !== PASSWORD_BYTES)
+    throw unexpected('a session password of 16 bytes', bytes.length)
   return copyOf(bytes)
 }
 

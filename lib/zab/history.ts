@@ -197,7 +197,7 @@ export class History<T> {
     const count = this.indexAfter(upTo)
     this.registry.fold(upTo)
     // The trimmed entries may contain changes of the registry. So the newest decided registry is stored in the same
-    // batch that trims the disk.
+    // batch that trims the log on disk.
     this.storeDecidedRegistry()
     this.#entries.splice(0, count)
     this.#bytes.splice(0, count)

@@ -466,11 +466,11 @@ export class Leading<T> implements Role<T> {
 }
 
 /**
- * Forms the cluster. This happens only once: at its very first start, from empty databases.
+ * Forms a new ensemble: chooses its cluster id and registers each voter's database. Every voter must be connected, be
+ * empty, and have promised the epoch.
  *
- * Every voter has a link, is empty, and has promised the epoch. Their databases get the votes, each in the transaction
- * that stores NEWLEADER. If only some members have stored it before a crash, they still count as empty, and the cluster
- * can be formed again. Cluster id and registry are then overwritten.
+ * Each database stores its right to vote together with NEWLEADER. If a crash interrupts this, the databases still count
+ * as empty, and the next attempt overwrites the id and the registry.
  */
 function bootstrapCluster<T>(zab: ZabMember<T>, learners: readonly Learner[]): void {
   const { history, options, random, voterIds } = zab

@@ -138,10 +138,6 @@ test('a committed size applies even if its file could not be written, and is rec
 test('a listed member can take over an unused shared directory, and only member 1’s directory can be shared again', (t) => {
   const dir = directory(t)
   agreeOn(dir, 3)
-  const lock = inhabit(t, dir)
-  unshare(dir)
-  t.is(sizeOf(dir), 3, 'a process still shares it')
-  lock.release()
   unshare(dir)
   t.is(sizeOf(dir), undefined)
   writeFileSync(join(dir, '2.db'), '')

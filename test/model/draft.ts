@@ -174,6 +174,7 @@ export class Draft {
   #setData({ path, data, version }: SetDataRequest): Done | FailureCode {
     const found = this.#permitted(path, PERMS.WRITE)
     if (typeof found === 'string') return found
+    if (path === '/zookeeper/config' && found.version === -1) return 'BAD_ARGUMENTS'
     if (!isQuotaText(path, data)) return 'BAD_ARGUMENTS'
     const bytes = (data?.length ?? 0) - (found.data?.length ?? 0)
     if (this.#isOverQuota(path, 0, bytes)) return 'QUOTA_EXCEEDED'

@@ -56,8 +56,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'config-set.js',
     edits: [
       [
-        '...(isThere ? [] : [op.create(ready)]),\n            op.delete(ready),',
-        '...(isThere ? [op.delete(ready)] : []),',
+        '...(isReady ? [] : [op.create(ready)]),\n            op.delete(ready),',
+        '...(isReady ? [op.delete(ready)] : []),',
       ],
     ],
   },

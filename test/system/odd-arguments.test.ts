@@ -2,6 +2,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { serve } from '../../lib/gateway/index.js'
+import { voterAddressesOf } from '../../lib/host/known-voters.js'
 import { join } from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
 import { openRemote } from '../../lib/cli/remote.js'
@@ -63,4 +64,19 @@ test('the gateway refuses a member address that is too long, and the replica goe
     t.is(await codeOf(client.request({ kind: 'reconfig', ...request })), 'BAD_ARGUMENTS')
   }
   t.is(await zk.create('/a'), '/a')
+})
+
+test('a hole in the array of a multi or an ACL is refused with a code', async (t) => {
+  const zk = await joined(t)
+  const sparse = Object.assign([], { length: 1 })
+  t.is(await codeOf(zk.multi(sparse)), 'BAD_ARGUMENTS')
+  t.is(await codeOf(zk.setACL('/', sparse)), 'BAD_ARGUMENTS')
+})
+
+test('a handshake leaves out an address that would make the other member refuse it', (t) => {
+  const voters = ['tcp://a:1', 'tcp://udp4:1', 'tcp://[1]:1'].map((address, index) => ({
+    id: index + 1,
+    address,
+  }))
+  t.deepEqual(voterAddressesOf(voters), [[1, 'tcp://a:1']])
 })
