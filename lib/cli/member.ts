@@ -1,5 +1,11 @@
 /** `vivarium member`: lists, adds and removes voters. */
-import { CONFIG_PATH, decodeVoterList, encodeVoter, parseVoter } from '../protocol/voter-list.js'
+import {
+  CONFIG_PATH,
+  decodeVoterList,
+  encodeVoter,
+  parseVoter,
+  votersIn,
+} from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
@@ -60,7 +66,7 @@ async function votersAfter(
 async function list(given: Given, output: Output): Promise<readonly ListedVoter[]> {
   const reader = await openReader(given, output)
   try {
-    return decodeVoterList((await reader.data(CONFIG_PATH)).data)
+    return votersIn(await reader.data(CONFIG_PATH))
   } finally {
     await reader.close()
   }

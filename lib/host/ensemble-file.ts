@@ -225,7 +225,15 @@ function hashedNameOf(dir: string): string {
 
 /** True if a living process holds a slot of the directory. */
 export function isInhabited(dir: string): boolean {
-  return readdirSync(dir).some((name) => /^\d+\.lock$/.test(name) && isLocked(join(dir, name)))
+  return heldSlotsOf(dir).length > 0
+}
+
+/** Returns the ids of the slots that living processes hold. */
+export function heldSlotsOf(dir: string): number[] {
+  const locks = readdirSync(dir).filter((name) => /^\d+\.lock$/.test(name))
+  return locks
+    .filter((name) => isLocked(join(dir, name)))
+    .map((name) => Number(basename(name, '.lock')))
 }
 
 /**

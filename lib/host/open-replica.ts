@@ -1,11 +1,11 @@
 /** Finds a slot for this process's replica and opens it. */
 import { codeOf } from '../base/kind.js'
 import { isLocked } from '../storage/slot-lock.js'
-import { checkComplete, isInhabited, isShared, unshare } from './ensemble-file.js'
+import { checkComplete, heldSlotsOf, isInhabited, isShared, unshare } from './ensemble-file.js'
 import { openLentSlot } from './lent-slots.js'
 import { isTaken, openSlot } from './open-slot.js'
 import type { HostEvents, OpenedSlot } from './open-slot.js'
-import { ListedSlots, SLOTS_MAX, SharedSlots } from './slots.js'
+import { LISTED_IDS, ListedSlots, SLOTS_MAX, SharedSlots } from './slots.js'
 import type { Slot, Slots } from './slots.js'
 import type { ThreadOptions } from './thread-options.js'
 
@@ -31,31 +31,49 @@ export interface OpenedReplica extends OpenedSlot {
  */
 export async function openReplica(
   options: ThreadOptions,
-  events: HostEvents,
+  given: HostEvents,
 ): Promise<OpenedReplica> {
   const { dir, ensemble, hosted } = options
   checkComplete(dir)
   const wasShared = isShared(dir)
-  const endsSharing = ensemble.kind === 'listed' && wasShared && !isInhabited(dir)
+  const events =
+    ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given
   const slots =
     ensemble.kind === 'listed'
       ? new ListedSlots(dir, ensemble)
       : new SharedSlots(dir, ensemble.size)
-  let opened: OpenedSlot | undefined
   try {
-    opened =
+    const opened =
       hosted === undefined
         ? await openAnySlot(options, slots, events)
         : await openSlot(options, slots.slot(hosted.id), events)
-    if (endsSharing) unshare(dir)
     return { ...opened, slots }
   } catch (error) {
-    await opened?.host.close()
     slots.close()
     // This start has recorded a size that the databases contradict. That record would lock out the right size.
     if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !isInhabited(dir)) unshare(dir)
     throw error
   }
+}
+
+/**
+ * Returns events that also delete `ensemble.json` when the listed member first has a leader, unless processes still
+ * share the directory. So a start with wrong options does not delete the recorded sizes.
+ */
+function unsharing(dir: string, memberId: number, events: HostEvents): HostEvents {
+  let isDue = true
+  const status: HostEvents['status'] = (report) => {
+    if (isDue && report.established) {
+      isDue = false
+      try {
+        if (heldSlotsOf(dir).every((id) => id % LISTED_IDS === memberId)) unshare(dir)
+      } catch {
+        // A listed member does not read the file, and the next start tries again.
+      }
+    }
+    events.status(report)
+  }
+  return { ...events, status }
 }
 
 /** Opens a voting slot if one is available, otherwise an observer's. */

@@ -14,6 +14,7 @@ import { SlotLock } from '../storage/slot-lock.js'
 import { SqliteStorage } from '../storage/sqlite-storage.js'
 import { StorageError } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
+import { addressIn, formatAddress } from '../transport/address.js'
 import { SocketTransport } from '../transport/socket-transport.js'
 import { TransportError, realPathsIn } from '../transport/transport-error.js'
 import { Host } from './host.js'
@@ -66,7 +67,7 @@ export async function openSlot(
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
     const opened = { storage, recovered: storage.open() }
-    if (options.ensemble.kind === 'shared') checkHasFirstSlot(slot.path, opened.recovered)
+    if (options.ensemble.kind === 'shared') checkSharedVoters(slot, opened.recovered)
     // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
     // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
     const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
@@ -111,18 +112,19 @@ export async function openSlot(
   }
 }
 
-/**
- * Refuses a database whose newest list of voters lacks slot 1, which always votes in a shared directory. Such a database
- * could elect a second leader there.
- */
-function checkHasFirstSlot(path: string, recovered: Recovered): void {
-  let voterIds = recovered.meta.registry.voterIds ?? recovered.voterIds
+/** Refuses a database whose voters do not fit the shared directory, because it could elect a second leader there. */
+function checkSharedVoters(slot: Slot, recovered: Recovered): void {
+  let logged = recovered.meta.registry.voterIds
   for (const { registration } of recovered.entries)
-    if (registration !== undefined && 'voterIds' in registration) voterIds = registration.voterIds
-  if (voterIds === undefined || voterIds.includes(1)) return
+    if (registration !== undefined && 'voterIds' in registration) logged = registration.voterIds
+  const found = logged ?? recovered.voterIds ?? slot.voterIds
+  // After a change, the database or `ensemble.json` may have an old list. Slot 1 is in every list.
+  const mayDiffer =
+    logged !== undefined || slot.haveVotersChanged || !slot.voterIds.includes(slot.id)
+  if (mayDiffer ? found.includes(1) : found.join() === slot.voterIds.join()) return
   throw new StorageError(
     'FOREIGN_REPLICA',
-    `${path} belongs to an ensemble with voters ${voterIds.join(', ')} that was configured with \`peers\`: move the file to a directory of its own`,
+    `${slot.path} belongs to another ensemble: expected voters ${slot.voterIds.join(', ')}, found ${found.join(', ')}. Check the option \`size\`, or move the file to a directory of its own`,
   )
 }
 
@@ -136,10 +138,16 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
   return {
     id,
     voterIds,
-    addresses: peers,
+    addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
     areVotersSlots: options.ensemble.kind === 'shared',
     process: ownProcess(),
     timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },
     bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
   }
+}
+
+/** Makes the path of a Unix socket absolute, because the list of voters has no relative paths. */
+function absolute(text: string): string {
+  const address = addressIn(text)
+  return address?.kind === 'unix' ? formatAddress(address) : text
 }

@@ -1,5 +1,6 @@
 /** Mistakes of an operator must neither split a shared directory into two ensembles nor lock its processes out. */
 import { rmSync } from 'node:fs'
+import { relative } from 'node:path'
 import test from 'ava'
 import { sizeOf } from '../../lib/host/ensemble-file.js'
 import { join } from '../../lib/index.js'
@@ -57,4 +58,30 @@ test('a listed member ends the sharing of a directory only if no process shares 
   await sharing.kill()
   await joinAndClose(onlyMember(dir, 1))
   t.is(sizeOf(dir), undefined)
+})
+
+test('the database of an only voter does not lead alone in a directory of three voters', async (t) => {
+  const dir = temporaryDirectory(t)
+  await joinAndClose(onlyMember(dir, 1))
+  t.is(await codeOf(joinAndClose({ dir, size: 3 })), 'FOREIGN_REPLICA')
+  await t.notThrowsAsync(joinAndClose({ dir }))
+})
+
+test('a listed member that finds no leader leaves the directory shared', async (t) => {
+  const dir = temporaryDirectory(t)
+  await joinAndClose({ dir })
+  const peers = { 8: `unix:${dir}/a.sock`, 9: `unix:${dir}/b.sock` }
+  const zk = await join({ dir, id: 9, listen: peers[9], peers, readOnly: true })
+  await zk.close({ timeout: 0 })
+  t.is(sizeOf(dir), 1)
+})
+
+test('a member with a relative socket path stays in the list after a change', async (t) => {
+  const dir = temporaryDirectory(t)
+  const listen = `unix:${relative('.', dir)}/a.sock`
+  const zk = await join({ dir, id: 1, listen, peers: { 1: listen } })
+  t.teardown(() => zk.close())
+  t.deepEqual(await zk.replica.reconfigure({ remove: [2] }), [
+    { id: 1, address: `unix:${dir}/a.sock` },
+  ])
 })
