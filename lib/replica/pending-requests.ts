@@ -204,7 +204,7 @@ export class PendingRequests {
   #settle(session: SessionId, cxid: number): void {
     const requests = this.#requests.get(session)
     if (requests === undefined) return
-    while ((requests.first?.cxid ?? Infinity) <= cxid) requests.shift()
+    while (requests.first !== undefined && requests.first.cxid <= cxid) requests.shift()
     if (requests.length === 0) this.#requests.delete(session)
   }
 }
