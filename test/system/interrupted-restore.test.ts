@@ -18,7 +18,7 @@ function filesOf(ids: readonly number[]): string[] {
 }
 
 function databaseFilesIn(dir: string): string[] {
-  return readdirSync(dir).filter((name) => name.includes('.db'))
+  return readdirSync(dir).filter((name) => /\.db\b/.test(name))
 }
 
 /** Returns a fingerprint of the directory that changes whenever a file does. */
