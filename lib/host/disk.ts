@@ -14,7 +14,7 @@ import { StorageError } from '../storage/storage-error.js'
 import type { StorageErrorCode } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import { sizeOfTxn } from '../tree/size.js'
-import { instant } from './clock.js'
+import { instant, mono } from './clock.js'
 import { Retries } from './retries.js'
 import type { Retry } from './retries.js'
 
@@ -99,7 +99,7 @@ export class Disk {
     assert(this.#storage !== undefined, 'the storage must be open when writes are flushed')
     const begun = instant()
     this.#storage.write(writes)
-    const durationMs = instant().mono - begun.mono
+    const durationMs = mono() - begun.mono
     this.#fsyncs += 1
     this.#fsyncMs += durationMs
     this.#fsyncMsMax = Math.max(this.#fsyncMsMax, durationMs)
@@ -121,7 +121,7 @@ export class Disk {
    */
   retry(error: unknown): Retry | undefined {
     const isTemporary = error instanceof StorageError && TEMPORARY.has(error.code)
-    const retry = isTemporary ? this.#retries.next(instant().mono) : undefined
+    const retry = isTemporary ? this.#retries.next(mono()) : undefined
     if (retry === undefined) return undefined
     this.#refusals += 1
     this.close()
@@ -139,7 +139,7 @@ export class Disk {
     const storage = this.#options.create()
     const recovered = storage.open()
     this.#storage = storage
-    this.#retries.loaded(instant().mono)
+    this.#retries.loaded(mono())
     this.#maintainLater()
     return recovered
   }

@@ -12,6 +12,7 @@ import { follows, formatZxid } from '../protocol/zxid.js'
 import type { RecoveredSnapshot, SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Txn } from '../tree/txn.js'
 import { entryOf } from '../wire/entry.js'
+import { viewOf } from '../wire/slab.js'
 import { unpackSnapshotTail, unpackZnodes } from '../wire/snapshot.js'
 import { StoredTxn } from '../wire/txn.js'
 import { WireError } from '../wire/wire-error.js'
@@ -93,7 +94,7 @@ function readLog(database: Database.Database, { base, last }: Position): Entry<T
       const crc = numberIn(run, at + ZXID_DIGITS, CRC_DIGITS)
       const begin = at + ZXID_DIGITS + CRC_DIGITS + LENGTH_DIGITS
       at = begin + numberIn(run, begin - LENGTH_DIGITS, LENGTH_DIGITS)
-      const txn = run.subarray(begin, at)
+      const txn = viewOf(run, begin, at)
       if (!follows(previous, zxid)) {
         const hole = `${formatZxid(previous)} and ${formatZxid(zxid)}`
         throw new Damage(`the log has a hole between ${hole}`)
@@ -121,7 +122,7 @@ const LENGTH_DIGITS = 8
  * Yields the log rows after `base`, many in one buffer. Each row is its zxid, checksum and txn length as fixed-width
  * decimal numbers, then the txn. Reading each row as an object would take five times as long.
  */
-function* logRuns(database: Database.Database, base: Zxid): Iterable<Buffer> {
+function* logRuns(database: Database.Database, base: Zxid): Iterable<Uint8Array> {
   const head = `printf('%0${ZXID_DIGITS}d%0${CRC_DIGITS}d%0${LENGTH_DIGITS}d', zxid, crc, length(txn))`
   const statement = database
     .prepare(
@@ -132,13 +133,13 @@ function* logRuns(database: Database.Database, base: Zxid): Iterable<Buffer> {
   let after: Zxid | null = base
   while (after !== null) {
     const [last, run] = statement.get(after) as [Zxid | null, Buffer | null]
-    if (run !== null) yield run
+    if (run !== null) yield viewOf(run, 0, run.length)
     after = last
   }
 }
 
 /** Parses a fixed-width decimal number. The digits are not validated, because a damaged row fails its checksum. */
-function numberIn(run: Buffer, at: number, digits: number): number {
+function numberIn(run: Uint8Array, at: number, digits: number): number {
   let number = 0
   for (let index = at; index < at + digits; index++) number = number * 10 + (run[index] ?? 0) - 48
   return number

@@ -295,7 +295,8 @@ export class SqliteStorage implements Storage {
     this.#housekeeping?.makeRoom(this.#position.base, entries.length, allBytes)
     this.#housekeeping?.wrote(allBytes)
     insertRows(statements, values)
-    this.#position = { ...this.#position, last, decided }
+    const { base, snapshot, generation } = this.#position
+    this.#position = { base, last, snapshot, generation, decided }
   }
 
   #truncate(statements: Statements, after: number): void {

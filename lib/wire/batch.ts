@@ -13,7 +13,7 @@ import { ENTRY, entryOf } from './entry.js'
 import { txnZxidOf } from './field.js'
 import { packTemporary, unpackPart } from './pack.js'
 import type { Packable } from './pack.js'
-import { arrayAt, checkEnd, endOfValue, readLength } from './shape.js'
+import { arrayAt, checkEnd, endOfValue, readDouble, readLength } from './shape.js'
 import { encodeTxn } from './txn.js'
 import { WireError } from './wire-error.js'
 
@@ -150,8 +150,6 @@ export function readBatch<M>(bytes: Uint8Array, format: BatchFormat<M>): M[] {
   return messages
 }
 
-const double = new DataView(new ArrayBuffer(8))
-
 /** Returns `undefined` if an entry does not have the usual form. The general decoder then reads the message. */
 function readEntries(
   bytes: Uint8Array,
@@ -165,12 +163,12 @@ function readEntries(
     const token = bytes[at + ZXID_BYTES] ?? 0
     if (bytes[at] !== PAIR || bytes[at + 1] !== DOUBLE || token < BYTES_8 || token > BYTES_32)
       return undefined
-    for (let byte = 0; byte < 8; byte++) double.setUint8(byte, bytes[at + 2 + byte]!)
+    const zxid = readDouble(bytes, at + 2)
     const lengthBytes = 1 << (token - BYTES_8)
     const begin = at + ZXID_BYTES + 1 + lengthBytes
     at = begin + readLength(bytes, begin - lengthBytes, lengthBytes)
     if (at > bytes.length) throw new WireError('a txn is incomplete: the batch ends inside it')
-    entries.push(entryOf(txnZxidOf(double.getFloat64(0)), decodeTxn(bytes, begin, at)))
+    entries.push(entryOf(txnZxidOf(zxid), decodeTxn(bytes, begin, at)))
   }
   return { entries, end: at }
 }

@@ -6,6 +6,7 @@
 import { REQUEST_BYTES_MAX } from '../base/limits.js'
 import type { Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
 import { DIGEST_END, INT32_MAX } from './field.js'
+import { readDouble } from './shape.js'
 import type { Part } from './slab.js'
 import { CREATE, DELETE, SET_DATA } from './txn-fields.js'
 
@@ -14,7 +15,6 @@ const NIL = 0xc0
 /** Longer paths, and paths with non-ASCII characters, are left to the general decoder. */
 const PATH_BYTES_MAX = 128
 
-const double = new DataView(new ArrayBuffer(8))
 /** Reused arrays for the character codes of a path: one for each length, because resizing an array is slow. */
 const unitsByLength: number[][] = []
 
@@ -43,10 +43,25 @@ export function readCommonTxn(
 
 /** Reads the kind code (such as `CREATE`) of the txn at `begin`; `undefined` if only the general decoder can tell. */
 export function readBodyCode(bytes: Uint8Array, begin: number): number | undefined {
+  if (bytes[begin] !== ARRAY_OF + 4) return undefined
+  // Skips the time and the digest, and then the origin.
   at = begin + 1
-  if (readNumber(bytes) === undefined || readNumber(bytes) === undefined) return undefined
-  if (bytes[begin] !== ARRAY_OF + 4 || readOrigin(bytes) === null) return undefined
-  return (bytes[at++]! & 0xf0) === ARRAY_OF ? readNumber(bytes) : undefined
+  if (!skipNumbers(bytes, 2)) return undefined
+  const origin = bytes[at++]
+  if (origin !== NIL && !(origin === ARRAY_OF + 3 && skipNumbers(bytes, 3))) return undefined
+  const code = bytes[at + 1]!
+  return (bytes[at]! & 0xf0) === ARRAY_OF && code < 0x80 ? code : undefined
+}
+
+/** Returns false if one of the next `count` values is neither an unsigned integer of up to 32 bits nor a float 64. */
+function skipNumbers(bytes: Uint8Array, count: number): boolean {
+  for (let left = count; left > 0; left--) {
+    const token = bytes[at++] ?? NIL
+    if (token === 0xcb) at += 8
+    else if (token >= 0xcc && token <= 0xce) at += 1 << (token - 0xcc)
+    else if (token >= 0x80) return false
+  }
+  return true
 }
 
 /** Returns `undefined` if the txn has no origin, and `null` if the bytes are invalid. */
@@ -90,9 +105,8 @@ function readNumber(bytes: Uint8Array): number | undefined {
     return token
   }
   if (token === 0xcb) {
-    for (let index = 0; index < 8; index++) double.setUint8(index, bytes[at + 1 + index] ?? 0)
+    const number = readDouble(bytes, at + 1)
     at += 9
-    const number = double.getFloat64(0)
     return Number.isFinite(number) ? number : undefined
   }
   if (token < 0xcc || token > 0xce) return undefined

@@ -10,6 +10,7 @@
 import { Buffer } from 'node:buffer'
 import { RESET_BUFFER_MODE, Packr, addExtension } from 'msgpackr/pack'
 import { checkEnd, endOfValue } from './shape.js'
+import { viewOf } from './slab.js'
 import { WireError } from './wire-error.js'
 
 /** The values that the formats contain. `undefined` is written as nil. */
@@ -64,14 +65,15 @@ export function unpackOwn(bytes: Uint8Array): unknown {
  * @throws WireError if the bytes are not exactly one value of the allowed shapes.
  */
 export function unpack(bytes: Uint8Array): unknown {
-  checkEnd(bytes, endOfValue(bytes, 0))
+  checkEnd(bytes, endOfValue(viewOf(bytes, 0, bytes.length), 0))
   return unpackPart(bytes, 0, bytes.length)
 }
 
 /** Decodes a value that `endOfValue` has checked. */
 export function unpackPart(bytes: Uint8Array, start: number, end: number): unknown {
   try {
-    return packr.unpack(bytes, { start, end })
+    // msgpackr adds a property to its argument. On `bytes` itself, that would slow all other code that reads them.
+    return packr.unpack(viewOf(bytes, start, end))
   } catch (error) {
     throw new WireError('the bytes cannot be decoded as MessagePack', { cause: error })
   }

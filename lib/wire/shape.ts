@@ -111,6 +111,19 @@ function lengthBytesOf(token: number): number {
   return 0
 }
 
+const double = new DataView(new ArrayBuffer(8))
+
+/** Reads a big-endian float 64. Bytes after the end count as 0. */
+export function readDouble(bytes: Uint8Array, position: number): number {
+  double.setInt32(0, readInt32(bytes, position))
+  double.setInt32(4, readInt32(bytes, position + 4))
+  return double.getFloat64(0)
+}
+
+function readInt32(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!
+}
+
 export function readLength(bytes: Uint8Array, position: number, lengthBytes: number): number {
   if (position + lengthBytes > bytes.length)
     throw new WireError('the length field of a MessagePack value is incomplete')

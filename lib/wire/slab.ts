@@ -41,7 +41,10 @@ export function copyOf(bytes: Uint8Array, begin = 0, end: number = bytes.length)
   return treeSlabs.copy(bytes, begin, end, viewOf)
 }
 
-/** Like `subarray`, which is slower because it looks up the class of its result. */
+/**
+ * Like `subarray`, but faster, and the result is never a `Buffer`. Pass such views to the decoders: V8 compiles them again,
+ * to slower code, for each further class of bytes that they get.
+ */
 export function viewOf(bytes: Uint8Array, begin: number, end: number): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + begin, end - begin)
 }
