@@ -15,8 +15,10 @@ import type { LinkNumber } from '../replica/input.js'
 import type { Message } from '../replica/message.js'
 import type { PeerBatch, Run } from './peer-batch.js'
 
-/** The delay in ms of a message that is not urgent. A longer gap between two proposals ends a burst of writes. */
+/** The delay in ms of a message that is not urgent. */
 export const PACE_MS = 5
+/** A longer gap between two proposals ends a burst of writes. A checkpoint or one slow fsync takes less time. */
+export const BURST_GAP_MS = 25
 /** This many proposals at the start of a burst are never delayed. So occasional writes reach all learners at once. */
 export const BURST_PROPOSALS = 16
 /** For this time after a learner has forwarded a request, the leader does not delay messages to that learner. */
@@ -42,6 +44,8 @@ export class Pacing {
   #acks: { readonly link: LinkNumber; readonly zxid: Zxid }[] = []
   #proposed: Zxid = 0
   #proposedAt = -Infinity
+  /** The time between the last two proposals. */
+  #gapMs = Infinity
   #burstLength = 0
 
   requested(now: number, receiver: Receiver): void {
@@ -62,7 +66,11 @@ export class Pacing {
   queued(now: number, message: Message): void {
     const zxid = message.kind === 'proposal' ? message.entries.at(-1)?.zxid : undefined
     if (zxid === undefined || zxid <= this.#proposed) return
-    this.#burstLength = now - this.#proposedAt > PACE_MS ? 1 : this.#burstLength + 1
+    const gapMs = now - this.#proposedAt
+    // A burst continues after one slow write, but not after two in a row: writes at that rate would share no batch.
+    const gapMsMax = this.#gapMs > PACE_MS ? PACE_MS : BURST_GAP_MS
+    this.#burstLength = gapMs > gapMsMax ? 1 : this.#burstLength + 1
+    this.#gapMs = gapMs
     this.#proposed = zxid
     this.#proposedAt = now
   }

@@ -1,7 +1,7 @@
 /** During a burst of writes, a leader delays only messages on which no request depends. */
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
-import { BURST_PROPOSALS, PACE_MS, Pacing } from '../../lib/host/pacing.js'
+import { BURST_GAP_MS, BURST_PROPOSALS, PACE_MS, Pacing } from '../../lib/host/pacing.js'
 import { PeerBatch } from '../../lib/host/peer-batch.js'
 import type { Run } from '../../lib/host/peer-batch.js'
 import type { Message } from '../../lib/replica/message.js'
@@ -64,8 +64,16 @@ test('in a burst exactly a quorum gets each proposal at once', (t) => {
 
 test('after a pause the first writes reach every member at once', (t) => {
   const leader = new Leader(3)
-  leader.now += PACE_MS
+  leader.now += BURST_GAP_MS
   for (let write = 0; write < BURST_PROPOSALS; write++) t.deepEqual(leader.write(), [ALL, ALL])
+})
+
+test('a burst continues after one slow write, and ends after two in a row', (t) => {
+  const leader = new Leader(3)
+  leader.now += PACE_MS
+  t.deepEqual(leader.write(), ['proposal', ''])
+  leader.now += PACE_MS
+  t.deepEqual(leader.write(), [ALL, `proposal,${ALL}`])
 })
 
 test('a member that sends requests gets everything at once', (t) => {
