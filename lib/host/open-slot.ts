@@ -139,6 +139,7 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
     id,
     voterIds,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
+    areViewsWaiting: options.areViewsWaiting,
     areVotersSlots: options.ensemble.kind === 'shared',
     process: ownProcess(),
     timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },

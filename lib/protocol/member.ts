@@ -56,12 +56,14 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 4
+export const PROTOCOL_VERSION = 5
 /** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 
 /** From this version on, members understand changes of the voters. */
 export const MEMBER_CHANGES_PROTOCOL = 4
+/** From this version on, followers understand the message `commitIfDurable`. */
+export const COMMIT_IF_DURABLE_PROTOCOL = 5
 
 /** The versions that a member supports. */
 export type Versions = Pick<Member, 'protocol' | 'oldestProtocol'>

@@ -193,6 +193,10 @@ export class LoadedReplica {
   onForward(now: Instant, link: LinkNumber, requests: readonly Request[]): void {
     this.#zab.onHeard(now.mono, link)
     this.count('forwardsReceived', requests.length)
+    // In a shared directory, followers wait for COMMIT. Saving that round trip gains no time on one machine, and the
+    // writer would get further ahead of the other processes.
+    if (this.#zab.role instanceof Leading && this.#options.areVotersSlots !== true)
+      this.#zab.role.onForward(link)
     this.#leader.over(link)?.receive(now.mono, requests)
   }
 
@@ -265,7 +269,8 @@ export class LoadedReplica {
     this.#snapshots.advance(now, this.#tree, Math.min(this.#views.pinned, this.#zab.pinned))
     this.#feedViews()
     const batch = this.#journal.take()
-    if (batch !== undefined) this.#effects.push({ kind: 'persist', ...batch })
+    if (batch !== undefined)
+      this.#effects.push({ kind: 'persist', ticket: batch.ticket, writes: batch.writes })
     this.#effects.push(...this.#traces.take(), ...this.#reports.due(now.mono, this.#tree))
     const effects = this.#effects
     this.#effects = []
@@ -323,7 +328,12 @@ export class LoadedReplica {
       case 'snapshotWanted':
         return this.#snapshots.send(now, effect.link, this.#tree, effect.start)
       case 'snapshotBegins':
-        return this.#snapshots.receive(now, effect.link, effect.start)
+        return this.#snapshots.receive(
+          now,
+          effect.link,
+          effect.start,
+          this.#views.preloadFromLeader(),
+        )
       case 'snapshotInstalled':
         return this.#installSnapshot(now)
       case 'snapshotVoid':
@@ -436,14 +446,12 @@ export class LoadedReplica {
    * the new epoch and the log entries after the snapshot.
    */
   #installSnapshot(now: Instant): void {
-    const { tree, tail } = this.#snapshots.install()
-    for (const entry of this.history.between(tail.start, tail.end)) tree.apply(entry, 'fuzzy')
+    const tree = this.#snapshots.install(now)
     assert(
       tree.lastZxid === this.history.committed,
       'the tree must contain exactly the decided txns',
     )
     this.#tree = tree
-    this.#snapshots.installed(now, tree, tail.start)
   }
 
   #send(link: LinkNumber, message: Message): void {

@@ -28,6 +28,11 @@ export interface ReplicaOptions {
    * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.
    */
   readonly areVotersSlots?: boolean | undefined
+  /**
+   * True if the application reads nothing before this replica first has a leader. Its Views then get no state that the
+   * leader's may replace at once (`Views`).
+   */
+  readonly areViewsWaiting?: boolean | undefined
   /** `undefined` if the platform cannot identify processes. Then their deaths are noticed by timeouts only. */
   readonly process: ProcessIdentity | undefined
   readonly timing: ReplicaTiming

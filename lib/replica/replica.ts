@@ -64,7 +64,7 @@ export class Replica {
     this.#options = options
     this.#voterIds = options.voterIds
     this.#random = random
-    this.#views = new Views(options.bounds, sendToViewNow)
+    this.#views = new Views(options, sendToViewNow)
   }
 
   /** Monotonic ms at which the next `timeout` is due; `Infinity` if none is. */

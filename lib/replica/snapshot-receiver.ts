@@ -8,9 +8,12 @@ import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord, SnapshotTail } from '../tree/record.js'
 import { DivergenceError } from '../tree/divergence-error.js'
 import { Tree } from '../tree/tree.js'
+import type { Txn } from '../tree/txn.js'
+import type { History } from '../zab/history.js'
 import type { JournalWriter, Ticket } from '../zab/journal.js'
 import type { LinkNumber } from '../zab/links.js'
 import type { Write } from './effect.js'
+import type { Preload } from './load.js'
 import type { Message, SnapNodesMessage } from './message.js'
 import { joinSessions } from './session-slices.js'
 
@@ -19,6 +22,7 @@ export class SnapshotReceiver {
   readonly #start: Zxid
   readonly #number: number
   readonly #journal: JournalWriter<Write>
+  readonly #preload: Preload | undefined
   readonly #tree = new Tree()
   /** Slices not on disk yet, oldest first. */
   #pending: { readonly slice: number; readonly ticket: Ticket }[] = []
@@ -28,11 +32,19 @@ export class SnapshotReceiver {
   /** True after an invalid part. Then all later parts are refused. */
   #isRefused = false
 
-  constructor(link: LinkNumber, start: Zxid, number: number, journal: JournalWriter<Write>) {
+  constructor(
+    link: LinkNumber,
+    start: Zxid,
+    number: number,
+    journal: JournalWriter<Write>,
+    preload: Preload | undefined,
+  ) {
     this.link = link
     this.#start = start
     this.#number = number
     this.#journal = journal
+    this.#preload = preload
+    preload?.({ kind: 'snapshotBegin' })
   }
 
   /** False if the slice is not the next one or is invalid: the link must be closed. */
@@ -46,6 +58,7 @@ export class SnapshotReceiver {
       joinSessions(this.#sessions, sessions)
     })
     if (this.#isRefused) return false
+    this.#preload?.({ kind: 'snapshotNodes', nodes })
     const ticket = this.#journal.write({ kind: 'snapshotNodes', snapshot: this.#number, nodes })
     this.#pending.push({ slice, ticket })
     return true
@@ -70,11 +83,14 @@ export class SnapshotReceiver {
     return acks
   }
 
-  /** Installs the snapshot once NEWLEADER has arrived. The caller must then replay the log up to `tail.end`. */
-  install(): { readonly tree: Tree; readonly tail: SnapshotTail } {
+  /** Installs the snapshot once NEWLEADER has arrived, and replays the log up to its end. */
+  install(history: History<Txn>): { readonly tree: Tree; readonly tail: SnapshotTail } {
     const tail = this.#tail
     assert(tail !== undefined, 'a snapshot must be complete before it is installed')
     this.#journal.write({ kind: 'snapshotComplete', snapshot: this.#number, tail })
+    const entries = history.between(tail.start, tail.end)
+    this.#preload?.({ kind: 'snapshotEnd', tail, entries })
+    for (const entry of entries) this.#tree.apply(entry, 'fuzzy')
     return { tree: this.#tree, tail }
   }
 

@@ -6,7 +6,6 @@ import { assert } from '../base/assert.js'
 import { LOG_BYTES_PINNED_MAX } from '../base/limits.js'
 import type { Random } from '../base/random.js'
 import type { Zxid } from '../protocol/zxid.js'
-import type { SnapshotTail } from '../tree/record.js'
 import type { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
 import { Following } from '../zab/following.js'
@@ -16,7 +15,7 @@ import type { LinkNumber } from '../zab/links.js'
 import type { ZabMember } from '../zab/member.js'
 import type { Write } from './effect.js'
 import type { Instant } from './input.js'
-import type { Recovered } from './load.js'
+import type { Preload, Recovered } from './load.js'
 import type { Message, SnapEndMessage, SnapNodesMessage } from './message.js'
 import type { ReplicaBounds } from './options.js'
 import { SnapshotReceiver } from './snapshot-receiver.js'
@@ -103,9 +102,15 @@ export class Snapshots {
   }
 
   /** Begins to receive a snapshot from the leader. */
-  receive(now: Instant, link: LinkNumber, start: Zxid): void {
+  receive(now: Instant, link: LinkNumber, start: Zxid, preload: Preload | undefined): void {
     assert(this.#receiving === undefined, 'only one snapshot may be received at a time')
-    const receiver = new SnapshotReceiver(link, start, this.#taker.reserve(), this.#journal)
+    const receiver = new SnapshotReceiver(
+      link,
+      start,
+      this.#taker.reserve(),
+      this.#journal,
+      preload,
+    )
     this.#receiving = { receiver, since: now }
   }
 
@@ -133,20 +138,16 @@ export class Snapshots {
     this.#receiving = undefined
   }
 
-  /** Installs the received snapshot. The caller must then replay the log up to `tail.end`. */
-  install(): { readonly tree: Tree; readonly tail: SnapshotTail } {
-    assert(this.#receiving !== undefined, 'a snapshot must be received before it is installed')
-    return this.#receiving.receiver.install()
-  }
-
-  /** Called when the received tree has replaced the old one. */
-  installed(now: Instant, tree: Tree, start: Zxid): void {
+  /** Installs the received snapshot, and returns the tree that replaces the old one. */
+  install(now: Instant): Tree {
     const receiving = this.#receiving
     assert(receiving !== undefined, 'a snapshot must be received before it is installed')
+    const { tree, tail } = receiving.receiver.install(this.#zab.history)
     this.#report(receiving.since, now, 'received', receiving.receiver.link, tree)
     this.#receiving = undefined
-    this.#taker.abandon(start)
+    this.#taker.abandon(tail.start)
     this.#takingSince = undefined
+    return tree
   }
 
   /**

@@ -47,9 +47,13 @@ export class ViewFeed {
     return this.snapshots === 0
   }
 
-  /** Records a message that the View was sent while the replica was still loading its disk (`Preload` in load.ts). */
+  /** Records a message that the View was sent while the replica was still loading the state (`Preload` in load.ts). */
   preloaded(input: ViewInput): void {
-    if (input.kind === 'snapshotBegin') this.snapshots += 1
+    if (input.kind === 'snapshotBegin') {
+      this.snapshots += 1
+      // If this snapshot never ends, the View needs another one.
+      this.restart()
+    }
     if (input.kind === 'snapshotEnd') {
       this.#needsSnapshot = false
       this.#sent = input.tail.end

@@ -1,4 +1,9 @@
-/** The Views attached to this replica, the traces that they want, and their heartbeats since the last report. */
+/**
+ * The Views attached to this replica, the traces that they want, and their heartbeats since the last report.
+ *
+ * Until the replica first has a leader, the Views of a pending `join` are *waiting*: nobody reads them. They get a
+ * snapshot that the replica is loading anyway, from its disk or its leader. But no snapshot is made for them.
+ */
 import type { SessionId } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Tree } from '../tree/tree.js'
@@ -7,7 +12,7 @@ import type { History } from '../zab/history.js'
 import type { Effect } from './effect.js'
 import type { Preload } from './load.js'
 import type { SessionReport } from './message.js'
-import type { ReplicaBounds } from './options.js'
+import type { ReplicaBounds, ReplicaOptions } from './options.js'
 import { ViewFeed } from './view-feed.js'
 import type { TraceKind, ViewInput } from './view-message.js'
 
@@ -27,10 +32,16 @@ export class Views {
   /** The latest heartbeat of each session since the last `takeHeartbeats`. */
   #heartbeats = new Map<SessionId, number>()
   #hasServed = false
+  #areWaiting: boolean
+  #hasPreloadedFromLeader = false
   /** The number of snapshots that were sent to Views that have ended since. */
   #formerSnapshots = 0
 
-  constructor(bounds: ReplicaBounds, sendToViewNow?: SendToViewNow) {
+  constructor(
+    { bounds, areViewsWaiting }: Pick<ReplicaOptions, 'bounds' | 'areViewsWaiting'>,
+    sendToViewNow?: SendToViewNow,
+  ) {
+    this.#areWaiting = areViewsWaiting === true
     this.#bounds = bounds
     this.#sendToViewNow = sendToViewNow
   }
@@ -47,13 +58,30 @@ export class Views {
    * state yet and at least the default flow-control window. `undefined` if there is no such View.
    */
   get preload(): Preload | undefined {
+    return this.#preloadOf((feed) => feed.isNew && !this.#smallWindowViews.has(feed.view))
+  }
+
+  /**
+   * Returns a function that passes a leader's snapshot to the waiting Views while it arrives. Only the first snapshot is
+   * passed on, because repeated attempts could fill the memory of a process whose main thread is blocked.
+   */
+  preloadFromLeader(): Preload | undefined {
+    if (this.#hasPreloadedFromLeader) return undefined
+    this.#hasPreloadedFromLeader = true
+    return this.#preloadOf((feed) => this.#isWaiting(feed))
+  }
+
+  #isWaiting({ view }: ViewFeed): boolean {
+    return this.#areWaiting && !this.#smallWindowViews.has(view)
+  }
+
+  #preloadOf(isWanted: (feed: ViewFeed) => boolean): Preload | undefined {
     const sendToViewNow = this.#sendToViewNow
-    const feeds = [...this.#feeds.values()].filter(
-      (feed) => feed.isNew && !this.#smallWindowViews.has(feed.view),
-    )
+    const feeds = [...this.#feeds.values()].filter(isWanted)
     if (sendToViewNow === undefined || feeds.length === 0) return undefined
     return (input) => {
       for (const feed of feeds) {
+        if (!this.has(feed.view)) continue
         feed.preloaded(input)
         sendToViewNow(feed.view, input)
       }
@@ -96,6 +124,7 @@ export class Views {
   served(tree: Tree, history: History<Txn>): void {
     if (this.#hasServed) return
     this.#hasServed = true
+    this.#areWaiting = false
     for (const feed of this.#feeds.values()) feed.served(tree, history)
   }
 
@@ -143,6 +172,7 @@ export class Views {
     // This replica's state is wrong until a leader's snapshot has arrived.
     if (history.needsSnapshot) return
     for (const feed of this.#feeds.values()) {
+      if (this.#isWaiting(feed)) continue
       for (const input of feed.next(tree, history)) yield { kind: 'view', view: feed.view, input }
     }
   }

@@ -124,7 +124,8 @@ async function open(
 ): Promise<Session | undefined> {
   const { ensemble, secret, insecure, tls, readOnly, superDigest } = checked
   const { bounds = {}, timing = {} } = internals
-  const threadOptions = { dir, ensemble, secret, insecure, tls, bounds, timing }
+  const areViewsWaiting = !readOnly
+  const threadOptions = { dir, ensemble, secret, insecure, tls, areViewsWaiting, bounds, timing }
   // Loaded here and not at import, so that importing the package loads no native code.
   const { startReplica } = await import('./start-replica.js')
   const replica = await startReplica(threadOptions, { readOnly, superDigest }, release)

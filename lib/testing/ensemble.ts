@@ -432,6 +432,7 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       throughWire: true,
       drift: 0,
       viewsPerProcess: 1,
+      areViewsWaiting: false,
       canVotersChange: false,
     },
     listener,

@@ -98,6 +98,7 @@ export class Process implements Endpoint {
       id: machine.id,
       voterIds: world.firstVoterIds,
       areVotersSlots: !options.canVotersChange,
+      areViewsWaiting: options.areViewsWaiting,
       process: this.identity,
       timing: options.timing,
       bounds: options.bounds,

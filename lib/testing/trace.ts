@@ -91,6 +91,8 @@ export function describeMessage(message: Message): string {
       return `ACK ${formatZxid(message.zxid)}`
     case 'commit':
       return `COMMIT ${formatZxid(message.zxid)}`
+    case 'commitIfDurable':
+      return `COMMITIFDURABLE ${formatZxid(message.zxid)}`
     case 'ping':
       return `PING ${message.number}`
     case 'pong':

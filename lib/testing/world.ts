@@ -33,6 +33,8 @@ export interface WorldOptions {
   /** The maximum rate error of a machine's monotonic clock, as a fraction: 0.01 is 1 % fast or slow. */
   readonly drift: number
   readonly viewsPerProcess: number
+  /** True if Views get no snapshot of their own before the first leader, as in `join` without `readOnly`. */
+  readonly areViewsWaiting: boolean
   /** True if the voters can change. Observers then link to each other too. */
   readonly canVotersChange: boolean
 }

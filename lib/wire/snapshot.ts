@@ -34,12 +34,14 @@ import { encodeRecordProperties, withRecordProperties } from './properties.js'
 
 const ZNODE_FIELDS = 11
 
-/** The original bytes of each decoded batch, so that a batch from the disk goes to a View without re-encoding. */
+/** The bytes of each batch, so that the disk and the Views share one encoding. */
 const known = new WeakMap<readonly ZnodeRecord[], Uint8Array>()
 
 /** Encodes a batch of znodes. Do not change or transfer the result. */
 export function packZnodes(nodes: readonly ZnodeRecord[]): Uint8Array {
-  return known.get(nodes) ?? pack(ZNODES.encode(nodes))
+  const bytes = known.get(nodes) ?? pack(ZNODES.encode(nodes))
+  known.set(nodes, bytes)
+  return bytes
 }
 
 /** @throws WireError if the bytes do not have the expected format. */

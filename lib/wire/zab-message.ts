@@ -1,4 +1,4 @@
-/** The fields of Zab's own messages. Their codes are 1 … 14. */
+/** The fields of Zab's own messages. Their codes are 1 … 14 and 23. */
 import type { Txn } from '../tree/txn.js'
 import type { Entry } from '../zab/entry.js'
 import type { MemberState, Vote, ZabMessage } from '../zab/message.js'
@@ -83,4 +83,5 @@ export const ZAB_MESSAGES: Variants<ZabMessage<Txn>> = {
   commit: [12, { zxid: zxidOf }],
   ping: [13, PULSE],
   pong: [14, PULSE],
+  commitIfDurable: [23, { zxid: zxidOf }],
 }

@@ -3,8 +3,12 @@
  *
  * Acks are cumulative. A txn is decided when a majority of the voting databases has it on disk. The leader's own disk
  * counts like any other, so a txn may be decided before it is on the leader's disk.
+ *
+ * A follower that waits for its own requests is told when only its disk is missing for a quorum. It then commits without
+ * waiting for its ack to reach the leader and for COMMIT to come back. With three voters this saves a round trip.
  */
 import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
+import { COMMIT_IF_DURABLE_PROTOCOL } from '../protocol/member.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { Learner, Learners } from './learners.js'
 import type { ZabMember } from './member.js'
@@ -48,7 +52,9 @@ export class Broadcast<T> {
         continue
       }
       if (learner.getsProposals) this.#feed(learner)
-      if (learner.phase === 'serving') this.#sendCommit(learner)
+      if (learner.phase !== 'serving') continue
+      this.#sendCommit(learner)
+      this.#sendCommitIfDurable(learner)
     }
     this.#proposal = undefined
     return lost
@@ -70,9 +76,7 @@ export class Broadcast<T> {
   /** Commits everything that a quorum has on disk. */
   commit(): void {
     const { history } = this.#zab
-    const decided = this.#learners.reachedByQuorum(history.durableZxid, (learner) => {
-      return learner.isSynchronized ? learner.acked : undefined
-    })
+    const decided = this.#learners.reachedByQuorum(history.durableZxid, ackedBy)
     if (decided === undefined || decided <= history.committed) return
     if (decided > history.durableZxid) this.#zab.count('commitsBeforeOwnDisk')
     this.#zab.deliver(decided)
@@ -132,7 +136,31 @@ export class Broadcast<T> {
     const zxid = Math.min(this.#zab.history.committed, learner.sent)
     if (zxid <= learner.commitSent) return
     learner.commitSent = zxid
+    // The learner has committed these txns by itself, or will when it reads the messages that are on their way.
+    if (zxid <= learner.commitIfDurableSent && zxid <= learner.acked) return
     if (this.#commit.zxid !== zxid) this.#commit = { kind: 'commit', zxid }
     this.#zab.send(learner.link.link, this.#commit)
   }
+
+  #sendCommitIfDurable(learner: Learner): void {
+    const { history } = this.#zab
+    if (learner.hasForwarded) learner.awaited = history.lastZxid
+    learner.hasForwarded = false
+    const known = Math.max(history.committed, learner.commitIfDurableSent)
+    if (learner.awaited <= known) return
+    if (learner.link.member.protocol < COMMIT_IF_DURABLE_PROTOCOL) return
+    // The leader must be the first to commit a txn that changes the voters or their databases.
+    if (history.registry.changedAt > history.committed) return
+    const decided = this.#learners.reachedByQuorum(history.durableZxid, (each) => {
+      return each === learner ? learner.sent : ackedBy(each)
+    })
+    const zxid = Math.min(decided ?? 0, learner.sent)
+    if (zxid <= known) return
+    learner.commitIfDurableSent = zxid
+    this.#zab.send(learner.link.link, { kind: 'commitIfDurable', zxid })
+  }
+}
+
+function ackedBy(learner: Learner): Zxid | undefined {
+  return learner.isSynchronized ? learner.acked : undefined
 }

@@ -50,6 +50,8 @@ export class Following<T> implements Role<T> {
   #epoch = 0
   #acked: Zxid = 0
   #ackedAsVoter = false
+  /** The txns up to this zxid are decided as soon as they are on this member's disk. */
+  #decidedIfDurable: Zxid = 0
 
   constructor(zab: ZabMember<T>, leader: LinkState) {
     this.#zab = zab
@@ -125,6 +127,8 @@ export class Following<T> implements Role<T> {
         return this.#onProposal(message)
       case 'commit':
         return this.#onCommit(message.zxid)
+      case 'commitIfDurable':
+        return this.#onCommitIfDurable(message.zxid)
       case 'ping':
         return this.#onPing(message.epoch, message.number)
       case 'ackEpoch':
@@ -141,6 +145,7 @@ export class Following<T> implements Role<T> {
     if (phase.kind === 'epochAsked') this.#ackEpoch(phase.ticket)
     if (phase.kind === 'synchronized') this.#ackNewLeader(phase.ticket)
     if (phase.kind === 'acked' || phase.kind === 'broadcast') this.#ack()
+    if (phase.kind === 'broadcast') this.#commitDurable()
   }
 
   /** The replica has received the whole fuzzy snapshot. Replaying the log up to `end` makes it consistent. */
@@ -430,6 +435,21 @@ export class Following<T> implements Role<T> {
     if (zxid > this.#zab.history.lastZxid)
       return this.#abandon('COMMIT names a txn that was never proposed')
     this.#zab.deliver(zxid)
+  }
+
+  #onCommitIfDurable(zxid: Zxid): void {
+    if (this.#phase.kind !== 'broadcast')
+      return this.#abandon('COMMITIFDURABLE arrived in the wrong phase')
+    if (zxid > this.#zab.history.lastZxid)
+      return this.#abandon('COMMITIFDURABLE names a txn that was never proposed')
+    this.#decidedIfDurable = zxid
+    this.#commitDurable()
+  }
+
+  #commitDurable(): void {
+    const { durableZxid, committed } = this.#zab.history
+    const decided = Math.min(this.#decidedIfDurable, durableZxid)
+    if (decided > committed) this.#zab.deliver(decided)
   }
 
   #ack(): void {

@@ -156,6 +156,7 @@ export class Leading<T> implements Role<T> {
       case 'upToDate':
       case 'proposal':
       case 'commit':
+      case 'commitIfDurable':
       case 'ping':
         // Only leaders send these messages. The sender led until a moment ago.
         return
@@ -198,6 +199,12 @@ export class Leading<T> implements Role<T> {
   /** True if the link belongs to a learner that was sent UPTODATE. */
   isServing(link: LinkNumber): boolean {
     return this.#learners.get(link)?.phase === 'serving'
+  }
+
+  /** Called when a learner has forwarded requests. It may then be told to commit their txns by itself (`Broadcast`). */
+  onForward(link: LinkNumber): void {
+    const learner = this.#learners.get(link)
+    if (learner !== undefined) learner.hasForwarded = true
   }
 
   /** Sends the proposals of this step. */

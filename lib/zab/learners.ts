@@ -36,6 +36,12 @@ export class Learner {
   sent: Zxid = 0
   /** Newest decided zxid that was sent to the learner. */
   commitSent: Zxid = 0
+  /** Newest zxid that the learner was told to commit once it is on its disk. */
+  commitIfDurableSent: Zxid = 0
+  /** True if the learner has forwarded requests in this turn. */
+  hasForwarded = false
+  /** The learner's requests wait for the txns up to this zxid. This is an estimate, and affects only the speed. */
+  awaited: Zxid = 0
   /** Newest zxid on the learner's disk. */
   acked: Zxid = 0
   /** Number of the latest ping that the learner has answered. */

@@ -138,6 +138,15 @@ export interface CommitMessage {
   readonly zxid: Zxid
 }
 
+/**
+ * Only the receiver's disk is missing for a quorum of the txns up to `zxid`. So each of them is decided as soon as it is
+ * durable there. Cumulative.
+ */
+export interface CommitIfDurableMessage {
+  readonly kind: 'commitIfDurable'
+  readonly zxid: Zxid
+}
+
 export interface PingMessage {
   readonly kind: 'ping'
   readonly epoch: Epoch
@@ -164,5 +173,6 @@ export type ZabMessage<T> =
   | ProposalMessage<T>
   | AckMessage
   | CommitMessage
+  | CommitIfDurableMessage
   | PingMessage
   | PongMessage

@@ -76,6 +76,11 @@ export class RegistryLog {
     return this.#tail.some((each) => each.zxid > zxid && isVoterChange(each.change))
   }
 
+  /** Zxid of the newest txn that registers a database or changes the voters; 0 if `#base` includes all such txns. */
+  get changedAt(): Zxid {
+    return this.#tail.at(-1)?.zxid ?? 0
+  }
+
   /** The registry as of the zxid `asOf`. If `#base` is newer than `asOf`, the result equals `#base`. */
   snapshot(asOf: Zxid): Registry {
     return registryOf(Math.max(asOf, this.#base.asOf), this.#at(asOf))

@@ -75,8 +75,8 @@ export const PLANTED: readonly Planted[] = [
         file: 'zab/broadcast.js',
         edits: [
           [
-            'this.#learners.reachedByQuorum(history.durableZxid, ',
-            'this.#learners.reachedByQuorum(history.lastZxid, ',
+            'this.#learners.reachedByQuorum(history.durableZxid, ackedBy',
+            'this.#learners.reachedByQuorum(history.lastZxid, ackedBy',
           ],
         ],
       },

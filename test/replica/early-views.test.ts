@@ -59,3 +59,40 @@ test('a View survives a stored snapshot that is not a valid tree, and gets the l
   const own = await story.open(id)
   t.is(own.getDataSync('/a', { encoding: 'utf8' }).data, '39')
 })
+
+/** Restarts a follower that needs the leader's snapshot. Returns while that snapshot is arriving. */
+async function restartFarBehind(): Promise<{ story: Story; id: number }> {
+  const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0, snapshotSliceBytes: 100 }
+  const story = await Story.begin(3, { bounds, areViewsWaiting: true })
+  const session = await story.open(story.theLeader)
+  const [id = 0] = story.followers
+  story.kill(id)
+  for (let name = 0; name < 100; name++) await story.settled(session.create(`/${name}`))
+  await story.settled(session.setData('/0', 'x'.repeat(500_000)))
+  await story.run(1000)
+  story.start(id)
+  const isReceiving = (): boolean =>
+    story.process(id).replica.loaded?.zab.role.waitingFor()?.endsWith('(snap)') === true
+  await story.until(isReceiving, 'snapshot')
+  await story.settled(session.setData('/0', 'changed during the snapshot'))
+  if (!isReceiving()) throw new Error('the snapshot has ended too early')
+  return { story, id }
+}
+
+test('a waiting View loads the leader’s snapshot together with its replica, and no other', async (t) => {
+  const { story, id } = await restartFarBehind()
+  const snapshots = (): unknown => story.process(id).replica.status?.counters['viewSnapshots']
+  t.is(snapshots(), 1)
+  t.false(story.process(id).views[0]?.view.localState.isLoaded)
+  const own = await story.open(id)
+  t.is(own.getDataSync('/0', { encoding: 'utf8' }).data, 'changed during the snapshot')
+  t.is(snapshots(), 1)
+})
+
+test('a waiting View gets the whole state if the leader’s snapshot is interrupted', async (t) => {
+  const { story, id } = await restartFarBehind()
+  story.kill(story.theLeader)
+  const own = await story.open(id)
+  t.is(own.getChildrenSync('/').children.length, 101)
+  t.is(own.getDataSync('/0', { encoding: 'utf8' }).data, 'changed during the snapshot')
+})

@@ -47,6 +47,7 @@ export class Story {
         throughWire: true,
         drift: 0,
         viewsPerProcess: 1,
+        areViewsWaiting: false,
         canVotersChange: false,
         ...options,
       },

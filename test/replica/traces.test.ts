@@ -78,7 +78,7 @@ test('a View gets no traces that it did not ask for', (t) => {
 })
 
 test('each of two Views of one replica gets the traces that it asked for', (t) => {
-  const views = new Views(DEFAULT_BOUNDS)
+  const views = new Views({ bounds: DEFAULT_BOUNDS })
   const traces = new Traces({ mono: 0, wall: 0 }, views)
   for (const view of [1, 2, 3]) views.attach(view)
   views.listen(1, ['election'])

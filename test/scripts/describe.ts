@@ -150,7 +150,8 @@ export function describeMessage(message: Message): string {
     case 'ack':
       return `ack ${formatZxid(message.zxid)}${message.voter ? '' : ', voteless'}`
     case 'commit':
-      return `commit ${formatZxid(message.zxid)}`
+    case 'commitIfDurable':
+      return `${message.kind} ${formatZxid(message.zxid)}`
     case 'ping':
     case 'pong':
       return `${message.kind} ${message.number}`

@@ -36,6 +36,7 @@ function forgeOne(kind: string, words: Words): Message {
     case 'diff':
       return { kind, from: words.zxid() }
     case 'commit':
+    case 'commitIfDurable':
       return { kind, zxid: words.zxid() }
     case 'ack':
       return { kind, zxid: words.zxid(), voter: true }

@@ -20,6 +20,42 @@ const ANYBODY_JUDGES: Mutant = {
 
 const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
   [
+    'a-follower-commits-when-its-disk-completes-a-quorum',
+    {
+      name: 'follower-commits-before-fsync',
+      bug: 'a follower obeys COMMITIFDURABLE before its fsync',
+      file: 'zab/following.js',
+      edits: [['Math.min(this.#decidedIfDurable, durableZxid)', 'this.#decidedIfDurable']],
+    },
+  ],
+  [
+    'a-follower-commits-nothing-without-the-other-disks-of-a-quorum',
+    {
+      name: 'commit-if-durable-before-fsync',
+      bug: 'a leader counts its own log for COMMITIFDURABLE before its fsync',
+      file: 'zab/broadcast.js',
+      edits: [['history.durableZxid, (each)', 'history.lastZxid, (each)']],
+    },
+  ],
+  [
+    'a-slow-follower-gets-the-commit-of-a-quicker-quorum',
+    {
+      name: 'no-commit-after-commit-if-durable',
+      bug: 'a leader never sends COMMIT after COMMITIFDURABLE',
+      file: 'zab/broadcast.js',
+      edits: [[' && zxid <= learner.acked', '']],
+    },
+  ],
+  [
+    'only-the-leader-commits-a-change-of-the-voters',
+    {
+      name: 'follower-commits-voter-change',
+      bug: 'a leader sends COMMITIFDURABLE for a change of the voters',
+      file: 'zab/broadcast.js',
+      edits: [['history.registry.changedAt > history.committed', 'false']],
+    },
+  ],
+  [
     'newleader-is-acked-after-the-fsync',
     {
       name: 'newleader-acked-at-once',

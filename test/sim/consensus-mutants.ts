@@ -17,12 +17,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'tree-kept-after-snap',
     bug: 'a replica keeps its old tree after it receives a snapshot',
     file: 'replica/loaded-replica.js',
-    edits: [
-      [
-        '        this.#tree = tree;\n        this.#snapshots.installed',
-        '        this.#snapshots.installed',
-      ],
-    ],
+    edits: [['        this.#tree = tree;', '']],
   },
   {
     name: 'trunc-keeps-tickets',

@@ -52,8 +52,8 @@ export const MUTANTS: readonly Mutant[] = [
     file: 'zab/broadcast.js',
     edits: [
       [
-        'this.#learners.reachedByQuorum(history.durableZxid, ',
-        'this.#learners.reachedByQuorum(history.lastZxid, ',
+        'this.#learners.reachedByQuorum(history.durableZxid, ackedBy',
+        'this.#learners.reachedByQuorum(history.lastZxid, ackedBy',
       ],
     ],
   },

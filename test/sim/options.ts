@@ -122,7 +122,8 @@ export function drawOptions(seed: number): SimOptions {
         ? changes.range(1, 3)
         : random.fork('observers').pick([0, 0, 0, 0, 0, 0, 1, 1, 2, 3]),
     voterChanges,
-    canVotersChange: voterChanges > 0,
+    // This makes the members listed ones, whose followers can commit before their leader.
+    canVotersChange: voterChanges > 0 || changes.chance(0.4),
     timing: {
       tickMs,
       silenceMs,
@@ -147,6 +148,7 @@ export function drawOptions(seed: number): SimOptions {
     sessionTimeoutsMs: random.pick([[400], [1000, 3000], [500, 1000, 2000], [3000, 8000]]),
     sessionsPerView: random.range(1, 3),
     viewsPerProcess: random.pick([1, 1, 2]),
+    areViewsWaiting: seed % 3 > 0,
     burstEveryMs: random.pick([10, 30, 100]),
     burstMax: random.pick([3, 10]),
     dataBytesMax: random.pick([20, 200, 600]),

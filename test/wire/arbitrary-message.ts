@@ -81,6 +81,7 @@ export const MESSAGES: Makers<Message> = {
   upToDate: (random) => ({ kind: 'upToDate', epoch: epoch(random), committed: zxid(random) }),
   proposal: (random) => ({ kind: 'proposal', entries: entries(random, 1 + random.integer(5)) }),
   ack: (random) => ({ kind: 'ack', zxid: zxid(random), voter: bool(random) }),
+  commitIfDurable: (random) => ({ kind: 'commitIfDurable', zxid: zxid(random) }),
   commit: (random) => ({ kind: 'commit', zxid: zxid(random) }),
   ping: (random) => ({ kind: 'ping', epoch: epoch(random), number: count(random) }),
   pong: (random) => ({ kind: 'pong', epoch: epoch(random), number: count(random) }),

@@ -58,6 +58,7 @@ const GOLDEN: readonly (readonly [hex: string, message: Message])[] = [
   ],
   ['91930b09c3', { kind: 'ack', zxid: 9, voter: true }],
   ['91920c09', { kind: 'commit', zxid: 9 }],
+  ['91921709', { kind: 'commitIfDurable', zxid: 9 }],
   ['91930d0708', { kind: 'ping', epoch: 7, number: 8 }],
   ['91930e0708', { kind: 'pong', epoch: 7, number: 8 }],
   [

@@ -19,6 +19,7 @@ const BROADCAST: ReadonlyMap<string, number> = new Map([
   ['proposal', 1],
   ['ack', 1],
   ['commit', 1],
+  ['commitIfDurable', 1],
 ])
 /** Allows for exchanges that overlap the start or the end of the phase. */
 const EDGE = 2
