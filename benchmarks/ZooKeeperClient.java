@@ -1,11 +1,14 @@
 import java.io.BufferedReader;
 import java.io.InputStreamReader;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.apache.zookeeper.AsyncCallback.StatCallback;
 import org.apache.zookeeper.CreateMode;
 import org.apache.zookeeper.KeeperException.Code;
+import org.apache.zookeeper.Op;
 import org.apache.zookeeper.Watcher.Event.KeeperState;
 import org.apache.zookeeper.ZooDefs.Ids;
 import org.apache.zookeeper.ZooKeeper;
@@ -13,6 +16,7 @@ import org.apache.zookeeper.ZooKeeper;
 /**
  * The other side of the write benchmark: ZooKeeper's own client, connected to one server. Reads runs from its input
  * ("outstanding bytes durationMs isRead"), and prints how each went ("requests tookMs medianMs p99Ms longestMs").
+ * "fill znodes" creates that many znodes, and "load znodes" writes to them until the process is killed.
  */
 public final class ZooKeeperClient {
   private static final int ZNODES = 100;
@@ -31,16 +35,29 @@ public final class ZooKeeperClient {
     BufferedReader input = new BufferedReader(new InputStreamReader(System.in));
     for (String line = input.readLine(); line != null; line = input.readLine()) {
       String[] run = line.split(" ");
-      System.out.println(new Run(client, prefix, Integer.parseInt(run[1]), Boolean.parseBoolean(run[3])).run(
+      if (run[0].equals("fill")) fill(client, Integer.parseInt(run[1]));
+      else if (run[0].equals("load")) new Run(client, "/many/", Integer.parseInt(run[1]), 100, false).run(1000, Integer.MAX_VALUE);
+      else System.out.println(new Run(client, prefix, ZNODES, Integer.parseInt(run[1]), Boolean.parseBoolean(run[3])).run(
           Integer.parseInt(run[0]), Integer.parseInt(run[2])));
     }
     client.close();
+  }
+
+  private static void fill(ZooKeeper client, int znodes) throws Exception {
+    client.create("/many", new byte[0], Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT);
+    for (int made = 0; made < znodes; ) {
+      List<Op> creates = new ArrayList<>();
+      while (creates.size() < 1000) creates.add(Op.create("/many/" + made++, new byte[100], Ids.OPEN_ACL_UNSAFE, CreateMode.PERSISTENT));
+      client.multi(creates);
+    }
+    System.out.println("filled");
   }
 
   /** One run. Only the client's event thread calls back, so the fields need no lock. */
   private static final class Run implements StatCallback {
     private final ZooKeeper client;
     private final String prefix;
+    private final int znodes;
     private final byte[] data;
     private final boolean isRead;
     private final AtomicInteger open = new AtomicInteger();
@@ -49,10 +66,11 @@ public final class ZooKeeperClient {
     private int settled = 0;
     private long end;
 
-    Run(ZooKeeper client, String prefix, int bytes, boolean isRead) {
+    Run(ZooKeeper client, String prefix, int znodes, int bytes, boolean isRead) {
       this.isRead = isRead;
       this.client = client;
       this.prefix = prefix;
+      this.znodes = znodes;
       this.data = new byte[bytes];
       Arrays.fill(data, (byte) 'x');
     }
@@ -70,7 +88,7 @@ public final class ZooKeeperClient {
     }
 
     private void send(int number, long issuedAt) {
-      String path = prefix + number % ZNODES;
+      String path = prefix + number % znodes;
       long[] issued = {number, issuedAt};
       if (isRead) client.getData(path, false, (code, at, context, bytes, stat) -> processResult(code, at, context, stat), issued);
       else client.setData(path, data, -1, this, issued);

@@ -7,9 +7,10 @@ import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startFloorMs } from './floor.js'
-import { Host } from './host-process.js'
+import { Host, IDLE_MS } from './host-process.js'
 import type { Start } from './host-process.js'
 import { machineLine, median, printTable } from './report.js'
+import { comparisonMissing, startZooKeepers } from './zookeeper.js'
 
 const STARTS = 11
 const KILLS = 5
@@ -54,6 +55,29 @@ async function measure(dir: string): Promise<readonly (readonly string[])[]> {
   ]
 }
 
+async function measureZooKeeper(dir: string): Promise<readonly (readonly string[])[]> {
+  if (comparisonMissing() !== undefined) return []
+  const members = await startZooKeepers(joinPath(dir, 'zookeeper'))
+  try {
+    await delay(SETTLE_MS)
+    const before = members.map(({ cpuMs, residentBytes }) => ({ cpuMs, residentBytes }))
+    const growthOf = (name: 'cpuMs' | 'residentBytes'): number =>
+      median(members.map((member, at) => member[name] - before[at]![name]))
+    await delay(IDLE_MS)
+    const idlePercent = (100 * growthOf('cpuMs')) / IDLE_MS
+    await members[0]?.fill(ZNODES)
+    return [
+      ['ZooKeeper: an idle server, one of three', `${idlePercent.toFixed(2)} % of a core`],
+      [
+        'ZooKeeper: memory, for each znode with 100 B',
+        `${(growthOf('residentBytes') / ZNODES).toFixed(0)} B`,
+      ],
+    ]
+  } finally {
+    await Promise.all(members.map((member) => member.close()))
+  }
+}
+
 /** Kills the leader while another process writes: the longest time that one of its writes took. */
 async function failover(dir: string): Promise<number> {
   const gaps: number[] = []
@@ -78,7 +102,7 @@ try {
     { title: 'what', width: 58 },
     { title: 'median', width: 16 },
   ]
-  printTable(columns, await measure(dir))
+  printTable(columns, [...(await measure(dir)), ...(await measureZooKeeper(dir))])
 } finally {
   await rm(dir, { recursive: true, force: true })
 }

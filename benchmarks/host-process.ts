@@ -8,7 +8,7 @@ import type * as Library from '../lib/index.js'
 
 /** The files that applications load. They start faster than the modules in `dist/lib`. */
 export const PUBLISHED: string = new URL('../module/index.js', import.meta.url).href
-const IDLE_MS = 20_000
+export const IDLE_MS = 20_000
 const FOLLOW_MS = 3000
 const OPERATIONS_PER_MULTI = 1000
 

@@ -7,6 +7,7 @@ import { treesFloorMs } from './floor.js'
 import { Host } from './host-process.js'
 import type { Start } from './host-process.js'
 import { machineLine, median, printTable, spread } from './report.js'
+import { comparisonMissing, startZooKeepers } from './zookeeper.js'
 
 const SIZES = [32_000, 200_000, 500_000]
 const KILLS = 3
@@ -48,19 +49,48 @@ async function measure(dir: string, znodes: number): Promise<string[][]> {
   }
 }
 
+/** The seconds of the same three restarts for ZooKeeper. It runs afterwards, because each load takes the whole machine. */
+async function measureZooKeeper(dir: string, znodes: number): Promise<string[]> {
+  const members = await startZooKeepers(dir)
+  const follower = members.find(({ isLeader }) => !isLeader)!
+  const restart = async (isDataLost = false): Promise<string> => {
+    const seconds: number[] = []
+    for (let kill = 0; kill < KILLS; kill += 1) {
+      await delay(PAUSE_MS)
+      seconds.push((await follower.restart(isDataLost)) / 1000)
+    }
+    return spread(seconds)
+  }
+  try {
+    await follower.fill(znodes)
+    const idle = await restart()
+    for (const member of members) if (member !== follower) member.load(znodes)
+    return [idle, await restart(), await restart(true)]
+  } finally {
+    await Promise.all(members.map((member) => member.close()))
+  }
+}
+
 console.log(machineLine())
 console.log(
   '\nThe join of a killed member. CPU is the processor time of its own process.\nThe floor only builds two Maps, beside all three members.\n',
 )
+const missing = comparisonMissing()
+if (missing !== undefined) console.log(`Without ZooKeeper: ${missing}\n`)
 const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
 try {
   const given = process.argv.slice(2).map(Number)
   const rows: string[][] = []
-  for (const znodes of given.length > 0 ? given : SIZES)
-    rows.push(...(await measure(join(dir, String(znodes)), znodes)))
+  for (const znodes of given.length > 0 ? given : SIZES) {
+    const own = await measure(join(dir, String(znodes)), znodes)
+    const rival =
+      missing === undefined ? await measureZooKeeper(join(dir, `zookeeper-${znodes}`), znodes) : []
+    rows.push(...own.map((row, at) => row.toSpliced(2, 0, rival[at] ?? '')))
+  }
   const columns = [
     { title: 'restart', width: 44 },
     { title: 'seconds', width: 18 },
+    { title: 'ZooKeeper s', width: 18 },
     { title: 'CPU s', width: 6 },
     { title: 'floor s', width: 7 },
     { title: 'synchronizations', width: 16 },

@@ -5,7 +5,15 @@
 import { spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import type { Interface } from 'node:readline'
@@ -19,7 +27,7 @@ import type { Run, RunResult } from './run.js'
 const JAR = '/usr/share/java/zookeeper.jar'
 const CLIENT = fileURLToPath(new URL('../../benchmarks/ZooKeeperClient.java', import.meta.url))
 const SIZE = 3
-const START_TIMEOUT_MS = 60_000
+const START_TIMEOUT_MS = 180_000
 
 /** Why there is no comparison on this machine; `undefined` if there is one. */
 export function comparisonMissing(): string | undefined {
@@ -30,18 +38,63 @@ export function comparisonMissing(): string | undefined {
   return hasCompiler ? undefined : 'no javac on the path: install default-jdk-headless'
 }
 
+interface Place {
+  readonly dir: string
+  readonly id: number
+  readonly port: number
+  /** The lines of the configuration that list the servers. */
+  readonly members: readonly string[]
+}
+
 /** One server with its client. */
 export class ZooKeeperMember {
   readonly isLeader: boolean
-  readonly #server: ChildProcess
+  readonly ready: Promise<unknown>
+  readonly #place: Place
   readonly #client: ChildProcess
   readonly #lines: Interface
+  #server: ChildProcess
 
-  constructor(server: ChildProcess, client: ChildProcess, lines: Interface, isLeader: boolean) {
+  constructor(place: Place, server: ChildProcess, isLeader: boolean) {
+    this.#place = place
     this.#server = server
-    this.#client = client
-    this.#lines = lines
+    this.#client = startJava([CLIENT, `127.0.0.1:${place.port}`, String(place.id)], 'pipe')
+    this.#lines = createInterface({ input: this.#client.stdout! })
+    this.ready = once(this.#lines, 'line')
     this.isLeader = isLeader
+  }
+
+  /** The processor time of the server's living threads. */
+  get cpuMs(): number {
+    const tasks = `/proc/${this.#server.pid}/task`
+    const nsOf = (task: string): number =>
+      Number.parseInt(readFileSync(join(tasks, task, 'schedstat'), 'latin1'), 10)
+    return readdirSync(tasks).reduce((sum, task) => sum + nsOf(task), 0) / 1e6
+  }
+
+  get residentBytes(): number {
+    const status = readFileSync(`/proc/${this.#server.pid}/status`, 'latin1')
+    return Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) * 1024
+  }
+
+  async fill(znodes: number): Promise<void> {
+    this.#client.stdin?.write(`fill ${znodes}\n`)
+    await once(this.#lines, 'line')
+  }
+
+  /** Writes to the znodes of `fill` until this member is closed. */
+  load(znodes: number): void {
+    this.#client.stdin?.write(`load ${znodes}\n`)
+  }
+
+  /** Kills server and client, and starts the server again. Returns the ms until it accepts clients. */
+  async restart(isDataLost: boolean): Promise<number> {
+    await this.close()
+    if (isDataLost) rmSync(join(this.#place.dir, 'data'), { recursive: true })
+    const begun = performance.now()
+    this.#server = startServer(this.#place)
+    await untilServing(this.#server, this.#place)
+    return performance.now() - begun
   }
 
   async run({ outstanding, bytes, durationMs, isRead = false }: Run): Promise<RunResult> {
@@ -71,20 +124,19 @@ export async function startZooKeepers(dir: string): Promise<ZooKeeperMember[]> {
   const members = ids.map((id) => {
     return `server.${id}=127.0.0.1:${portOf(id) + SIZE}:${portOf(id) + 2 * SIZE};127.0.0.1:${portOf(id)}`
   })
-  const servers = ids.map((id) => startServer(join(dir, String(id)), id, members))
   return Promise.all(
-    servers.map(async (server, index) => {
-      const port = first + index
-      const mode = await untilServing(server, port, join(dir, String(index + 1), 'log'))
-      const client = startJava([CLIENT, `127.0.0.1:${port}`, String(index + 1)], 'pipe')
-      const lines = createInterface({ input: client.stdout! })
-      await once(lines, 'line')
-      return new ZooKeeperMember(server, client, lines, mode === 'leader')
+    ids.map(async (id) => {
+      const place = { dir: join(dir, String(id)), id, port: portOf(id), members }
+      const server = startServer(place)
+      const mode = await untilServing(server, place)
+      const member = new ZooKeeperMember(place, server, mode === 'leader')
+      await member.ready
+      return member
     }),
   )
 }
 
-function startServer(dir: string, id: number, members: readonly string[]): ChildProcess {
+function startServer({ dir, id, members }: Place): ChildProcess {
   const data = join(dir, 'data')
   mkdirSync(data, { recursive: true })
   writeFileSync(join(data, 'myid'), String(id))
@@ -110,7 +162,8 @@ function startJava(more: readonly string[], output: 'pipe' | number): ChildProce
   })
 }
 
-async function untilServing(server: ChildProcess, port: number, log: string): Promise<string> {
+async function untilServing(server: ChildProcess, { dir, port }: Place): Promise<string> {
+  const log = join(dir, 'log')
   const end = performance.now() + START_TIMEOUT_MS
   for (;;) {
     if (server.exitCode !== null || performance.now() > end) {
