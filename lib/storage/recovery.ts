@@ -94,7 +94,8 @@ function readLog(database: Database.Database, { base, last }: Position): Entry<T
       const crc = numberIn(run, at + ZXID_DIGITS, CRC_DIGITS)
       const begin = at + ZXID_DIGITS + CRC_DIGITS + LENGTH_DIGITS
       at = begin + numberIn(run, begin - LENGTH_DIGITS, LENGTH_DIGITS)
-      const txn = viewOf(run, begin, at)
+      // A damaged row may have any length. Unlike `viewOf`, `subarray` accepts that.
+      const txn = run.subarray(begin, at)
       if (!follows(previous, zxid)) {
         const hole = `${formatZxid(previous)} and ${formatZxid(zxid)}`
         throw new Damage(`the log has a hole between ${hole}`)

@@ -62,6 +62,8 @@ const DAMAGES: readonly (readonly [string, string])[] = [
   ['a row missing in the middle of the log', 'DELETE FROM log WHERE zxid = 4294967296 + 5'],
   ['a row missing at the end of the log', 'DELETE FROM log WHERE zxid = 4294967296 + 9'],
   ['all rows of the log missing', 'DELETE FROM log'],
+  ['a checksum of more than 32 bits', 'UPDATE log SET crc = crc + (1 << 40)'],
+  ['a negative checksum', 'UPDATE log SET crc = crc - (1 << 47)'],
   ['a log entry at the place of another', 'UPDATE log SET txn = (SELECT txn FROM log LIMIT 1)'],
   ['no durable variables', 'DELETE FROM meta'],
   ['a vote that nobody gave', 'UPDATE meta SET voter = 1'],
