@@ -6,7 +6,8 @@
  * URGENT messages may overtake all others:
  * - A ping or pong refers to the moment at which it was sent. It contains its epoch, and is ignored in any other.
  * - A report or lease is about sessions that both ends know: a learner reports a session only after it has applied its
- *   creation. If the session has ended since, the message is ignored.
+ *   creation. A leader that has not committed that txn yet keeps the report. If the session has ended since, the message
+ *   is ignored.
  *
  * ORDERED messages may overtake requests:
  * - An ack does not refer to requests.

@@ -71,7 +71,7 @@ export class Leases {
     pings: number,
   ): void {
     const lease = this.#leases.get(session)
-    // The session expired or was closed while the heartbeat was on its way.
+    // The session has ended while the heartbeat was on its way, or is not committed here yet (`Proposer.report`).
     if (lease === undefined || lease.isClosing) return
     lease.since = Math.max(lease.since, now)
     this.#reports.push({ session, heartbeat, source, ping: pings + 1 })

@@ -86,6 +86,11 @@ export class Proposer {
    * closed at once.
    */
   readonly #gone = new Set<number>()
+  /** The newest heartbeat of each session that a follower has committed before this leader. */
+  readonly #earlyReports = new Map<
+    SessionId,
+    { readonly heartbeat: number; readonly source: ReportSource }
+  >()
   readonly #expired: ExpiredWalk
   #cleanAt: number
   /** The number of `clean` tasks that wait in `#intake`. */
@@ -162,7 +167,7 @@ export class Proposer {
   applied(now: number, { zxid, txn: { body } }: Entry<Txn>): void {
     this.#overlay.prune(zxid)
     if (body.kind === 'createSession') this.#opened(now, zxid, body)
-    // Moving a session to a View extends its lease, because the View could send no heartbeats before this commit.
+    // Moving a session to a View extends its lease, because the View sends no heartbeats until it has this txn.
     if (body.kind === 'attachSession') this.#leases.touch(now, body.session)
     if (body.kind === 'closeSession') this.#leases.close(body.session)
     if (body.kind === 'register') for (const { session } of body.closed) this.#leases.close(session)
@@ -170,6 +175,8 @@ export class Proposer {
 
   report(now: number, sessions: SessionReport, source: ReportSource): void {
     for (const [session, heartbeat] of sessions) {
+      if (!this.#tree.hasSession(session) && this.#overlay.hasSession(session))
+        this.#earlyReports.set(session, { heartbeat, source })
       if (this.#leases.isAwaited(now, session)) this.#leading.pingAt(now)
       this.#leases.report(now, session, heartbeat, source, this.#leading.pings)
     }
@@ -282,6 +289,9 @@ export class Proposer {
   #opened(now: number, session: SessionId, opened: CreateSessionTxn): void {
     const { origin, timeoutMs, password } = opened
     this.#open(now, session, timeoutMs)
+    const early = this.#earlyReports.get(session)
+    this.#earlyReports.delete(session)
+    if (early !== undefined) this.report(now, [[session, early.heartbeat]], early.source)
     if (password !== undefined) return
     if (!this.#gone.has(origin.incarnationKey) || !this.#leases.markClosing(session)) return
     this.#end(session)
