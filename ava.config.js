@@ -29,6 +29,11 @@ function together(folder) {
   return [`!${path}/*.test.js`, `${path}/together.js`]
 }
 
+// Node parses these certificates at each start, which can double the cost of a small process. Only npm needs them (test/npm.ts).
+if (process.env.NODE_EXTRA_CA_CERTS)
+  process.env.VIVARIUM_TEST_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS
+delete process.env.NODE_EXTRA_CA_CERTS
+
 export default {
   files: ['dist/test/**/*.test.js', ...(areFilesNamed ? [] : TOGETHER.flatMap(together))],
   require: ['./dist/test/guard.js'],

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { NPM_ENV } from '../npm.js'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../system/support.js'
 import { isRunning, request } from './support.js'
 
@@ -130,7 +131,7 @@ test.serial('pm2 in cluster mode, and its reload', async (t) => {
   const patience = ['--fetch-retries=1', '--fetch-retry-mintimeout=1000']
   const install = ['install', '--prefix', dir, ...quiet, ...patience, `pm2@${PM2}`]
   try {
-    await run('npm', install, { cwd: dir, timeout: 3 * MINUTES })
+    await run('npm', install, { cwd: dir, env: NPM_ENV, timeout: 3 * MINUTES })
   } catch (error) {
     const [reason = ''] = String(error).split('\n')
     t.log(`skipped: pm2 ${PM2} cannot be installed here (${reason})`)

@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { NPM_ENV } from '../npm.js'
 import { shownFile, testFor, titles } from '../testing/guide.js'
 import { Child, rootPath, temporaryDirectory } from './support.js'
 
@@ -31,7 +32,7 @@ async function project(
   const patience = ['--fetch-retries=1', '--fetch-retry-mintimeout=1000']
   const args = ['install', '--prefix', dir, ...quiet, ...patience, `${runner}@${version}`]
   try {
-    await run('npm', args, { cwd: dir, timeout: 3 * MINUTES })
+    await run('npm', args, { cwd: dir, env: NPM_ENV, timeout: 3 * MINUTES })
   } catch (error) {
     const [reason = ''] = String(error).split('\n')
     t.log(`skipped: ${runner} ${version} cannot be installed here (${reason})`)
