@@ -5,6 +5,7 @@
  */
 import type { MessagePort } from 'node:worker_threads'
 import type { ViewInput } from '../replica/view-message.js'
+import { free } from '../transport/free.js'
 import { decodeViewOutputs } from '../wire/port.js'
 import { GREETING } from './attach-port.js'
 import type { AttachMessage, CloseMessage, FromView } from './attach-port.js'
@@ -126,8 +127,13 @@ export class AttachedViews {
   }
 
   onMessage(view: number, message: FromView): void {
-    if (isBatch(message)) this.#host()?.onView(view, decodeViewOutputs(message))
+    if (isBatch(message)) this.#onBatch(view, message)
     else if (message.kind === 'wantSize') this.#setWantedSize(view, message.size)
     else this.#add(message)
+  }
+
+  #onBatch(view: number, batch: ArrayBuffer): void {
+    this.#host()?.onView(view, decodeViewOutputs(batch))
+    free(batch)
   }
 }

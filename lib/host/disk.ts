@@ -33,8 +33,8 @@ export interface DiskOptions {
   readonly storage: Storage
   /** Returns a new storage that is not open yet. Called for each load from the disk. */
   readonly create: () => Storage
-  /** Runs a timer's callback, and passes any exception to the host's error handling. */
-  readonly guard: (run: () => void) => void
+  /** Called with an exception of work that a timer has started. */
+  readonly failed: (error: unknown) => void
   /** Called when the delay after a disk error is over. It must call `Disk.reload`. */
   readonly load: () => void
 }
@@ -125,7 +125,7 @@ export class Disk {
     if (retry === undefined) return undefined
     this.#refusals += 1
     this.close()
-    this.#timer = setTimeout(() => this.#options.guard(this.#options.load), retry.delayMs)
+    this.#timer = setTimeout(this.#load, retry.delayMs)
     return retry
   }
 
@@ -156,12 +156,24 @@ export class Disk {
   /** Runs maintenance in small steps until nothing is left to do or the disk is closed. */
   #maintainLater(): void {
     if (this.#storage === undefined) return
-    this.#timer ??= setTimeout(() => {
-      this.#timer = undefined
-      this.#options.guard(() => {
-        if (this.#storage?.maintain(MAINTENANCE_MS) === true) this.#maintainLater()
-      })
-    }, MAINTENANCE_PAUSE_MS)
+    this.#timer ??= setTimeout(this.#maintain, MAINTENANCE_PAUSE_MS)
+  }
+
+  readonly #maintain = (): void => {
+    this.#timer = undefined
+    try {
+      if (this.#storage?.maintain(MAINTENANCE_MS) === true) this.#maintainLater()
+    } catch (error) {
+      this.#options.failed(error)
+    }
+  }
+
+  readonly #load = (): void => {
+    try {
+      this.#options.load()
+    } catch (error) {
+      this.#options.failed(error)
+    }
   }
 }
 

@@ -15,7 +15,7 @@ import type { Member } from '../protocol/member.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Effect } from '../replica/effect.js'
-import type { Input } from '../replica/input.js'
+import type { Input, Ticket } from '../replica/input.js'
 import { continued } from '../replica/load.js'
 import type { Recovered } from '../replica/load.js'
 import type { ReplicaOptions } from '../replica/options.js'
@@ -28,6 +28,7 @@ import { decodeMessages } from '../wire/message.js'
 import { storeTxn } from '../wire/txn.js'
 import { Admission } from './admission.js'
 import { instant, mono } from './clock.js'
+import { DeadlineTimer } from './deadline-timer.js'
 import { Disk } from './disk.js'
 import { databaseIdentityOf, identityOf } from './identity.js'
 import type { DatabaseIdentity, Place } from './identity.js'
@@ -36,8 +37,10 @@ import { PACE_MS, Pacing } from './pacing.js'
 import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
+import type { Starting } from './starting-lock.js'
 import { Traffic } from './traffic.js'
 import { ViewBatches } from './view-batches.js'
+import { ViewOutputs } from './view-outputs.js'
 
 /** The options of a host: its replica, the slot with the recovered data, and callbacks for its events. */
 interface HostOptions {
@@ -48,6 +51,8 @@ interface HostOptions {
   readonly storage: () => Storage
   /** Releases the slot. Called after the storage was closed for the last time. */
   readonly releaseSlot: () => void
+  /** Held while this process starts. The host releases it. */
+  readonly starting?: Starting
   /** The storage, which is already open, and the data that it has recovered. */
   readonly opened: { readonly storage: Storage; readonly recovered: Recovered }
   readonly transport: (context: {
@@ -68,16 +73,16 @@ interface HostOptions {
 
 const log = createDebug('vivarium:host')
 
-/** Node.js timers count whole milliseconds, and may fire this much too early. */
-const TIMER_EARLY_MS = 1
-/** The timer is not reset if the replica's deadline moves later by less than this, as it does with most messages. */
-const TIMER_KEPT_MS = 100
+function persisted(ticket: Ticket): Input {
+  return { kind: 'persisted', ticket }
+}
 
 export class Host {
   readonly #options: HostOptions
   readonly #replica: Replica
   readonly #transport: Transport
   readonly #views = new ViewBatches()
+  readonly #outputs: ViewOutputs
   readonly #admission: Admission
   readonly #voters: KnownVoters
   readonly #processes = new ProcessWatch((replica, incarnationKey) => {
@@ -90,9 +95,11 @@ export class Host {
   #inbox: Input[] = []
   #identity: Member
   #turn: NodeJS.Immediate | undefined
-  #timer: NodeJS.Timeout | undefined
-  /** The deadline for which the timer is set. */
-  #timerAt = Infinity
+  /** Only sets a flag, so that inputs that have arrived before the deadline are processed first. */
+  readonly #timer = new DeadlineTimer(() => {
+    this.#isDue = true
+    this.#scheduleTurn()
+  })
   #paceTimer: NodeJS.Timeout | undefined
   /** True if the deadline's timer has fired, and no turn has handled that yet. */
   #isDue = false
@@ -102,13 +109,16 @@ export class Host {
 
   constructor(options: HostOptions) {
     this.#options = options
+    this.#outputs = new ViewOutputs(options.starting, (view, output) =>
+      this.#onOutput(view, output),
+    )
     this.#admission = new Admission(options.replica.voterIds)
     this.#voters = new KnownVoters(options.replica.addresses)
     const { recovered, storage } = options.opened
     this.#disk = new Disk({
       storage,
       create: options.storage,
-      guard: (run) => this.#guard(run),
+      failed: (error) => this.#onError(error),
       load: () => this.#load(),
     })
     this.#identity = identityOf(options.replica, options.place, recovered)
@@ -163,20 +173,23 @@ export class Host {
   }
 
   detachView(view: number): void {
+    this.#outputs.flush()
     this.#views.detach(view)
     this.#disk.listener = this.#views.fsyncListener
     this.#enqueue({ kind: 'viewDetached', view })
   }
 
   onView(view: number, outputs: readonly ViewOutput[]): void {
-    for (const output of outputs) {
-      if (output.kind === 'requests') this.#pacing.requested(mono(), 'views')
-      if (output.kind === 'trace') {
-        this.#views.traceFsyncs(view, output.on.includes('fsync'))
-        this.#disk.listener = this.#views.fsyncListener
-      }
-      this.#enqueue({ kind: 'view', view, output })
+    for (const output of outputs) this.#outputs.add(view, output)
+  }
+
+  #onOutput(view: number, output: ViewOutput): void {
+    if (output.kind === 'requests') this.#pacing.requested(mono(), 'views')
+    if (output.kind === 'trace') {
+      this.#views.traceFsyncs(view, output.on.includes('fsync'))
+      this.#disk.listener = this.#views.fsyncListener
     }
+    this.#enqueue({ kind: 'view', view, output })
   }
 
   /** Releases the database synchronously. Used when the process is about to exit. */
@@ -200,8 +213,10 @@ export class Host {
 
   #stop(): void {
     this.#isOver = true
+    this.#outputs.flush()
+    this.#options.starting?.release()
     clearImmediate(this.#turn)
-    clearTimeout(this.#timer)
+    this.#timer.set(Infinity)
     clearTimeout(this.#paceTimer)
     this.#processes.close()
   }
@@ -214,31 +229,24 @@ export class Host {
 
   #scheduleTurn(): void {
     if (this.#isOver) return
-    this.#turn ??= setImmediate(() => {
-      this.#turn = undefined
-      this.#guard(() => this.#runTurn())
-    })
+    this.#turn ??= setImmediate(this.#onTurn)
   }
 
-  /**
-   * Sets the timer for the replica's deadline. The timer only sets a flag, so that inputs that have arrived before the
-   * deadline are processed first.
-   */
-  #scheduleTimeout(): void {
-    const { deadline } = this.#replica
-    if (deadline >= this.#timerAt && deadline < this.#timerAt + TIMER_KEPT_MS) return
-    clearTimeout(this.#timer)
-    this.#timerAt = deadline
-    if (this.#isOver || deadline === Infinity) return
-    const delayMs = Math.max(0, deadline - mono())
-    this.#timer = setTimeout(
-      () => {
-        this.#timerAt = Infinity
-        this.#isDue = true
-        this.#scheduleTurn()
-      },
-      Math.ceil(delayMs) + TIMER_EARLY_MS,
-    )
+  readonly #onTurn = (): void => {
+    this.#turn = undefined
+    try {
+      this.#runTurn()
+    } catch (error) {
+      this.#onError(error)
+    }
+  }
+
+  readonly #onPaceTimer = (): void => {
+    try {
+      this.#flush()
+    } catch (error) {
+      this.#onError(error)
+    }
   }
 
   /**
@@ -257,9 +265,9 @@ export class Host {
     this.#flushWrites()
     this.#flushUrgent()
     if (!this.#isOver && (this.#views.hasUnsent || this.#peers.hasUnsent))
-      this.#paceTimer ??= setTimeout(() => this.#guard(() => this.#flush()), PACE_MS)
+      this.#paceTimer ??= setTimeout(this.#onPaceTimer, PACE_MS)
     if (this.#hasWork()) this.#scheduleTurn()
-    this.#scheduleTimeout()
+    if (!this.#isOver) this.#timer.set(this.#replica.deadline)
   }
 
   /** Sends the messages that must not wait. Views come before peers, because the application awaits decided txns. */
@@ -289,15 +297,21 @@ export class Host {
 
   #take(inputs: readonly Input[]): void {
     // Each input has its own error handling, so that an error does not lose the other inputs of this turn.
-    for (const input of inputs) this.#run(() => this.#replica.accept(instant(), input))
-    if (inputs.length > 0) this.#run(() => this.#replica.finish(instant()))
+    for (const input of inputs) this.#step(input)
+    if (inputs.length > 0) this.#step(undefined)
   }
 
-  #run(part: () => readonly Effect[]): void {
+  /** Passes an input to the replica, or ends its turn if there is none. Then executes the effects. */
+  #step(input: Input | undefined): void {
     if (this.#isOver) return
-    this.#guard(() => {
-      for (const effect of part()) this.#execute(effect)
-    })
+    try {
+      const now = instant()
+      const effects =
+        input === undefined ? this.#replica.finish(now) : this.#replica.accept(now, input)
+      for (const effect of effects) this.#execute(effect)
+    } catch (error) {
+      this.#onError(error)
+    }
   }
 
   #execute(effect: Effect): void {
@@ -390,7 +404,7 @@ export class Host {
   /** Writes everything that was requested since the last call, in one transaction. */
   #flushWrites(): void {
     if (this.#isOver) return
-    this.#take(this.#disk.flush().map((ticket) => ({ kind: 'persisted', ticket })))
+    this.#take(this.#disk.flush().map(persisted))
   }
 
   /**
@@ -461,17 +475,13 @@ export class Host {
     this.#scheduleTurn()
   }
 
-  #guard(run: () => void): void {
-    try {
-      run()
-    } catch (error) {
-      if (this.#isOver) return
-      const reason = reasonOf(error)
-      const retry = this.#disk.retry(error)
-      if (retry !== undefined) return this.#onDiskError(reason, retry)
-      log('the replica has failed: %o', error)
-      this.#fail(error instanceof StorageError ? error.code : 'REPLICA_FAILED', reason)
-    }
+  #onError(error: unknown): void {
+    if (this.#isOver) return
+    const reason = reasonOf(error)
+    const retry = this.#disk.retry(error)
+    if (retry !== undefined) return this.#onDiskError(reason, retry)
+    log('the replica has failed: %o', error)
+    this.#fail(error instanceof StorageError ? error.code : 'REPLICA_FAILED', reason)
   }
 
   #fail(code: ErrorCode, reason: string): void {

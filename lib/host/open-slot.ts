@@ -21,6 +21,7 @@ import { Host } from './host.js'
 import { isAnswered } from './probe.js'
 import { ownProcess } from './process-identity.js'
 import type { Slot } from './slots.js'
+import type { StartingLock } from './starting-lock.js'
 import type { ThreadOptions } from './thread-options.js'
 
 export interface HostEvents {
@@ -47,6 +48,7 @@ export async function openSlot(
   options: ThreadOptions,
   slot: Slot,
   events: HostEvents,
+  starting: StartingLock,
 ): Promise<OpenedSlot> {
   const { id, voterIds, haveVotersChanged } = slot
   let identity = { replicaId: id, voterIds, haveVotersChanged }
@@ -82,6 +84,7 @@ export async function openSlot(
       random: new Random(randomBytes(6).readUIntBE(0, 6)),
       storage: create,
       releaseSlot: () => lock.release(),
+      starting,
       opened,
       transport: ({ identity: member, accept }) => {
         const { secret, insecure, tls } = options

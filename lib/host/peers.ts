@@ -90,11 +90,15 @@ export class Peers {
   /** Returns the frames of the messages. Most followers get the same messages, so the last result is kept. */
   #framesOf(messages: readonly Message[]): readonly Uint8Array[] {
     const last = this.#encoded
-    const isSame = last?.messages.length === messages.length
-    if (isSame && messages.every((message, index) => message === last.messages[index]))
-      return last.frames
+    if (last !== undefined && areSame(messages, last.messages)) return last.frames
     const frames = encodeFrames(messages)
     this.#encoded = { messages, frames }
     return frames
   }
+}
+
+function areSame(left: readonly Message[], right: readonly Message[]): boolean {
+  let same = 0
+  while (same < left.length && left[same] === right[same]) same += 1
+  return same === left.length && same === right.length
 }

@@ -4,6 +4,7 @@
  * thread uses a port from `attach` (attached-thread.ts).
  */
 import type { MessagePort } from 'node:worker_threads'
+import { free } from '../transport/free.js'
 import { makeAttachPort } from './attach-port.js'
 import { postBatch } from './thread-options.js'
 import type { Port } from './thread-options.js'
@@ -29,6 +30,11 @@ export abstract class ViewChannel {
   /** @param batch The encoded outputs of the View. The caller must not use the buffer again. */
   send(batch: ArrayBuffer): void {
     postBatch(this.port, batch)
+  }
+
+  /** Frees a received batch that was decoded. */
+  free(batch: ArrayBuffer): void {
+    free(batch)
   }
 
   /** Returns the port for a View in another thread of this process. */

@@ -31,10 +31,10 @@ export class ViewSender {
   send(inputs: readonly ViewInput[]): void {
     const wanted = this.#isAhead(this.#sent, VIEW_BATCHES_MAX) ? this.#needed(inputs) : inputs
     let first = 0
-    for (const [index, input] of wanted.entries()) {
-      if (index < wanted.length - 1 && !isLong(input)) continue
-      this.#send(wanted.slice(first, index + 1))
-      first = index + 1
+    for (let end = 1; end <= wanted.length; end++) {
+      if (end < wanted.length && !isLong(wanted[end - 1]!)) continue
+      this.#send(wanted.slice(first, end))
+      first = end
     }
   }
 

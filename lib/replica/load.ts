@@ -2,6 +2,7 @@
 import { assert, InvariantError } from '../base/assert.js'
 import { DivergenceError } from '../tree/divergence-error.js'
 import type { RecoveredSnapshot } from '../tree/record.js'
+import { sizeOfTxn } from '../tree/size.js'
 import { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
 import type { RecoveredLog } from '../zab/entry.js'
@@ -12,8 +13,10 @@ import type { ViewInput } from './view-message.js'
 /** Passes a part of the state to Views before the replica loads that part, so that their threads work in parallel. */
 export type Preload = (input: ViewInput) => void
 
-/** The maximum number of txns in one `Preload` message. */
-const PRELOADED_TXNS = 2000
+/** The txns in one `Preload` message have about this many bytes. A log of less does not make a tree that is slow to send. */
+const PRELOADED_BYTES = 512 * 1024
+/** Views are not preloaded with a log that has more txns than this for each znode of the snapshot. */
+const TXNS_PER_ZNODE_MAX = 8
 /** The approximate number of znodes in one batch of a snapshot, if the znodes are small. */
 const BATCH_ZNODES = 1000
 
@@ -47,26 +50,51 @@ export function continued(
  * @throws DivergenceError if snapshot and log are inconsistent, or do not give the digest that was stored with them.
  */
 export function loadTree(recovered: Recovered, preload?: Preload): Tree {
-  const { snapshot, entries, decided = 0 } = recovered
-  const txns = between(entries, snapshot?.tail.start ?? 0, decided).length
-  // Applying a txn costs a View about as much as loading a znode. So with more txns than znodes, Views are not
-  // preloaded, and get a snapshot of the finished tree instead.
-  const isPreloadQuicker = txns <= (snapshot?.batches ?? 0) * BATCH_ZNODES
-  return treeOf(recovered, isPreloadQuicker ? preload : undefined)
+  return treeOf(
+    recovered,
+    preload !== undefined && isPreloadQuicker(recovered) ? preload : undefined,
+  )
+}
+
+/**
+ * True if Views should load the snapshot and the log while the replica does. Otherwise they get a snapshot of the finished
+ * tree, which takes less processor time if the log is long and the tree is small, but only begins afterwards.
+ */
+function isPreloadQuicker({ snapshot, entries, decided = 0 }: Recovered): boolean {
+  const txns = between(entries, snapshot?.tail.start ?? 0, decided)
+  if (snapshot !== undefined)
+    return txns.length <= (snapshot.batches ?? 0) * BATCH_ZNODES * TXNS_PER_ZNODE_MAX
+  let bytes = 0
+  for (const { txn } of txns) bytes += sizeOfTxn(txn)
+  return bytes > PRELOADED_BYTES
 }
 
 function treeOf(recovered: Recovered, preload: Preload | undefined): Tree {
   const { snapshot, base, entries, needsSnapshot, decided = 0 } = recovered
   const tree = new Tree()
   if (needsSnapshot === true) return tree
-  if (snapshot === undefined)
+  if (snapshot === undefined) {
     assert(base === 0, 'a log without a snapshot must begin with the first txn')
-  else loadSnapshot(tree, base, snapshot, entries, preload)
+    preload?.({ kind: 'snapshotBegin' })
+    preload?.({ kind: 'snapshotNodes', nodes: tree.walk(0).next(Infinity) })
+    preload?.({ kind: 'snapshotEnd', tail: tree.tail(0), entries: [] })
+  } else loadSnapshot(tree, base, snapshot, entries, preload)
   const rest = between(entries, tree.lastZxid, decided)
-  for (let at = 0; at < rest.length; at += PRELOADED_TXNS)
-    preload?.({ kind: 'txns', entries: rest.slice(at, at + PRELOADED_TXNS) })
+  if (preload !== undefined) preloadTxns(rest, preload)
   for (const entry of rest) applyDecided(tree, entry)
   return tree
+}
+
+function preloadTxns(entries: Recovered['entries'], preload: Preload): void {
+  let first = 0
+  let bytes = 0
+  for (let end = 1; end <= entries.length; end++) {
+    bytes += sizeOfTxn(entries[end - 1]!.txn)
+    if (bytes < PRELOADED_BYTES && end < entries.length) continue
+    preload({ kind: 'txns', entries: entries.slice(first, end) })
+    first = end
+    bytes = 0
+  }
 }
 
 /** Entries above `after`, up to and including `upTo`. */

@@ -271,7 +271,8 @@ export class LoadedReplica {
     const batch = this.#journal.take()
     if (batch !== undefined)
       this.#effects.push({ kind: 'persist', ticket: batch.ticket, writes: batch.writes })
-    this.#effects.push(...this.#traces.take(), ...this.#reports.due(now.mono, this.#tree))
+    for (const effect of this.#traces.take()) this.#effects.push(effect)
+    for (const effect of this.#reports.due(now.mono, this.#tree)) this.#effects.push(effect)
     const effects = this.#effects
     this.#effects = []
     return effects

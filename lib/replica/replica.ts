@@ -88,7 +88,7 @@ export class Replica {
   /** Handles an input. Most of its effects come from the next `finish`. */
   accept(now: Instant, input: Input): readonly Effect[] {
     if (this.#isOver) return NO_EFFECTS
-    return this.#guard(() => {
+    try {
       if (input.kind === 'start') return this.#start(now, input.recovered)
       if (input.kind === 'close') return this.#close()
       if (input.kind === 'diskFailed') return this.#diskFailed(input.reason)
@@ -98,28 +98,28 @@ export class Replica {
       this.#route(loaded, now, input)
       loaded.carryOut(now)
       return NO_EFFECTS
-    })
+    } catch (error) {
+      return this.#onError(error)
+    }
   }
 
   /** Ends a turn (a batch of `accept` calls). Returns all messages and writes that its inputs have caused. */
   finish(now: Instant): readonly Effect[] {
     if (this.#isOver) return NO_EFFECTS
-    return this.#guard(() => {
+    try {
       const loaded = this.#loaded
       const effects = loaded?.finish(now) ?? NO_EFFECTS
       return loaded?.isRemoved === true && this.#options.areVotersSlots !== true
         ? [...effects, ...this.#fail(REMOVED, 'MEMBER_REMOVED')]
         : effects
-    })
+    } catch (error) {
+      return this.#onError(error)
+    }
   }
 
-  #guard(run: () => readonly Effect[]): readonly Effect[] {
-    try {
-      return run()
-    } catch (error) {
-      if (error instanceof DivergenceError) return this.#diverged(error)
-      throw error
-    }
+  #onError(error: unknown): readonly Effect[] {
+    if (error instanceof DivergenceError) return this.#diverged(error)
+    throw error
   }
 
   #start(now: Instant, recovered: Recovered): readonly Effect[] {

@@ -117,10 +117,19 @@ interface OwnIdentity {
   readonly empty: boolean
 }
 
+/** A change of one of these facts is reported at once. */
+interface ReportedFacts {
+  readonly leader: number | undefined
+  readonly state: ReplicaStatus['role']
+  readonly epoch: number
+  readonly isVoter: boolean
+  readonly links: number
+}
+
 class StatusReporter {
   readonly #tickMs: number
   #reportedZxid: Zxid = 0
-  #reported: readonly unknown[] = []
+  #reported: ReportedFacts | undefined
   #reportedAt = -Infinity
   /**
    * True if the last status report followed a change or a txn. More acks may arrive after such a report, so the next
@@ -163,22 +172,26 @@ class StatusReporter {
   }
 
   isDue(now: number, zab: ZabMember<Txn>): boolean {
-    const facts = [
-      leaderOf(zab),
-      zab.role.state,
-      zab.history.meta.currentEpoch,
-      zab.history.isVoter,
-      zab.links.count,
-    ]
-    const isChanged = this.#isStale || facts.some((fact, index) => fact !== this.#reported[index])
+    const leader = leaderOf(zab)
+    const { state } = zab.role
+    const { meta, isVoter } = zab.history
+    const links = zab.links.count
+    const last = this.#reported
+    const isChanged =
+      this.#isStale ||
+      last?.state !== state ||
+      last.leader !== leader ||
+      last.epoch !== meta.currentEpoch ||
+      last.isVoter !== isVoter ||
+      last.links !== links
     const { lastZxid } = zab.history
     const hasLogged = lastZxid !== this.#reportedZxid
     // Without a leader, the host looks for a newer list of voters at each report.
-    const isQuiet = !hasLogged && !this.#isBusy && leaderOf(zab) !== undefined
+    const isQuiet = !hasLogged && !this.#isBusy && leader !== undefined
     const ticks = isQuiet ? QUIET_TICKS : BUSY_TICKS
     if (!isChanged && now < this.#reportedAt + this.#tickMs * ticks) return false
     this.#isStale = false
-    this.#reported = facts
+    this.#reported = { leader, state, epoch: meta.currentEpoch, isVoter, links }
     this.#reportedZxid = lastZxid
     this.#reportedAt = now
     this.#isBusy = isChanged || hasLogged

@@ -32,6 +32,7 @@ export class LocalState {
    * @returns `undefined` if the result differs from the leader's state. Then this state must not be read any more.
    */
   apply(entry: Positioned, isOwn = false): Applied | undefined {
+    this.tree.keepsResults = isOwn
     this.tree.sharesStats = isOwn
     try {
       return this.tree.apply(entry, 'strict')

@@ -159,6 +159,7 @@ function viewPortOf(thread: ViewChannel, port: ThreadPort): ViewPort {
         let inputs: readonly ViewInput[]
         try {
           inputs = decodeViewInputs(batch)
+          thread.free(batch)
         } catch (error) {
           // Throwing here would reach the application, so `thread.reject` reports the undecodable batch as a failure.
           return thread.reject(error)

@@ -65,8 +65,10 @@ export class Outbox {
   flushLater(): void {
     if (this.#isScheduled || this.#stopped) return
     this.#isScheduled = true
-    microtask(() => this.flush())
+    microtask(this.#flush)
   }
+
+  readonly #flush = (): void => this.flush()
 
   flush(): void {
     if (this.#stopped) return

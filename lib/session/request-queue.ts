@@ -108,11 +108,14 @@ export class RequestQueue {
     this.#unsent = []
     for (const entry of taken) this.#sent.push(entry)
     const owner = attached === session ? undefined : attached
-    return taken.map(({ request: { body, auth } }) => {
+    const requests: SessionRequest[] = []
+    for (const { request } of taken) {
+      const { body, auth } = request
       this.#lastCxid += 1
       const cxid = this.#lastCxid
-      return { kind: 'request', session, cxid, settled, body, auth, attached: owner }
-    })
+      requests.push({ kind: 'request', session, cxid, settled, body, auth, attached: owner })
+    }
+    return requests
   }
 
   /**

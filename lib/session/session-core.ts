@@ -24,7 +24,6 @@ import { Lease } from './lease.js'
 import type { Moment } from './lease.js'
 import { Listeners } from './listeners.js'
 import type { LocalState } from './local-state.js'
-import { requestError } from './outcome.js'
 import type { Clock, TimerHandle } from './port.js'
 import {
   CLOSED,
@@ -41,6 +40,7 @@ import { SessionWatches } from './session-watches.js'
 import type { WatchOwner } from './session-watches.js'
 import { SESSION_EVENTS } from './session-events.js'
 import type { SessionEvents, SessionState } from './session-events.js'
+import { Submission } from './submission.js'
 import type { SessionEnd, SessionHost, ViewSession } from './view-session.js'
 
 interface Rejectable {
@@ -347,18 +347,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     owner: Pick<WatchOwner, 'toClientPath'> = this,
     trace?: RequestTrace,
   ): Promise<T> {
-    const answer = new Deferred<T>(signal, (reason) => this.#abort(request, answer, reason), trace)
-    const request: PendingRequest = {
-      body,
-      bytes,
-      auth: this.auth.length === 0 ? undefined : this.auth,
-      settle: (outcome) => {
-        trace?.at(outcome.zxid)
-        if (outcome.kind === 'ok') answer.resolve(convert(outcome.result))
-        else answer.reject(requestError(body, outcome, (path) => owner.toClientPath(path)))
-      },
-      fail: (error) => answer.rejectQuietly(error),
-    }
+    const onAbort = signal && ((reason: unknown): void => this.#abort(request, answer, reason))
+    const answer = new Deferred<T>(signal, onAbort, trace)
+    const auth = this.auth.length === 0 ? undefined : this.auth
+    const request: PendingRequest = new Submission(body, bytes, auth, answer, convert, owner, trace)
     this.#queue.push(request)
     this.#host.flushLater(this)
     return answer.promise

@@ -124,7 +124,7 @@ export class SqliteStorage implements Storage {
     if (this.#failed !== undefined) throw this.#failed
     const statements = this.#statements
     assert(statements !== undefined, 'the storage must be open before a write')
-    this.#latching(() => {
+    try {
       const { generation } = this.#committedPosition
       statements.begin.run()
       for (const write of joinAppends(writes)) this.#execute(statements, write)
@@ -135,8 +135,10 @@ export class SqliteStorage implements Storage {
       // Record a new WAL generation in the `.witness` file before the write is acknowledged, so a lost WAL is detected.
       if (this.#position.generation !== generation)
         this.#ackedGeneration?.write(this.#position.generation)
-    })
-    this.#latching(() => this.#housekeeping?.afterWrite())
+      this.#housekeeping?.afterWrite()
+    } catch (error) {
+      throw this.#latch(error)
+    }
   }
 
   maintain(budgetMs: number): boolean {
@@ -144,12 +146,14 @@ export class SqliteStorage implements Storage {
     const housekeeping = this.#housekeeping
     if (housekeeping === undefined) return false
     const end = performance.now() + budgetMs
-    return this.#latching(() => {
+    try {
       do {
         if (!housekeeping.step(this.#position, this.#openSnapshots)) return housekeeping.hasGarbage
       } while (performance.now() < end)
       return true
-    })
+    } catch (error) {
+      throw this.#latch(error)
+    }
   }
 
   close(): void {
@@ -184,15 +188,11 @@ export class SqliteStorage implements Storage {
     }
   }
 
-  /** Runs a piece of work. If it fails, the storage does no further work, and always throws the same error. */
-  #latching<T>(work: () => T): T {
-    try {
-      return work()
-    } catch (error) {
-      this.#failed = storageErrorOf(this.#path, error)
-      if (this.#database?.inTransaction === true) this.#rollback()
-      throw this.#failed
-    }
+  /** Records a failure. The storage does no further work, and always throws the returned error. */
+  #latch(error: unknown): StorageError {
+    this.#failed = storageErrorOf(this.#path, error)
+    if (this.#database?.inTransaction === true) this.#rollback()
+    return this.#failed
   }
 
   #rollback(): void {
@@ -234,8 +234,19 @@ export class SqliteStorage implements Storage {
    * generation.
    */
   #beginGeneration(): void {
-    const generation = this.#committedPosition.generation + 1
-    this.#position = { ...this.#position, generation }
+    this.#move({ generation: this.#committedPosition.generation + 1 })
+  }
+
+  /** Replaces the position. A spread would give each result another layout, and V8 would compile its readers again. */
+  #move(change: Partial<Position>): void {
+    const now = this.#position
+    this.#position = {
+      base: change.base ?? now.base,
+      last: change.last ?? now.last,
+      snapshot: change.snapshot ?? now.snapshot,
+      generation: change.generation ?? now.generation,
+      decided: change.decided ?? now.decided,
+    }
   }
 
   #execute(statements: Statements, write: Write): void {
@@ -248,7 +259,7 @@ export class SqliteStorage implements Storage {
         return this.#truncate(statements, write.after)
       case 'resetLog':
         statements.clear.run()
-        this.#position = { ...this.#position, base: write.base, last: write.base }
+        this.#move({ base: write.base, last: write.base })
         return undefined
       case 'trim':
         return this.#trim(write.upTo)
@@ -274,7 +285,7 @@ export class SqliteStorage implements Storage {
     this.#meta = { ...this.#meta, meta, damage: meta.voter ? undefined : this.#meta.damage }
     writeMeta(database, this.#meta)
     // The `position` row contains the checksum of the `meta` row. A new object makes `write` store the position again.
-    this.#position = { ...this.#position }
+    this.#move({})
   }
 
   #append(
@@ -295,8 +306,7 @@ export class SqliteStorage implements Storage {
     this.#housekeeping?.makeRoom(this.#position.base, entries.length, allBytes)
     this.#housekeeping?.wrote(allBytes)
     insertRows(statements, values)
-    const { base, snapshot, generation } = this.#position
-    this.#position = { base, last, snapshot, generation, decided }
+    this.#move({ last, decided })
   }
 
   #truncate(statements: Statements, after: number): void {
@@ -304,7 +314,7 @@ export class SqliteStorage implements Storage {
     assert(after >= base, 'a truncation must not reach into the trimmed part of the log')
     if (after >= last) return
     statements.truncate.run(after)
-    this.#position = { ...this.#position, last: after }
+    this.#move({ last: after })
   }
 
   /** Only changes the base of the log. Housekeeping deletes the rows in small steps. */
@@ -313,7 +323,7 @@ export class SqliteStorage implements Storage {
     if (upTo <= base) return
     assert(snapshot !== 0, 'a snapshot must exist before the log is trimmed')
     assert(upTo <= last, 'the log must not be trimmed beyond its last entry')
-    this.#position = { ...this.#position, base: upTo }
+    this.#move({ base: upTo })
     this.#housekeeping?.trimmed(base)
   }
 
@@ -334,7 +344,7 @@ export class SqliteStorage implements Storage {
     this.#housekeeping?.wrote(bytes.length)
     this.#housekeeping?.addGarbage()
     this.#openSnapshots.delete(snapshot)
-    this.#position = { ...this.#position, snapshot }
+    this.#move({ snapshot })
   }
 
   #openSnapshot(statements: Statements, snapshot: number): OpenSnapshot {
@@ -355,20 +365,23 @@ function insertRows({ append, appendMany }: Statements, values: readonly unknown
   const many = MANY_ROWS * LOG_COLUMNS
   let at = 0
   for (; at + many <= values.length; at += many) appendMany.run(...values.slice(at, at + many))
-  for (; at < values.length; at += LOG_COLUMNS) append.run(...values.slice(at, at + LOG_COLUMNS))
+  for (; at < values.length; at += LOG_COLUMNS)
+    append.run(values[at], values[at + 1], values[at + 2])
 }
 
 /** Merges consecutive appends into one, because a leader requests a separate append for each txn. */
-function joinAppends(writes: readonly Write[]): Write[] {
+function joinAppends(writes: readonly Write[]): readonly Write[] {
+  if (writes.length === 1) return writes
   const joined: Write[] = []
-  let append: { kind: 'append'; entries: Entry<Txn>[]; decided?: number } | undefined
+  let append: { kind: 'append'; entries: Entry<Txn>[]; decided: number | undefined } | undefined
   for (const write of writes) {
     if (write.kind !== 'append') {
       append = undefined
       joined.push(write)
       continue
     }
-    if (append === undefined) joined.push((append = { kind: 'append', entries: [] }))
+    if (append === undefined)
+      joined.push((append = { kind: 'append', entries: [], decided: undefined }))
     for (const entry of write.entries) append.entries.push(entry)
     if (write.decided !== undefined) append.decided = write.decided
   }

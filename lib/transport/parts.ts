@@ -13,6 +13,7 @@
 import { crc32 } from 'node:zlib'
 import { FrameError } from '../wire/frame.js'
 import { viewOf } from '../wire/slab.js'
+import { free } from './free.js'
 
 /** The first protocol version that splits frames into checksummed parts. */
 export const PARTS_VERSION = 4
@@ -42,11 +43,13 @@ export function cutIntoParts(frame: Uint8Array): Part[] {
   if (frame.length <= PART_BYTES) return [joinedPart(frame)]
   const count = Math.ceil(frame.length / PART_BYTES)
   const headers = Buffer.allocUnsafe(count * PART_HEADER_BYTES)
-  return Array.from({ length: count }, (_, index): Part => {
+  const parts: Part[] = []
+  for (let index = 0; index < count; index++) {
     const header = headers.subarray(index * PART_HEADER_BYTES, (index + 1) * PART_HEADER_BYTES)
     const content = frame.subarray(index * PART_BYTES, (index + 1) * PART_BYTES)
-    return { header, content, joined: undefined }
-  })
+    parts.push({ header, content, joined: undefined })
+  }
+  return parts
 }
 
 function joinedPart(content: Uint8Array): Part {
@@ -105,6 +108,7 @@ function newPart(): Buffer {
  */
 let scratch: Buffer | undefined
 const SCRATCH_BYTES = 2 * 1024 * 1024
+const HELD_BUFFERS_MAX = 64
 
 /** Joins the contents of parts. The result is valid until the next call. */
 function frameOf(contents: readonly Uint8Array[], bytes: number): Uint8Array {
@@ -112,6 +116,10 @@ function frameOf(contents: readonly Uint8Array[], bytes: number): Uint8Array {
   const frame = viewOf(bytes <= SCRATCH_BYTES ? scratch : Buffer.allocUnsafe(bytes), 0, bytes)
   for (const [index, content] of contents.entries()) frame.set(content, index * PART_BYTES)
   return frame
+}
+
+function hasParts(parts: readonly Uint8Array[]): boolean {
+  return parts.length > 0
 }
 
 export interface PartEvents {
@@ -139,6 +147,8 @@ export class PartReader {
    * copy.
    */
   readonly #begun: Uint8Array[][] = Array.from({ length: LANES }, () => [])
+  /** The buffers to which `#begun` may refer. They are freed when no frame is incomplete. */
+  #held: ArrayBuffer[] = []
   #parts = 0
   #receivedBytes = 0
   #isStopped = false
@@ -150,13 +160,14 @@ export class PartReader {
 
   /** True if a frame is incomplete. If the stream ends now, that frame is lost. */
   get isInsideFrame(): boolean {
-    return this.#cutLength > 0 || this.#begun.some((parts) => parts.length > 0)
+    return this.#cutLength > 0 || this.#begun.some(hasParts)
   }
 
   /** Ends the delivery of frames at once, also of those in the present chunk. */
   stop(): void {
     this.#isStopped = true
     for (const parts of this.#begun) parts.length = 0
+    this.#held = []
   }
 
   /**
@@ -166,11 +177,27 @@ export class PartReader {
    * @throws FrameError for data that no correct peer sends. The reader is stopped then.
    */
   feed(chunk: Uint8Array): number {
+    const { length } = chunk
     let offset = 0
-    while (offset < chunk.length && !this.#isStopped) offset = this.#next(chunk, offset)
+    while (offset < length && !this.#isStopped) offset = this.#next(chunk, offset)
+    this.#release(chunk)
     if (this.#receivedBytes > 0 && !this.#isStopped) this.#events.received(this.#receivedBytes)
     this.#receivedBytes = 0
-    return chunk.length
+    return length
+  }
+
+  /** Frees a buffer whose parts were read, as soon as no incomplete frame can refer to it. */
+  #release({ buffer, length }: Uint8Array): void {
+    if (length < PART_BYTES || length !== buffer.byteLength) return
+    // Frames of several lanes may overlap without end. The garbage collector then frees the buffers.
+    if (this.#held.length >= HELD_BUFFERS_MAX) this.#held = []
+    this.#held.push(buffer as ArrayBuffer)
+    this.#freeHeld()
+  }
+
+  #freeHeld(): void {
+    if (this.#held.length === 0 || this.#begun.some(hasParts)) return
+    for (const buffer of this.#held.splice(0)) free(buffer)
   }
 
   /** Reads the part that begins at `offset`, or the rest of an incomplete one. Returns the offset of the next part. */
@@ -195,6 +222,7 @@ export class PartReader {
       this.#cut = newPart()
       this.#cutLength = 0
       this.#take(part, 0, length)
+      this.#release(part)
     }
     return offset + added.length
   }
@@ -247,9 +275,9 @@ export class PartReader {
       const detail = `a frame has at least ${bytes} bytes; the limit is ${this.#frameBytesMax}`
       throw this.#fail('FRAME_TOO_LARGE', detail)
     }
-    if (goesOn) begun.push(content)
-    else if (begun.length === 0) this.#events.frame(content)
-    else this.#events.frame(frameOf([...begun.splice(0), content], bytes))
+    if (goesOn) return void begun.push(content)
+    this.#events.frame(begun.length === 0 ? content : frameOf([...begun.splice(0), content], bytes))
+    this.#freeHeld()
   }
 
   #damaged(what: string): FrameError {

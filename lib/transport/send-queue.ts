@@ -88,7 +88,8 @@ export class SendQueue {
     assert(!this.#isStopped, 'a frame must not be queued after stop()')
     const isCut = this.#window !== undefined
     const parts = isCut ? cutIntoParts(frame) : [framed(frame)]
-    const bytes = parts.reduce((sum, part) => sum + lengthOf(part), 0)
+    let bytes = 0
+    for (const part of parts) bytes += lengthOf(part)
     if (this.queuedBytes + bytes > this.#queueBytesMax) return false
     this.#heldBytes += bytes
     this.#frames += 1

@@ -3,7 +3,6 @@
  * session is alive is not part of the state: the leader decides that by its clock.
  */
 import { assert } from '../base/assert.js'
-import { Fifo } from '../base/fifo.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import {
@@ -14,6 +13,7 @@ import {
   hashSessionIdentity,
   subtractDigest,
 } from './digest.js'
+import { KeptOutcomes } from './kept-outcomes.js'
 import type { KeptOutcome, SessionRecord } from './record.js'
 import type { SessionSlot } from './store.js'
 import type { Digest } from './txn.js'
@@ -30,7 +30,7 @@ export class SessionState implements SessionSlot {
   settled: number = 0
   /** Sum of the hashes of the kept outcomes. */
   outcomesDigest: Digest = 0
-  readonly #kept = new Fifo<KeptOutcome>()
+  #kept = new KeptOutcomes()
 
   #origin: SessionOrigin
   #attached: Zxid
@@ -91,21 +91,23 @@ export class SessionState implements SessionSlot {
     this.lastCxid = 0
     this.settled = 0
     this.outcomesDigest = 0
-    this.#kept.clear()
+    this.#kept = new KeptOutcomes()
   }
 
   keep(cxid: number, _zxid: Zxid, outcome: Outcome): void {
     assert(cxid > this.lastCxid, 'a session’s requests must be applied in cxid order')
     this.lastCxid = cxid
-    this.#kept.push({ cxid, outcome })
-    this.outcomesDigest = addDigest(this.outcomesDigest, hashOutcome(this.id, cxid, outcome))
+    const hash = hashOutcome(this.id, cxid, outcome)
+    this.#kept.push(cxid, hash, outcome)
+    this.outcomesDigest = addDigest(this.outcomesDigest, hash)
   }
 
   forget(settled: number): void {
     if (settled <= this.settled) return
-    while ((this.#kept.first?.cxid ?? Infinity) <= settled) {
-      const kept = this.#kept.shift()!
-      this.outcomesDigest = subtractDigest(this.outcomesDigest, hashKept(this.id, kept))
+    const kept = this.#kept
+    while (kept.length > 0 && kept.cxidAt(0) <= settled) {
+      this.outcomesDigest = subtractDigest(this.outcomesDigest, kept.hashAt(0))
+      kept.shift()
     }
     this.settled = settled
   }
@@ -114,9 +116,8 @@ export class SessionState implements SessionSlot {
   digestBetween(after: number, upTo: number): Digest {
     let sum = 0
     for (let index = this.#firstAbove(after); index < this.#kept.length; index++) {
-      const kept = this.#kept.at(index)
-      if (kept === undefined || kept.cxid > upTo) break
-      sum = addDigest(sum, hashKept(this.id, kept))
+      if (this.#kept.cxidAt(index) > upTo) break
+      sum = addDigest(sum, this.#kept.hashAt(index))
     }
     return sum
   }
@@ -127,9 +128,7 @@ export class SessionState implements SessionSlot {
     let to = this.#kept.length
     while (from < to) {
       const middle = (from + to) >>> 1
-      const kept = this.#kept.at(middle)
-      assert(kept !== undefined, 'the search index must stay within the stored outcomes')
-      if (kept.cxid <= cxid) from = middle + 1
+      if (this.#kept.cxidAt(middle) <= cxid) from = middle + 1
       else to = middle
     }
     return from
@@ -178,8 +177,4 @@ export function identityOf(
 /** A unique string for each origin, used as a map key to find the origin's session. */
 export function originKey(origin: SessionOrigin): string {
   return `${origin.replica} ${origin.incarnationKey} ${origin.view} ${origin.number}`
-}
-
-function hashKept(session: SessionId, kept: KeptOutcome): Digest {
-  return hashOutcome(session, kept.cxid, kept.outcome)
 }

@@ -52,7 +52,7 @@ const NOTHING: Applied = Object.freeze({
 })
 
 export class Tree implements Store {
-  readonly keepsResults = true
+  keepsResults = true
   sharesStats = false
   /** The sum of the hashes of everything in the tree. The applying code updates it. */
   digest: Digest = 0

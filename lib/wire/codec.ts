@@ -27,7 +27,10 @@ export type Variants<T extends { readonly kind: string }> = {
 }
 
 /** A field and its name, with the value type erased. The compiler has already checked that type through `Fields<T>`. */
-type NamedField = readonly [name: string, field: AnyField]
+interface NamedField {
+  readonly name: string
+  readonly field: AnyField
+}
 type NamedFields = Readonly<Record<string, AnyField>>
 type AnyField =
   | ((value: unknown) => unknown)
@@ -35,9 +38,9 @@ type AnyField =
 
 /** The format of an object: an array of its fields. */
 export function record<T extends object>(fields: Fields<T>): Codec<T> {
-  const all = Object.entries(fields as NamedFields)
+  const all = namedFieldsOf(fields as NamedFields, {})
   return {
-    encode: (value) => encodeFields(all, value),
+    encode: (value) => encodeFields(all, value, []),
     decode: (value) => decodeFields(all, fieldsOf(value, all.length), 0, {}) as T,
   }
 }
@@ -46,13 +49,13 @@ export function record<T extends object>(fields: Fields<T>): Codec<T> {
 export function union<T extends { readonly kind: string }>(variants: Variants<T>): Codec<T> {
   const all = Object.entries(
     variants as Readonly<Record<string, readonly [number, NamedFields]>>,
-  ).map(([kind, [code, fields]]) => ({ kind, code, fields: Object.entries(fields) }))
+  ).map(([kind, [code, fields]]) => ({ kind, code, fields: namedFieldsOf(fields, { kind }) }))
   const byKind = new Map(all.map((variant) => [variant.kind, variant]))
   const byCode = new Map(all.map((variant) => [variant.code, variant]))
   return {
     encode: (value) => {
       const { code, fields } = byKind.get(value.kind)!
-      return [code, ...encodeFields(fields, value)]
+      return encodeFields(fields, value, [code])
     },
     decode: (value) => {
       const code = codeOf(value)
@@ -68,7 +71,7 @@ export function union<T extends { readonly kind: string }>(variants: Variants<T>
 export function list<T>(item: Field<T>, countMax: number = Infinity): Codec<readonly T[]> {
   const { encode, decode } = codecOf(item)
   return {
-    encode: (value) => value.map((each) => encode(each)),
+    encode: (value) => value.map(encode),
     decode: (value) => listOf(value, countMax, decode),
   }
 }
@@ -89,12 +92,26 @@ export function word<T>(words: readonly T[]): Codec<T> {
   }
 }
 
-function encodeFields(fields: readonly NamedField[], value: object): Packable[] {
+/**
+ * One object of each decoded type. V8 forgets the layout of a type that has no living object, and then compiles all code
+ * that reads such objects again.
+ */
+const samples: object[] = []
+
+/** @param sample An object like the one that `decodeFields` fills. */
+function namedFieldsOf(fields: NamedFields, sample: Record<string, unknown>): NamedField[] {
+  for (const name of Object.keys(fields)) sample[name] = undefined
+  samples.push(sample)
+  return Object.entries(fields).map(([name, field]) => ({ name, field }))
+}
+
+function encodeFields(fields: readonly NamedField[], value: object, into: Packable[]): Packable[] {
   const contents = value as Readonly<Record<string, Packable>>
-  return fields.map(([name, field]) => {
+  for (const { name, field } of fields) {
     const content = contents[name]
-    return typeof field === 'function' ? content : field.encode(content as never)
-  })
+    into.push(typeof field === 'function' ? content : field.encode(content as never))
+  }
+  return into
 }
 
 function decodeFields(
@@ -103,8 +120,9 @@ function decodeFields(
   first: number,
   into: Record<string, unknown>,
 ): object {
-  for (const [index, [name, field]] of fields.entries()) {
-    const content = list[first + index]
+  let at = first
+  for (const { name, field } of fields) {
+    const content = list[at++]
     into[name] = typeof field === 'function' ? field(content) : field.decode(content)
   }
   return into

@@ -1,154 +1,135 @@
 /**
- * A fast decoder for the most common txns: create, setData and delete of one znode, with the default ACL and retention.
- * It reads the bytes once, in a quarter of the time that the general decoder (txn-fields.ts) takes. It accepts nothing
- * that the general decoder refuses, and leaves everything else to it.
+ * Writes and reads txns field by field. This covers the envelope and the most common bodies: create, setData and delete
+ * with the default ACL and retention, alone or in a multi. All other parts are left to txn-fields.ts, which defines the
+ * same format.
  */
-import { REQUEST_BYTES_MAX } from '../base/limits.js'
-import type { Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
-import { DIGEST_END, INT32_MAX } from './field.js'
-import { readDouble } from './shape.js'
+import { MULTI_OPERATIONS_MAX } from '../base/limits.js'
+import type { OperationTxn, Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
+import { checkCount, countOf, digestOf, int32Of, zxidOf } from './field.js'
+import type { Reader } from './reader.js'
+import { copyOf, viewOf } from './slab.js'
 import type { Part } from './slab.js'
-import { CREATE, DELETE, SET_DATA } from './txn-fields.js'
+import * as token from './token.js'
+import {
+  CREATE,
+  DELETE,
+  MULTI,
+  SET_DATA,
+  decodeBody,
+  decodeOperation,
+  decodeOrigin,
+  encodeBody,
+  encodeOperation,
+  txnOf,
+} from './txn-fields.js'
+import type { Writer } from './writer.js'
 
-const ARRAY_OF = 0x90
-const NIL = 0xc0
-/** Longer paths, and paths with non-ASCII characters, are left to the general decoder. */
-const PATH_BYTES_MAX = 128
-
-/** Reused arrays for the character codes of a path: one for each length, because resizing an array is slow. */
-const unitsByLength: number[][] = []
-
-/** Offset of the next byte to read. */
-let at = 0
-
-/** Decodes the txn from `begin` to `end`. Returns `undefined` if the txn is invalid or needs the general decoder. */
-export function readCommonTxn(
-  bytes: Uint8Array,
-  begin: number,
-  end: number,
-  part: Part,
-): Txn | undefined {
-  at = begin + 1
-  if (bytes[begin] !== ARRAY_OF + 4) return undefined
-  const time = readNumber(bytes)
-  const digest = readNumber(bytes)
-  const origin = readOrigin(bytes)
-  if (time === undefined || !isCount(digest) || digest >= DIGEST_END || origin === null) {
-    return undefined
+export function writeTxn(writer: Writer, { time, digest, origin, body }: Txn): void {
+  writer.array(4)
+  writer.number(time)
+  writer.number(digest)
+  if (origin === undefined) writer.value(undefined)
+  else {
+    writer.array(3)
+    writer.number(origin.session)
+    writer.number(origin.cxid)
+    writer.number(origin.settled)
   }
-  const body = readBody(bytes, end, part)
-  if (body === undefined || at !== end) return undefined
-  return { time, origin, digest, body }
+  if (body.kind !== 'multi') {
+    if (!writePlain(writer, body)) writer.value(encodeBody(body))
+    return
+  }
+  writer.variant(MULTI, 2)
+  writer.array(body.operations.length)
+  for (const operation of body.operations)
+    if (!writePlain(writer, operation)) writer.value(encodeOperation(operation))
 }
 
-/** Reads the kind code (such as `CREATE`) of the txn at `begin`; `undefined` if only the general decoder can tell. */
-export function readBodyCode(bytes: Uint8Array, begin: number): number | undefined {
-  if (bytes[begin] !== ARRAY_OF + 4) return undefined
-  // Skips the time and the digest, and then the origin.
-  at = begin + 1
-  if (!skipNumbers(bytes, 2)) return undefined
-  const origin = bytes[at++]
-  if (origin !== NIL && !(origin === ARRAY_OF + 3 && skipNumbers(bytes, 3))) return undefined
-  const code = bytes[at + 1]!
-  return (bytes[at]! & 0xf0) === ARRAY_OF && code < 0x80 ? code : undefined
-}
-
-/** Returns false if one of the next `count` values is neither an unsigned integer of up to 32 bits nor a float 64. */
-function skipNumbers(bytes: Uint8Array, count: number): boolean {
-  for (let left = count; left > 0; left--) {
-    const token = bytes[at++] ?? NIL
-    if (token === 0xcb) at += 8
-    else if (token >= 0xcc && token <= 0xce) at += 1 << (token - 0xcc)
-    else if (token >= 0x80) return false
-  }
+/** Returns false, and writes nothing, if the body is not one of the common ones. */
+function writePlain(writer: Writer, body: TxnBody | OperationTxn): boolean {
+  if (body.kind === 'setData') {
+    writer.variant(SET_DATA, 4)
+    writer.text(body.path)
+    writer.bytes(body.data)
+    writer.number(body.version)
+  } else if (body.kind === 'delete') {
+    writer.variant(DELETE, 2)
+    writer.text(body.path)
+  } else if (body.kind === 'create' && body.acl === undefined && body.retention === undefined) {
+    writer.variant(CREATE, 5)
+    writer.text(body.path)
+    writer.bytes(body.data)
+    writer.number(body.owner)
+    writer.number(body.parentCreated)
+  } else return false
   return true
 }
 
-/** Returns `undefined` if the txn has no origin, and `null` if the bytes are invalid. */
-function readOrigin(bytes: Uint8Array): TxnOrigin | undefined | null {
-  const token = bytes[at]
-  at += 1
-  if (token === NIL) return undefined
-  if (token !== ARRAY_OF + 3) return null
-  const session = readNumber(bytes)
-  const cxid = readNumber(bytes)
-  const settled = readNumber(bytes)
-  return isCount(session) && isCount(cxid) && isCount(settled) ? { session, cxid, settled } : null
+/** @param part Takes the data of a znode out of the bytes. */
+export function readTxn(reader: Reader, part: Part): Txn {
+  // Only the txn of a single znode may share the bytes: one znode of a multi would keep the whole txn in memory.
+  const copy = part === viewOf ? copyOf : part
+  if (!reader.takesArray(4)) return txnOf(reader.value(), copy)
+  const time = reader.number()
+  const digest = digestOf(reader.number())
+  const origin = readOrigin(reader)
+  return { time, origin, digest, body: readPlain(reader, part) ?? readOther(reader, copy) }
 }
 
-function readBody(bytes: Uint8Array, end: number, part: Part): TxnBody | undefined {
-  const fields = (bytes[at] ?? 0) - ARRAY_OF
-  const code = bytes[at + 1]
-  at += 2
-  const path = readPath(bytes, end)
-  if (path === undefined) return undefined
-  if (code === DELETE) return fields === 2 ? { kind: 'delete', path } : undefined
-  const data = readData(bytes, end, part)
-  if (data === null) return undefined
-  if (code === SET_DATA && fields === 4) {
-    const version = readNumber(bytes)
-    if (!isCount(version) || version > INT32_MAX) return undefined
-    return { kind: 'setData', path, data, version }
+function readOrigin(reader: Reader): TxnOrigin | undefined {
+  if (!reader.takesArray(3)) return reader.takesNil() ? undefined : decodeOrigin(reader.value())
+  return {
+    session: zxidOf(reader.number()),
+    cxid: countOf(reader.number()),
+    settled: countOf(reader.number()),
   }
-  if (code !== CREATE || fields !== 5) return undefined
-  const owner = readNumber(bytes)
-  const parentCreated = readNumber(bytes)
-  if (!isCount(owner) || !isCount(parentCreated)) return undefined
-  return { kind: 'create', path, data, owner, parentCreated }
 }
 
-/** Reads a MessagePack unsigned integer of up to 32 bits, or a finite float 64. `undefined` for any other value. */
-function readNumber(bytes: Uint8Array): number | undefined {
-  const token = bytes[at]
-  if (token === undefined || token < 0x80) {
-    at += 1
-    return token
+function readPlain(reader: Reader, part: Part): (OperationTxn & TxnBody) | undefined {
+  if (reader.takesVariant(SET_DATA, 4)) {
+    const path = reader.path()
+    return { kind: 'setData', path, data: reader.data(part), version: int32Of(reader.number()) }
   }
-  if (token === 0xcb) {
-    const number = readDouble(bytes, at + 1)
-    at += 9
-    return Number.isFinite(number) ? number : undefined
+  if (reader.takesVariant(DELETE, 2)) return { kind: 'delete', path: reader.path() }
+  if (!reader.takesVariant(CREATE, 5)) return undefined
+  return {
+    kind: 'create',
+    path: reader.path(),
+    data: reader.data(part),
+    owner: zxidOf(reader.number()),
+    parentCreated: countOf(reader.number()),
   }
-  if (token < 0xcc || token > 0xce) return undefined
-  const end = at + 1 + (1 << (token - 0xcc))
-  let number = 0
-  for (at += 1; at < end; at++) number = number * 256 + (bytes[at] ?? 0)
-  return number
 }
 
-function readPath(bytes: Uint8Array, end: number): string | undefined {
-  const token = bytes[at] ?? 0
-  let length = token - 0xa0
-  at += 1
-  if (token === 0xd9) {
-    length = bytes[at] ?? 0
-    at += 1
-  } else if (length < 0 || length > 31) return undefined
-  if (length > PATH_BYTES_MAX || at + length > end) return undefined
-  const units = (unitsByLength[length] ??= [])
-  for (let index = 0; index < length; index++) {
-    const unit = bytes[at + index] ?? 0
-    if (unit > 127) return undefined
-    units[index] = unit
+function readOther(reader: Reader, copy: Part): TxnBody {
+  if (!reader.takesVariant(MULTI, 2)) return decodeBody(reader.value(), copy)
+  const count = checkCount(reader.array(), MULTI_OPERATIONS_MAX)
+  const operations: OperationTxn[] = []
+  while (operations.length < count)
+    operations.push(readPlain(reader, copy) ?? decodeOperation(reader.value(), copy))
+  return { kind: 'multi', operations }
+}
+
+/** Reads the kind code (such as `CREATE`) of the txn at `begin`; `undefined` if only decoding it can tell. */
+export function readBodyCode(bytes: Uint8Array, begin: number): number | undefined {
+  if (bytes[begin] !== token.SHORT_ARRAY + 4) return undefined
+  // Skips the time and the digest, and then the origin.
+  let at = afterNumbers(bytes, begin + 1, 2)
+  if (bytes[at] === token.SHORT_ARRAY + 3) at = afterNumbers(bytes, at + 1, 3)
+  else if (bytes[at] === token.NIL) at += 1
+  else return undefined
+  const code = bytes[at + 1] ?? token.NIL
+  return ((bytes[at] ?? 0) & 0xf0) === token.SHORT_ARRAY && code < 0x80 ? code : undefined
+}
+
+/** Returns the length of `bytes` if one of the values is neither an unsigned integer of up to 32 bits nor a float 64. */
+function afterNumbers(bytes: Uint8Array, begin: number, count: number): number {
+  let at = begin
+  for (let left = count; left > 0; left--) {
+    const first = bytes[at++] ?? token.NIL
+    if (first === token.DOUBLE) at += 8
+    else if (first >= token.UINT_8 && first <= token.UINT_32) at += 1 << (first - token.UINT_8)
+    else if (first >= 0x80) return bytes.length
   }
-  at += length
-  return String.fromCharCode.apply(undefined, units)
-}
-
-/** Returns `undefined` if the znode has no data, and `null` if the bytes are invalid. */
-function readData(bytes: Uint8Array, end: number, part: Part): Uint8Array | undefined | null {
-  const token = bytes[at]
-  at += 1
-  if (token === NIL) return undefined
-  if (token === undefined || token < 0xc4 || token > 0xc6) return null
-  const begin = at + (1 << (token - 0xc4))
-  let length = 0
-  for (; at < begin; at++) length = length * 256 + (bytes[at] ?? 0)
-  at += length
-  if (length > REQUEST_BYTES_MAX || at > end) return null
-  return part(bytes, begin, at)
-}
-
-function isCount(number: number | undefined): number is number {
-  return number !== undefined && number >= 0 && Number.isSafeInteger(number)
+  return at
 }

@@ -29,9 +29,9 @@ const NAME_UNITS_MAX = IDENTITY_UNITS_MAX
 /** Maximum length of a human-readable text, such as the reason for a failure, in UTF-16 units. */
 const TEXT_UNITS_MAX = 65_536
 const UINT32_MAX = 2 ** 32 - 1
-export const INT32_MAX: number = 2 ** 31 - 1
+const INT32_MAX: number = 2 ** 31 - 1
 /** Digests are sums modulo 2^52. */
-export const DIGEST_END: number = 2 ** 52
+const DIGEST_END: number = 2 ** 52
 
 export type Fields = readonly unknown[]
 
@@ -47,10 +47,16 @@ export function fieldsOf(value: unknown, count: number): Fields {
 /** An array of at most `countMax` items, each decoded by `item`. */
 export function listOf<T>(value: unknown, countMax: number, item: (value: unknown) => T): T[] {
   if (!Array.isArray(value)) throw unexpected('a list', value)
-  if (value.length > countMax) {
-    throw new WireError(`expected a list of at most ${countMax} items, found ${value.length}`)
-  }
-  return value.map((each) => item(each))
+  checkCount(value.length, countMax)
+  const items: T[] = []
+  for (const each of value) items.push(item(each))
+  return items
+}
+
+/** Returns the number of items of a list, if it is at most `countMax`. */
+export function checkCount(count: number, countMax: number): number {
+  if (count <= countMax) return count
+  throw new WireError(`expected a list of at most ${countMax} items, found ${count}`)
 }
 
 /** The code at the beginning of an array that encodes one variant of a union. */

@@ -8,16 +8,19 @@
 import { Buffer } from 'node:buffer'
 import { assert } from '../base/assert.js'
 import { FRAME_BYTES_MAX, SESSIONS_PER_VIEW_MAX } from '../base/limits.js'
-import type { ForwardMessage, Message, SessionReport } from '../replica/message.js'
+import type { Message, SessionReport } from '../replica/message.js'
 import { BatchWriter, readBatch } from './batch.js'
 import type { BatchFormat } from './batch.js'
 import { list, union } from './codec.js'
 import type { Codec } from './codec.js'
+import { readRequests, writeRequests } from './common-request.js'
+import { readEntries, writeEntries } from './entry.js'
 import { countOf, fieldsOf, unexpected, zxidOf } from './field.js'
 import { INCARNATION } from './identity.js'
-import { REQUEST } from './request.js'
-import { SESSION, SNAPSHOT_TAIL, ZNODES } from './snapshot.js'
+import type { Reader } from './reader.js'
+import { SESSION, SNAPSHOT_TAIL, packZnodes, readKnownZnodes } from './snapshot.js'
 import { decodeTxn } from './txn.js'
+import type { Writer } from './writer.js'
 import { ZAB_MESSAGES, checkProposed } from './zab-message.js'
 
 /** Maximum number of sessions in one heartbeat report. A report covers all Views of a replica. */
@@ -34,15 +37,15 @@ export const SESSION_REPORT: Codec<SessionReport> = list(
   SESSIONS_PER_REPORT_MAX,
 )
 
-/** The messages as they are transmitted: without the flag `isLarge`, which only the sender uses. */
-type SentMessage = Exclude<Message, ForwardMessage> | Omit<ForwardMessage, 'isLarge'>
+const FORWARD = 15
+const SNAP_NODES = 18
+const SESSIONS = list(SESSION)
 
-const MESSAGE = union<SentMessage>({
+/** The messages that `write` and `read` do not handle themselves. */
+const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>>({
   ...ZAB_MESSAGES,
-  forward: [15, { requests: list(REQUEST) }],
   report: [16, { sessions: SESSION_REPORT }],
   lease: [17, { sessions: SESSION_REPORT }],
-  snapNodes: [18, { slice: countOf, nodes: ZNODES, sessions: list(SESSION) }],
   snapAck: [19, { slice: countOf }],
   snapEnd: [20, { tail: SNAPSHOT_TAIL }],
   divergence: [21, { zxid: zxidOf }],
@@ -55,24 +58,53 @@ const MESSAGE = union<SentMessage>({
  */
 const FRAME_BYTES_WANTED = 512 * 1024
 
-const FRAME: BatchFormat<Message> = {
-  message: MESSAGE,
-  entriesCode: ZAB_MESSAGES.proposal[0],
-  messageOf: (entries) => ({ kind: 'proposal', entries: checkProposed(entries) }),
-  decodeTxn,
+const [PROPOSAL] = ZAB_MESSAGES.proposal
+const [ACK] = ZAB_MESSAGES.ack
+const [COMMIT] = ZAB_MESSAGES.commit
+
+/** Writes the large messages, and those that each write causes, field by field. `isLarge` of a forward is not sent. */
+function write(to: Writer, message: Message): void {
+  if (message.kind === 'proposal') {
+    to.variant(PROPOSAL, 2)
+    writeEntries(to, message.entries)
+  } else if (message.kind === 'ack') {
+    to.variant(ACK, 3)
+    to.number(message.zxid)
+    to.boolean(message.voter)
+  } else if (message.kind === 'commit') {
+    to.variant(COMMIT, 2)
+    to.number(message.zxid)
+  } else if (message.kind === 'forward') {
+    to.variant(FORWARD, 2)
+    writeRequests(to, message.requests)
+  } else if (message.kind === 'snapNodes') {
+    to.variant(SNAP_NODES, 4)
+    to.number(message.slice)
+    to.encoded(packZnodes(message.nodes))
+    to.value(SESSIONS.encode(message.sessions))
+  } else to.value(OTHER.encode(message))
 }
 
-const writer = new BatchWriter()
-
-function write(message: Message): void {
-  if (message.kind === 'proposal') writer.addEntries(FRAME.entriesCode, message.entries)
-  else writer.add(MESSAGE.encode(message))
+function read(from: Reader): Message {
+  if (from.takesVariant(PROPOSAL, 2))
+    return { kind: 'proposal', entries: checkProposed(readEntries(from, decodeTxn)) }
+  if (from.takesVariant(ACK, 3))
+    return { kind: 'ack', zxid: zxidOf(from.number()), voter: from.boolean() }
+  if (from.takesVariant(COMMIT, 2)) return { kind: 'commit', zxid: zxidOf(from.number()) }
+  if (from.takesVariant(FORWARD, 2)) return { kind: 'forward', requests: readRequests(from) }
+  if (!from.takesVariant(SNAP_NODES, 4)) return OTHER.decode(from.value())
+  const slice = countOf(from.number())
+  const nodes = readKnownZnodes(from)
+  return { kind: 'snapNodes', slice, nodes, sessions: SESSIONS.decode(from.value()) }
 }
+
+const FRAME: BatchFormat<Message> = { write, read }
+const writer = new BatchWriter(FRAME)
 
 /** Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does not. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
   writer.reset()
-  for (const message of messages) write(message)
+  for (const message of messages) writer.add(message)
   return Buffer.from(writer.take())
 }
 
@@ -85,7 +117,7 @@ export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
   let first = 0
   writer.reset()
   for (let end = 1; end <= messages.length; end++) {
-    write(messages[end - 1]!)
+    writer.add(messages[end - 1]!)
     if (writer.length < FRAME_BYTES_WANTED && end < messages.length) continue
     const frame = writer.take()
     if (frame.length <= FRAME_BYTES_MAX) frames.push(Buffer.from(frame))

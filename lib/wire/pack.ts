@@ -47,25 +47,12 @@ export function pack(value: Packable): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * Encodes a value. Small results share Node's buffer pool. That is several times faster for many small results with
- * similar lifetimes. They must not be transferred to another thread.
- */
-export function packPooled(value: Packable): Uint8Array {
-  return Buffer.from(packTemporary(value))
-}
-
-/** Decodes bytes that this process has encoded, so their shape is not checked. */
-export function unpackOwn(bytes: Uint8Array): unknown {
-  return packr.unpack(bytes)
-}
-
-/**
  * Decodes a value. Byte strings in it are views of `bytes`: copy those that you keep.
  *
  * @throws WireError if the bytes are not exactly one value of the allowed shapes.
  */
 export function unpack(bytes: Uint8Array): unknown {
-  checkEnd(bytes, endOfValue(viewOf(bytes, 0, bytes.length), 0))
+  checkEnd(bytes.length, endOfValue(viewOf(bytes, 0, bytes.length), 0))
   return unpackPart(bytes, 0, bytes.length)
 }
 

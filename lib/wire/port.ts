@@ -13,15 +13,14 @@ import type {
   ViewInput,
   ViewOutput,
 } from '../replica/view-message.js'
-import type { ZnodeRecord } from '../tree/record.js'
 import { BatchWriter, readBatch } from './batch.js'
 import type { BatchFormat } from './batch.js'
 import { list, optional, record, union, word } from './codec.js'
 import type { Codec } from './codec.js'
-import { ENTRY } from './entry.js'
+import { readRequests, writeRequests } from './common-request.js'
+import { ENTRY, readEntries, writeEntries } from './entry.js'
 import {
   booleanOf,
-  bytesOf,
   countOf,
   digestOf,
   epochOf,
@@ -34,17 +33,13 @@ import {
   zxidOf,
 } from './field.js'
 import { SESSION_REPORT } from './message.js'
-import { pack, unpackOwn } from './pack.js'
-import { REQUEST } from './request.js'
-import { SNAPSHOT_TAIL, packZnodes, unpackOwnZnodes } from './snapshot.js'
+import { SNAPSHOT_TAIL, packZnodes, readZnodes } from './snapshot.js'
 import { decodePart } from './txn.js'
 
+const SNAPSHOT_NODES = 3
 const TXNS = 5
-
-const BATCH: Codec<readonly ZnodeRecord[]> = {
-  encode: packZnodes,
-  decode: (value) => unpackOwnZnodes(bytesOf(value)),
-}
+const REQUESTS = 1
+const CREDIT = 3
 
 const COUNTERS: Codec<ReplicaStatus['counters']> = {
   encode: (counters) => Object.entries(counters),
@@ -106,12 +101,10 @@ const STATUS = record<ReplicaStatus>({
   counters: COUNTERS,
 })
 
-const VIEW_INPUT = union<ViewInput>({
+const OTHER_INPUT = union<Exclude<ViewInput, { readonly kind: 'snapshotNodes' | 'txns' }>>({
   attached: [1, { replica: uint32Of, incarnationKey: uint32Of, view: countOf }],
   snapshotBegin: [2, {}],
-  snapshotNodes: [3, { nodes: BATCH }],
   snapshotEnd: [4, { tail: SNAPSHOT_TAIL, entries: list(ENTRY) }],
-  txns: [TXNS, { entries: list(ENTRY) }],
   lease: [6, { sessions: SESSION_REPORT }],
   status: [7, { status: STATUS }],
   failed: [8, { reason: textOf, code: nameOf }],
@@ -123,41 +116,74 @@ const VIEW_INPUT = union<ViewInput>({
 })
 
 const INPUTS: BatchFormat<ViewInput> = {
-  message: VIEW_INPUT,
-  entriesCode: TXNS,
-  messageOf: (entries) => ({ kind: 'txns', entries }),
-  decodeTxn: decodePart,
+  write(to, input) {
+    if (input.kind === 'txns') {
+      to.variant(TXNS, 2)
+      writeEntries(to, input.entries)
+    } else if (input.kind === 'snapshotNodes') {
+      to.variant(SNAPSHOT_NODES, 2)
+      to.encoded(packZnodes(input.nodes))
+    } else to.value(OTHER_INPUT.encode(input))
+  },
+  read(from) {
+    if (from.takesVariant(TXNS, 2)) return { kind: 'txns', entries: readEntries(from, decodePart) }
+    if (!from.takesVariant(SNAPSHOT_NODES, 2)) return OTHER_INPUT.decode(from.value())
+    return { kind: 'snapshotNodes', nodes: readZnodes(from) }
+  },
 }
 
-const writer = new BatchWriter()
-
-const VIEW_OUTPUT = union<ViewOutput>({
-  requests: [1, { requests: list(REQUEST) }],
+const OTHER_OUTPUT = union<Exclude<ViewOutput, { readonly kind: 'requests' | 'credit' }>>({
   heartbeat: [2, { heartbeat: countOf, sessions: list(zxidOf) }],
-  credit: [3, { messages: countOf, lastZxid: zxidOf, digest: digestOf }],
   diverged: [4, { zxid: zxidOf }],
   trace: [5, { on: list(TRACE_KIND) }],
 })
 
-/** Replica → View. */
-export function encodeViewInputs(inputs: readonly ViewInput[]): ArrayBuffer {
-  writer.reset()
-  for (const input of inputs) {
-    if (input.kind === 'txns') writer.addEntries(TXNS, input.entries)
-    else writer.add(VIEW_INPUT.encode(input))
-  }
-  return new Uint8Array(writer.take()).buffer
+const OUTPUTS: BatchFormat<ViewOutput> = {
+  write(to, output) {
+    if (output.kind === 'requests') {
+      to.variant(REQUESTS, 2)
+      writeRequests(to, output.requests)
+    } else if (output.kind === 'credit') {
+      to.variant(CREDIT, 4)
+      to.number(output.messages)
+      to.number(output.lastZxid)
+      to.number(output.digest)
+    } else to.value(OTHER_OUTPUT.encode(output))
+  },
+  read(from) {
+    if (from.takesVariant(REQUESTS, 2)) return { kind: 'requests', requests: readRequests(from) }
+    if (!from.takesVariant(CREDIT, 4)) return OTHER_OUTPUT.decode(from.value())
+    const messages = countOf(from.number())
+    const lastZxid = zxidOf(from.number())
+    return { kind: 'credit', messages, lastZxid, digest: digestOf(from.number()) }
+  },
 }
 
+const inputWriter = new BatchWriter(INPUTS)
+const outputWriter = new BatchWriter(OUTPUTS)
+
+/** Replica → View. */
+export function encodeViewInputs(inputs: readonly ViewInput[]): ArrayBuffer {
+  return encode(inputWriter, inputs)
+}
+
+/** The result does not refer to `buffer`. */
 export function decodeViewInputs(buffer: ArrayBuffer): ViewInput[] {
   return readBatch(new Uint8Array(buffer), INPUTS)
 }
 
 /** View → replica. */
 export function encodeViewOutputs(outputs: readonly ViewOutput[]): ArrayBuffer {
-  return pack(outputs.map(VIEW_OUTPUT.encode)).buffer
+  return encode(outputWriter, outputs)
 }
 
+/** The result does not refer to `buffer`. */
 export function decodeViewOutputs(buffer: ArrayBuffer): ViewOutput[] {
-  return listOf(unpackOwn(new Uint8Array(buffer)), Infinity, VIEW_OUTPUT.decode)
+  return readBatch(new Uint8Array(buffer), OUTPUTS)
+}
+
+function encode<M>(writer: BatchWriter<M>, messages: readonly M[]): ArrayBuffer {
+  writer.reset()
+  for (const message of messages) writer.add(message)
+  return new Uint8Array(writer.take()).buffer
 }

@@ -36,11 +36,11 @@ import { addProperties, createFieldsOf, withProperties } from './properties.js'
 import { Slabs, viewOf } from './slab.js'
 import type { Part } from './slab.js'
 
-const SESSION_REQUEST = 1
+export const SESSION_REQUEST = 1
 const CREATE_SESSION = 2
 
 const slabs = new Slabs()
-const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
+export const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
 
 export const REQUEST: Codec<Request> = { encode: encodeRequest, decode: decodeRequest }
 
@@ -77,8 +77,8 @@ function encodeSessionRequest(request: SessionRequest): Packable {
 function decodeSessionRequest(value: unknown): SessionRequest {
   const isPlain = Array.isArray(value) && value.length === 5
   const fields = fieldsOf(value, isPlain ? 5 : 7)
-  const [cxid, settled] = [countOf(fields[2]), countOf(fields[3])]
-  if (settled >= cxid) throw unexpected('a last confirmed cxid below the request’s cxid', settled)
+  const cxid = countOf(fields[2])
+  const settled = checkSettled(countOf(fields[3]), cxid)
   const session = zxidOf(fields[1])
   const request: SessionRequest = {
     kind: 'request',
@@ -90,6 +90,11 @@ function decodeSessionRequest(value: unknown): SessionRequest {
   if (isPlain) return request
   const auth = optionalOf(fields[5], (list) => listOf(list, IDENTITIES_MAX, identityOf))
   return { ...request, auth, attached: optionalOf(fields[6], zxidOf) }
+}
+
+export function checkSettled(settled: number, cxid: number): number {
+  if (settled >= cxid) throw unexpected('a last confirmed cxid below the request’s cxid', settled)
+  return settled
 }
 
 function identityOf(value: unknown): Identity {
@@ -130,9 +135,9 @@ function attachmentOf(value: unknown): Attachment {
   return { session: zxidOf(fields[0]), from: zxidOf(fields[1]) }
 }
 
-const CREATE = 1
-const DELETE = 2
-const SET_DATA = 3
+export const CREATE = 1
+export const DELETE = 2
+export const SET_DATA = 3
 const CHECK = 4
 const MULTI = 5
 const SYNC = 6
@@ -140,7 +145,7 @@ const CLOSE_SESSION = 7
 const SET_ACL = 8
 const RECONFIGURE = 9
 
-function encodeBody(body: RequestBody): Packable {
+export function encodeBody(body: RequestBody): Packable {
   switch (body.kind) {
     case 'multi':
       return [MULTI, body.operations.map(encodeOperation)]
@@ -175,7 +180,7 @@ function encodeOperation(operation: Operation): Packable {
   }
 }
 
-function decodeBody(value: unknown): RequestBody {
+export function decodeBody(value: unknown): RequestBody {
   switch (codeOf(value)) {
     case MULTI: {
       const fields = fieldsOf(value, 2)

@@ -31,8 +31,8 @@ const FIXED: readonly number[] = [
   1, 2, 4, -1,
 ]
 
-/** Throws `WireError` if any bytes follow `position`. */
-export function checkEnd({ length }: Uint8Array, position: number): void {
+/** Throws `WireError` unless `position` is at the end of `length` bytes. */
+export function checkEnd(length: number, position: number): void {
   if (position !== length)
     throw new WireError(`found ${length - position} extra bytes after a MessagePack value`)
 }

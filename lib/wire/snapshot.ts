@@ -14,46 +14,47 @@ import type {
 } from '../tree/record.js'
 import { list, optional, record } from './codec.js'
 import type { Codec } from './codec.js'
-import {
-  countOf,
-  dataOf,
-  digestOf,
-  finiteOf,
-  int32Of,
-  passwordOf,
-  pathOf,
-  uint32Of,
-  unexpected,
-  zxidOf,
-} from './field.js'
+import { countOf, digestOf, int32Of, passwordOf, uint32Of, unexpected, zxidOf } from './field.js'
 import { INCARNATION, PROCESS, SESSION_ORIGIN } from './identity.js'
 import { OUTCOME } from './outcome.js'
-import { pack, unpack, unpackOwn } from './pack.js'
-import type { Packable } from './pack.js'
+import { pack, unpack } from './pack.js'
 import { encodeRecordProperties, withRecordProperties } from './properties.js'
+import { Reader } from './reader.js'
+import { copyOf, viewOf } from './slab.js'
+import { Writer } from './writer.js'
 
 const ZNODE_FIELDS = 11
 
 /** The bytes of each batch, so that the disk and the Views share one encoding. */
 const known = new WeakMap<readonly ZnodeRecord[], Uint8Array>()
+const writer = new Writer()
 
 /** Encodes a batch of znodes. Do not change or transfer the result. */
 export function packZnodes(nodes: readonly ZnodeRecord[]): Uint8Array {
-  const bytes = known.get(nodes) ?? pack(ZNODES.encode(nodes))
+  let bytes = known.get(nodes)
+  if (bytes !== undefined) return bytes
+  writer.at = 0
+  writeZnodes(writer, nodes)
+  bytes = writer.take().slice()
   known.set(nodes, bytes)
   return bytes
 }
 
 /** @throws WireError if the bytes do not have the expected format. */
 export function unpackZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
-  const nodes = ZNODES.decode(unpack(bytes))
+  const reader = new Reader(viewOf(bytes, 0, bytes.length), 0, bytes.length)
+  const nodes = readZnodes(reader)
+  reader.finish()
   known.set(nodes, bytes)
   return nodes
 }
 
-/** Decodes a batch that this process has encoded, and so skips the check of its MessagePack shape. */
-export function unpackOwnZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
-  return ZNODES.decode(unpackOwn(bytes))
+/** Reads a batch that will be encoded again, and keeps a copy of its bytes for that. */
+export function readKnownZnodes(reader: Reader): readonly ZnodeRecord[] {
+  const begin = reader.at
+  const nodes = readZnodes(reader)
+  known.set(nodes, new Uint8Array(viewOf(reader.bytes, begin, reader.at)))
+  return nodes
 }
 
 /** Encodes a snapshot's tail in its own buffer. */
@@ -66,53 +67,47 @@ export function unpackSnapshotTail(bytes: Uint8Array): SnapshotTail {
   return SNAPSHOT_TAIL.decode(unpack(bytes))
 }
 
-function encodeZnodes(nodes: readonly ZnodeRecord[]): Packable {
-  const flat: Packable[] = []
+function writeZnodes(to: Writer, nodes: readonly ZnodeRecord[]): void {
+  to.array(nodes.length * ZNODE_FIELDS)
   for (const node of nodes) {
-    flat.push(
-      node.path,
-      node.data,
-      node.czxid,
-      node.ctime,
-      node.mzxid,
-      node.mtime,
-      node.pzxid,
-      node.version,
-      node.created,
-      node.owner,
-      encodeRecordProperties(node),
-    )
+    to.text(node.path)
+    to.bytes(node.data)
+    to.number(node.czxid)
+    to.number(node.ctime)
+    to.number(node.mzxid)
+    to.number(node.mtime)
+    to.number(node.pzxid)
+    to.number(node.version)
+    to.number(node.created)
+    to.number(node.owner)
+    to.value(encodeRecordProperties(node))
   }
-  return flat
 }
 
-function decodeZnodes(value: unknown): ZnodeRecord[] {
-  if (!Array.isArray(value)) throw unexpected('znodes', value)
-  const flat: readonly unknown[] = value
-  if (flat.length % ZNODE_FIELDS !== 0)
-    throw unexpected(`a multiple of ${ZNODE_FIELDS} fields in a batch of znodes`, flat.length)
+export function readZnodes(reader: Reader): ZnodeRecord[] {
+  const fields = reader.array()
+  if (fields % ZNODE_FIELDS !== 0)
+    throw unexpected(`a multiple of ${ZNODE_FIELDS} fields in a batch of znodes`, fields)
   const nodes: ZnodeRecord[] = []
-  for (let at = 0; at < flat.length; at += ZNODE_FIELDS) nodes.push(decodeZnode(flat, at))
+  while (nodes.length * ZNODE_FIELDS < fields) nodes.push(readZnode(reader))
   return nodes
 }
 
-function decodeZnode(flat: readonly unknown[], at: number): ZnodeRecord {
+function readZnode(reader: Reader): ZnodeRecord {
   const record: ZnodeRecord = {
-    path: pathOf(flat[at]),
-    data: dataOf(flat[at + 1]),
-    czxid: zxidOf(flat[at + 2]),
-    ctime: finiteOf(flat[at + 3]),
-    mzxid: zxidOf(flat[at + 4]),
-    mtime: finiteOf(flat[at + 5]),
-    pzxid: zxidOf(flat[at + 6]),
-    version: int32Of(flat[at + 7]),
-    created: countOf(flat[at + 8]),
-    owner: zxidOf(flat[at + 9]),
+    path: reader.path(),
+    data: reader.data(copyOf),
+    czxid: zxidOf(reader.number()),
+    ctime: reader.number(),
+    mzxid: zxidOf(reader.number()),
+    mtime: reader.number(),
+    pzxid: zxidOf(reader.number()),
+    version: int32Of(reader.number()),
+    created: countOf(reader.number()),
+    owner: zxidOf(reader.number()),
   }
-  return withRecordProperties(record, flat[at + 10])
+  return reader.takesNil() ? record : withRecordProperties(record, reader.value())
 }
-
-export const ZNODES: Codec<readonly ZnodeRecord[]> = { encode: encodeZnodes, decode: decodeZnodes }
 
 const KEPT_OUTCOME = record<KeptOutcome>({ cxid: countOf, outcome: OUTCOME })
 

@@ -54,7 +54,7 @@ export function txnOf(value: unknown, copy: Part): Txn {
   }
 }
 
-function decodeOrigin(value: unknown): TxnOrigin {
+export function decodeOrigin(value: unknown): TxnOrigin {
   const fields = fieldsOf(value, 3)
   return { session: zxidOf(fields[0]), cxid: countOf(fields[1]), settled: countOf(fields[2]) }
 }
@@ -63,7 +63,7 @@ export const CREATE = 1
 export const DELETE = 2
 export const SET_DATA = 3
 const CHECK = 4
-const MULTI = 5
+export const MULTI = 5
 const ERROR = 6
 const SYNC = 7
 const CREATE_SESSION = 8
@@ -73,7 +73,7 @@ const ATTACH_SESSION = 11
 const SET_ACL = 12
 export const RECONFIGURE = 13
 
-function encodeBody(body: TxnBody): Packable {
+export function encodeBody(body: TxnBody): Packable {
   switch (body.kind) {
     case 'multi':
       return [MULTI, body.operations.map(encodeOperation)]
@@ -109,7 +109,7 @@ function encodeBody(body: TxnBody): Packable {
   }
 }
 
-function encodeOperation(operation: OperationTxn): Packable {
+export function encodeOperation(operation: OperationTxn): Packable {
   switch (operation.kind) {
     case 'create':
       return addProperties(
@@ -131,7 +131,7 @@ function encodeCloseSession(body: CloseSessionTxn): Packable {
   return [CLOSE_SESSION, body.session, body.paths]
 }
 
-function decodeBody(value: unknown, copy: Part): TxnBody {
+export function decodeBody(value: unknown, copy: Part): TxnBody {
   switch (codeOf(value)) {
     case MULTI: {
       const fields = fieldsOf(value, 2)
@@ -179,7 +179,7 @@ function decodeBody(value: unknown, copy: Part): TxnBody {
   }
 }
 
-function decodeOperation(value: unknown, copy: Part): OperationTxn {
+export function decodeOperation(value: unknown, copy: Part): OperationTxn {
   const code = codeOf(value)
   switch (code) {
     case CREATE:

@@ -6,22 +6,26 @@
  * and a change needs a new format version.
  */
 import type { Digest, Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
-import { readBodyCode, readCommonTxn } from './common-txn.js'
-import { packPooled, packTemporary, unpack } from './pack.js'
+import { readBodyCode, readTxn, writeTxn } from './common-txn.js'
+import { Reader } from './reader.js'
 import { SLAB_BYTES, Slabs, copyOf, viewOf } from './slab.js'
 import type { Part } from './slab.js'
-import { RECONFIGURE, REGISTER, fieldsOfTxn, txnOf } from './txn-fields.js'
+import { RECONFIGURE, REGISTER } from './txn-fields.js'
+import { Writer } from './writer.js'
 
 const slabs = new Slabs()
+const writer = new Writer()
 
 /** Returns the txn's bytes. Do not change or transfer them. */
 export function encodeTxn(txn: Txn): Uint8Array {
-  return txn instanceof StoredTxn ? txn.bytes : packPooled(fieldsOfTxn(txn))
+  return (txn instanceof StoredTxn ? txn : storeTxn(txn)).bytes
 }
 
 /** Encodes a txn that a leader has prepared. */
 export function storeTxn(txn: Txn): StoredTxn {
-  const bytes = packTemporary(fieldsOfTxn(txn))
+  writer.at = 0
+  writeTxn(writer, txn)
+  const bytes = writer.take()
   return slabs.copy(bytes, 0, bytes.length, storedTxn)
 }
 
@@ -41,9 +45,10 @@ export function decodeTxn(bytes: Uint8Array, begin = 0, end: number = bytes.leng
  * @param part Takes the data of a znode out of `run`: as a copy (the default), or as a view.
  */
 export function decodePart(run: Uint8Array, begin: number, end: number, part: Part = copyOf): Txn {
-  const common = readCommonTxn(run, begin, end, part)
-  // The general decoder copies data instead of sharing `run`: one znode of a multi would keep the whole txn in memory.
-  return common ?? txnOf(unpack(viewOf(run, begin, end)), part === viewOf ? copyOf : part)
+  const reader = new Reader(run, begin, end)
+  const txn = readTxn(reader, part)
+  reader.finish()
+  return txn
 }
 
 function storedTxn(run: Uint8Array, begin: number, end: number): StoredTxn {

@@ -30,9 +30,13 @@ export function majorityOf(voters: number): number {
 
 /** The greatest value that at least `quorum` of the values reach; `undefined` if there are fewer values than that. */
 export function reachedByQuorum(values: readonly number[], quorum: number): number | undefined {
-  if (values.length < quorum) return undefined
-  const descending = values.toSorted((a, b) => b - a)
-  return descending[quorum - 1]
+  let reached: number | undefined
+  for (const value of values) {
+    let count = 0
+    for (const other of values) if (other >= value) count += 1
+    if (count >= quorum && (reached === undefined || value > reached)) reached = value
+  }
+  return reached
 }
 
 /** A member's latest vote in this round. */

@@ -20,7 +20,11 @@ export type ZabWrite<T> =
    * Appends entries to the log, in the order of their zxids. Everything up to `decided` is known to be decided. The
    * disk stores `decided` for the next start.
    */
-  | { readonly kind: 'append'; readonly entries: readonly Entry<T>[]; readonly decided?: Zxid }
+  | {
+      readonly kind: 'append'
+      readonly entries: readonly Entry<T>[]
+      readonly decided?: Zxid | undefined
+    }
   /** Deletes every entry above `after`. */
   | { readonly kind: 'truncate'; readonly after: Zxid }
   /** Deletes the whole log. The next entry follows `base`, the start of a snapshot received from the leader. */

@@ -71,6 +71,8 @@ export class Learner {
 export class Learners<T> {
   readonly #zab: ZabMember<T>
   readonly #byLink = new Map<LinkNumber, Learner>()
+  /** The values of `#byLink`. The array is replaced, never changed, so a loop over it may remove learners. */
+  #all: readonly Learner[] = []
 
   constructor(zab: ZabMember<T>) {
     this.#zab = zab
@@ -81,8 +83,8 @@ export class Learners<T> {
   }
 
   /** All learners, in the order in which they asked to follow. */
-  all(): Learner[] {
-    return [...this.#byLink.values()]
+  all(): readonly Learner[] {
+    return this.#all
   }
 
   /** The learner must use the newest link of its member. A link that a newer one has replaced counts as down. */
@@ -97,12 +99,14 @@ export class Learners<T> {
       'a member must not be added as a learner twice',
     )
     this.#byLink.set(link, learner)
+    this.#all = [...this.#byLink.values()]
   }
 
   /** Removes and returns the learner on `link`, if there is one. */
   remove(link: LinkNumber): Learner | undefined {
     const learner = this.#byLink.get(link)
     this.#byLink.delete(link)
+    this.#all = [...this.#byLink.values()]
     return learner
   }
 
@@ -116,9 +120,12 @@ export class Learners<T> {
    * established it is not certain which txns are decided, so observers wait until then.
    */
   unsynchronized(isEstablished: boolean): Learner[] {
-    return this.all().filter((learner) => {
-      return learner.phase === 'epochAcked' && (isEstablished || this.isConfigured(learner))
-    })
+    const learners: Learner[] = []
+    for (const learner of this.#all) {
+      if (learner.phase === 'epochAcked' && (isEstablished || this.isConfigured(learner)))
+        learners.push(learner)
+    }
+    return learners
   }
 
   /** True if the learner must honor its promised epochs: it is a voter, or has been granted a vote to become one. */
@@ -139,6 +146,7 @@ export class Learners<T> {
 
   clear(): void {
     this.#byLink.clear()
+    this.#all = []
   }
 
   /** True if the learner's acks and votes count towards a quorum. */
@@ -162,7 +170,7 @@ export class Learners<T> {
    */
   reachedByQuorum(own: number, of: (learner: Learner) => number | undefined): number | undefined {
     const positions: number[] = this.#zab.countsItself() ? [own] : []
-    for (const learner of this.#byLink.values()) {
+    for (const learner of this.#all) {
       const position = this.counts(learner) ? of(learner) : undefined
       if (position !== undefined) positions.push(position)
     }

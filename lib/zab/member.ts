@@ -11,6 +11,7 @@ import type { Random } from '../base/random.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { ZabEffect } from './effect.js'
+import type { Entry } from './entry.js'
 import { Following } from './following.js'
 import type { History } from './history.js'
 import type { JournalWriter, Ticket, ZabWrite } from './journal.js'
@@ -234,10 +235,7 @@ export class ZabMember<T> {
   /** Commits and delivers the log up to `zxid`. Stores any resulting gain or loss of this database's vote. */
   deliver(zxid: Zxid): void {
     const entries = this.history.commit(zxid)
-    const isChanged = entries.some(({ registration }) => {
-      return registration !== undefined && isVoterChange(registration)
-    })
-    if (isChanged) this.history.storeDecidedRegistry()
+    if (entries.some(changesVoters)) this.history.storeDecidedRegistry()
     for (const { registration } of entries) {
       if (registration === undefined || isVoterChange(registration) || !registration.vote) continue
       if (registration.replica !== this.options.id) continue
@@ -296,4 +294,8 @@ export class ZabMember<T> {
     this.#role = role
     role.enter()
   }
+}
+
+function changesVoters({ registration }: Entry<unknown>): boolean {
+  return registration !== undefined && isVoterChange(registration)
 }
