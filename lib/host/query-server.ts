@@ -132,7 +132,7 @@ export class QueryServer {
     if (query.ask === 'backup') return { backup: true }
     const znode = tree.get(query.path)
     if (query.ask === 'children') {
-      const children = znode && { stat: znode.stat, children: [...(znode.children ?? [])] }
+      const children = znode && { stat: znode.stat, children: [...znode.children()] }
       return { children: children ?? null }
     }
     if (znode === undefined) return { znode: null }

@@ -77,8 +77,8 @@ export async function readState(dir: string, id?: number): Promise<StoredState> 
       return { data, stat, acl, retention }
     },
     children: (of) => {
-      const { children, stat } = get(of)
-      return { children: [...(children ?? [])], stat }
+      const znode = get(of)
+      return { children: [...znode.children()], stat: znode.stat }
     },
   }
 }

@@ -19,8 +19,6 @@ type Auth = readonly Identity[]
 /** The data of a znode, and the cache of that data decoded as text and JSON. */
 export type Content = Pick<Znode, 'data' | 'text' | 'json'>
 
-const NO_CHILDREN: ReadonlySet<string> = new Set()
-
 // In the functions below, `shown` is the path for error messages: the path as the application passed it.
 
 /**
@@ -70,9 +68,8 @@ export function childrenOf(
   shown: string = path,
 ): { readonly children: string[]; readonly stat: Stat } {
   const znode = readable(tree, path, auth, shown)
-  const { children } = znode
   const stat = shownStat(tree, path, znode)
-  return { children: children === undefined ? [] : [...children], stat }
+  return { children: [...znode.childNames], stat }
 }
 
 /**
@@ -118,9 +115,9 @@ export function descendantsOf(tree: Tree, path: string, auth: Auth, shown: strin
   for (let parent = waiting.pop(); parent !== undefined; parent = waiting.pop()) {
     const znode = tree.get(parent)
     count += znode?.numChildren ?? 0
-    for (const name of znode?.children ?? []) {
+    for (const name of znode?.children() ?? []) {
       const child = joinPath(parent, name)
-      if (tree.get(child)?.children !== undefined) waiting.push(child)
+      if (tree.get(child)?.numChildren !== 0) waiting.push(child)
     }
   }
   return count
@@ -146,7 +143,7 @@ export function bottomUp(
     const znode = tree.get(path)
     if (znode === undefined) return
     if (!mayRead(znode, auth)) throw noAuth(names.toClientPath(path))
-    open.push({ path, children: (znode.children ?? NO_CHILDREN).values() })
+    open.push({ path, children: znode.children() })
   }
   enter(root)
   for (let top = open.at(-1); top !== undefined && paths.length < limit; top = open.at(-1)) {

@@ -26,7 +26,6 @@ export interface ZnodeEntry {
   readonly ctime: number
   /** `undefined` if the znode has no data (null in ZooKeeper). */
   readonly data: Uint8Array | undefined
-  readonly children: ReadonlySet<string> | undefined
 }
 
 /** All sessions and znodes. The maps are not copies: they change as txns are applied. */

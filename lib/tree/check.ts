@@ -54,9 +54,14 @@ export function checkTree(tree: Tree): void {
 
 function checkZnode(tree: Tree, path: string, znode: Znode): void {
   assert(validatePath(path) === undefined, 'a znode must have a valid path')
+  const names = [...znode.children()]
   assert(
-    znode.numChildren === (znode.children?.size ?? 0),
+    znode.numChildren === new Set(names).size,
     'numChildren must equal the number of child names',
+  )
+  assert(
+    names.join('/') === znode.childNames.join('/'),
+    'the cached names must be those of the znode’s children',
   )
   assert(
     znode.created >= nonSystemChildren(path, znode),
@@ -79,12 +84,12 @@ function checkZnode(tree: Tree, path: string, znode: Znode): void {
   assert(znode.stat.mzxid === znode.mzxid, 'a cached stat must have its znode’s mzxid')
   assert(znode.stat.pzxid === znode.pzxid, 'a cached stat must have its znode’s pzxid')
   assert(!isSystemPath(path) || znode.czxid === 0, 'a system znode must have czxid 0')
-  for (const name of znode.children ?? []) {
+  for (const name of names) {
     assert(tree.get(joinPath(path, name)) !== undefined, 'each child that a znode lists must exist')
   }
   if (path !== '/') {
     const parent = tree.get(parentOf(path))
-    assert(parent?.children?.has(nameOf(path)) === true, 'a znode must be listed by its parent')
+    assert(parent?.hasChild(nameOf(path), znode) === true, 'a znode must be listed by its parent')
     assert(parent.owner === 0, 'an ephemeral must not have children')
   }
   if (znode.owner === 0) return

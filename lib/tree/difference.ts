@@ -106,6 +106,6 @@ function addSubtree(tree: Tree, root: string, paths: Set<string>): void {
   const waiting = [root]
   for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
     paths.add(path)
-    for (const name of tree.get(path)?.children ?? []) waiting.push(joinPath(path, name))
+    for (const name of tree.get(path)?.children() ?? []) waiting.push(joinPath(path, name))
   }
 }

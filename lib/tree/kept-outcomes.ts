@@ -19,10 +19,8 @@ const STAT = 4
 const COLUMNS = STAT + 11
 
 const KINDS: readonly OutcomeResult['kind'][] = ['none', 'setData', 'create']
-/** When the rows are at most this share of the capacity, the capacity is halved. */
-const SPARSE = 1 / 8
-/** A smaller ring is not shrunk, so that a session with few requests in flight does not resize it all the time. */
-const SHRUNK_ROWS_MIN = 64
+/** A ring is halved after this many pushes in a row that left three quarters of it empty. */
+const SPARSE_PUSHES_MAX = 1024
 
 export class KeptOutcomes {
   /** A ring of rows. Its capacity is 0 or a power of two. */
@@ -31,6 +29,7 @@ export class KeptOutcomes {
   #objects: (string | Outcome | undefined)[] = []
   #first = 0
   #length = 0
+  #sparsePushes = 0
 
   get length(): number {
     return this.#length
@@ -46,7 +45,7 @@ export class KeptOutcomes {
   }
 
   push(cxid: number, hash: Digest, outcome: Outcome): void {
-    if (this.#length === this.#objects.length) this.#resize(Math.max(1, 2 * this.#length))
+    this.#fit()
     const slot = this.#slotOf(this.#length++)
     const rows = this.#rows
     const at = slot * COLUMNS
@@ -64,11 +63,9 @@ export class KeptOutcomes {
 
   /** Drops the oldest outcome. There must be one. */
   shift(): void {
-    const capacity = this.#objects.length
     this.#objects[this.#first] = undefined
     this.#first = this.#slotOf(1)
     this.#length -= 1
-    if (capacity > SHRUNK_ROWS_MIN && this.#length <= capacity * SPARSE) this.#resize(capacity / 2)
   }
 
   toArray(): KeptOutcome[] {
@@ -96,6 +93,14 @@ export class KeptOutcomes {
     return (this.#first + index) & (this.#objects.length - 1)
   }
 
+  /** Makes room for one more row. The ring shrinks slowly, because each batch of a busy session fills and empties it. */
+  #fit(): void {
+    const capacity = this.#objects.length
+    this.#sparsePushes = 4 * (this.#length + 1) <= capacity ? this.#sparsePushes + 1 : 0
+    if (this.#length === capacity) this.#resize(Math.max(1, 2 * capacity))
+    else if (this.#sparsePushes > SPARSE_PUSHES_MAX) this.#resize(capacity / 2)
+  }
+
   #resize(capacity: number): void {
     const rows = filled(capacity * COLUMNS, Number.NaN)
     const objects = filled<string | Outcome | undefined>(capacity, undefined)
@@ -108,6 +113,7 @@ export class KeptOutcomes {
     this.#rows = rows
     this.#objects = objects
     this.#first = 0
+    this.#sparsePushes = 0
   }
 }
 

@@ -191,7 +191,7 @@ function* subtree(
     const znode = tree.get(path)
     if (znode === undefined) continue
     yield [path, znode]
-    for (const name of znode.children ?? []) waiting.push(joinPath(path, name))
+    for (const name of znode.children()) waiting.push(joinPath(path, name))
   }
 }
 

@@ -306,7 +306,7 @@ export class Tree implements Store {
     znode.acl = this.#acls.retain(znode.acl)
     this.#znodes.set(path, znode)
     if (znode.retention !== KEPT) this.#retained.add(path)
-    parent?.addChild(nameOf(path))
+    parent?.addChild(nameOf(path), znode)
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
     this.#bytes += ZNODE_BYTES + path.length + lengthOf(znode)
     this.#quotas.count(path, 1, lengthOf(znode))
@@ -318,7 +318,7 @@ export class Tree implements Store {
   remove(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void {
     this.#znodes.delete(path)
     if (znode.retention !== KEPT) this.#retained.delete(path)
-    parent?.removeChild(nameOf(path))
+    znode.leaveParent()
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.delete(path)
     this.#bytes -= ZNODE_BYTES + path.length + lengthOf(znode)
     this.#quotas.count(path, -1, -lengthOf(znode))

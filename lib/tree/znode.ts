@@ -14,6 +14,18 @@ import { DivergenceError } from './divergence-error.js'
 import type { ZnodeRecord } from './record.js'
 import type { CreateTxn, Digest } from './txn.js'
 
+// The indexes in `Znode.#numbers`.
+const CZXID = 0
+const CTIME = 1
+const MZXID = 2
+const MTIME = 3
+const PZXID = 4
+const IDENTITY = 5
+const CONTENT = 6
+const HASH = 7
+
+const NO_NAMES: readonly string[] = Object.freeze([])
+
 export class Znode {
   // The fields that reads use come first. So they are close together in memory, which makes reads among a million
   // znodes faster.
@@ -24,29 +36,30 @@ export class Znode {
   json: unknown = undefined
   text: string | undefined = undefined
   data: Uint8Array | undefined
-  readonly czxid: Zxid
-  readonly ctime: number
   /** The session that owns the ephemeral; 0 for a persistent znode. */
   readonly owner: SessionId
   /** `CONTAINER`, a time to live in ms, or `KEPT` for any other znode, including an ephemeral. */
   readonly retention: Retention
-  // Numbers that change begin as 0, not as `undefined`. Then V8 overwrites them in place, and allocates nothing.
-  mzxid: Zxid = 0
-  mtime: number = 0
-  pzxid: Zxid = 0
   version: number
   /** Number of children ever created. This is also the sequence number of the next sequential child. */
   created: number
   /** Version of `acl`. */
   aversion: number
   numChildren: number = 0
-  /** Names of the children; `undefined` if there are none, to save memory. */
-  children: Set<string> | undefined = undefined
-  readonly #identity: Digest
-  #content: Digest = 0
+  // The children form a ring in the order of their creation. A `Set` of their names would take as long to fill as the
+  // tree's own map.
+  #firstChild: Znode | undefined = undefined
+  #next: Znode = this
+  #previous: Znode = this
+  /** The znode in whose ring this one is. */
+  #parent: Znode | undefined = undefined
+  #name = ''
+  /** The cache of `childNames`. */
+  #childNames: string[] | undefined = undefined
+  /** The zxids, times and hashes. As fields, each would be an object of its own for the garbage collector. */
+  readonly #numbers: number[]
   /** Hash of ACL, ACL version and retention; 0 for the defaults. */
   #access: Digest
-  #hash: Digest = 0
 
   /**
    * Use {@link createZnode} or {@link znodeFromRecord}.
@@ -57,20 +70,43 @@ export class Znode {
     const { acl = OPEN_ACL, aversion = 0, retention = KEPT } = from
     this.acl = acl
     this.data = from.data
-    this.czxid = from.czxid
-    this.ctime = from.ctime
     this.owner = from.owner
     this.retention = retention
-    this.mzxid = from.mzxid
-    this.mtime = from.mtime
-    this.pzxid = from.pzxid
     this.version = from.version
     this.created = from.created
     this.aversion = aversion
-    this.#identity = identity
-    this.#content = content
+    const { czxid, ctime, mzxid, mtime, pzxid } = from
+    this.#numbers = [czxid, ctime, mzxid, mtime, pzxid, identity, content, Number.NaN]
     this.#access = hashAccess(identity, this)
-    this.#hash = this.#count()
+    this.#numbers[HASH] = this.#count()
+  }
+
+  get czxid(): Zxid {
+    return this.#numbers[CZXID]!
+  }
+
+  get ctime(): number {
+    return this.#numbers[CTIME]!
+  }
+
+  get mzxid(): Zxid {
+    return this.#numbers[MZXID]!
+  }
+
+  get mtime(): number {
+    return this.#numbers[MTIME]!
+  }
+
+  get pzxid(): Zxid {
+    return this.#numbers[PZXID]!
+  }
+
+  get #identity(): Digest {
+    return this.#numbers[IDENTITY]!
+  }
+
+  get #content(): Digest {
+    return this.#numbers[CONTENT]!
   }
 
   /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
@@ -100,7 +136,7 @@ export class Znode {
 
   /** This znode's part of the digest. */
   get hash(): Digest {
-    return this.#hash
+    return this.#numbers[HASH]!
   }
 
   /**
@@ -111,14 +147,14 @@ export class Znode {
    */
   prove(path: string, zxid: Zxid): void {
     const isIntact =
-      this.#hash === this.#count() &&
+      this.hash === this.#count() &&
       this.#access === hashAccess(this.#identity, this) &&
       this.#identity === hashIdentity(path, this.czxid, this.ctime, this.owner) &&
       this.#content === hashContent(this.data, this.mzxid, this.mtime, this.version)
     if (isIntact) return
     throw new DivergenceError(
       zxid,
-      this.#hash,
+      this.hash,
       this.#count(),
       `znode ${path} has changed in memory without a txn: it no longer matches its hash`,
     )
@@ -134,7 +170,7 @@ export class Znode {
     this.acl = acl
     this.aversion = aversion
     this.#access = hashAccess(this.#identity, this)
-    this.#hash = this.#count()
+    this.#numbers[HASH] = this.#count()
     this.#stat = undefined
   }
 
@@ -143,38 +179,74 @@ export class Znode {
     this.json = undefined
     this.text = undefined
     this.version = version
-    this.mzxid = zxid
-    this.mtime = time
-    this.#content = hashContent(data, zxid, time, version)
-    this.#hash = this.#count()
+    this.#numbers[MZXID] = zxid
+    this.#numbers[MTIME] = time
+    this.#numbers[CONTENT] = hashContent(data, zxid, time, version)
+    this.#numbers[HASH] = this.#count()
     this.#stat = undefined
   }
 
   /** Records that the txn at `zxid` created or deleted a child. `created` counts all children ever created. */
   childrenChanged(created: number, zxid: Zxid): void {
     this.created = created
-    this.pzxid = zxid
-    this.#hash = this.#count()
+    this.#numbers[PZXID] = zxid
+    this.#numbers[HASH] = this.#count()
     this.#stat = undefined
   }
 
-  addChild(name: string): void {
-    this.children ??= new Set()
-    this.children.add(name)
-    this.numChildren = this.children.size
-    this.#stat = undefined
+  /** The names of the children, oldest first. Do not change the array, and do not keep it beyond the next txn. */
+  get childNames(): readonly string[] {
+    if (this.#firstChild === undefined) return NO_NAMES
+    if (this.#childNames !== undefined) return this.#childNames
+    const names: string[] = []
+    let child = this.#firstChild
+    for (; names.length < this.numChildren; child = child.#next) names.push(child.#name)
+    this.#childNames = names
+    return names
   }
 
-  /** Does nothing if there is no such child. */
-  removeChild(name: string): void {
-    if (this.children === undefined) return
-    this.children.delete(name)
-    this.numChildren = this.children.size
-    if (this.numChildren === 0) this.children = undefined
-    this.#stat = undefined
+  /** Yields the same names as `childNames`, without making an array. The tree must not change meanwhile. */
+  *children(): Generator<string, undefined> {
+    let child = this.#firstChild
+    for (let left = this.numChildren; left > 0 && child !== undefined; left--) {
+      yield child.#name
+      child = child.#next
+    }
   }
 
-  /** Changes the number of children of a copy that does not keep their names. */
+  hasChild(name: string, child: Znode): boolean {
+    return child.#parent === this && child.#name === name
+  }
+
+  /** `child` must not have a parent yet. */
+  addChild(name: string, child: Znode): void {
+    const first = (this.#firstChild ??= child)
+    child.#parent = this
+    child.#name = name
+    child.#next = first
+    child.#previous = first.#previous
+    first.#previous.#next = child
+    first.#previous = child
+    this.#childNames?.push(name)
+    this.countChildren(1)
+  }
+
+  /** Takes this znode from the children of its parent, if it has one. */
+  leaveParent(): void {
+    const parent = this.#parent
+    if (parent === undefined) return
+    if (parent.#firstChild === this)
+      parent.#firstChild = this.#next === this ? undefined : this.#next
+    this.#previous.#next = this.#next
+    this.#next.#previous = this.#previous
+    this.#parent = undefined
+    this.#next = this
+    this.#previous = this
+    parent.#childNames = undefined
+    parent.countChildren(-1)
+  }
+
+  /** Changes only the number of children. An overlay calls it for its copies, which have no ring. */
   countChildren(change: 1 | -1): void {
     this.numChildren += change
     this.#stat = undefined

@@ -136,7 +136,7 @@ test('changes of parents, children and sessions during a snapshot are exact afte
   await story.calm()
   t.is(snapshotsReceived(story, late), 1)
   t.deepEqual(story.tree(late).get('/p')?.stat, story.tree(writer).get('/p')?.stat)
-  t.deepEqual([...(story.tree(late).get('/p')?.children ?? [])], [])
+  t.deepEqual(story.tree(late).get('/p')?.childNames ?? [], [])
   const mine = await story.open(late)
   t.is(await story.settled(mine.create('/p/s-', '', { sequential: true })), '/p/s-0000000003')
 })

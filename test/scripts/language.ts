@@ -92,7 +92,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     }
     const znode = loaded.tree.get(words.next('a path'))
     if (znode === undefined) throw new Error('there is no such znode')
-    znode.pzxid += 1
+    znode.version += 1
   },
   /** `fail disk 2`: its next write fails, and the replica stops. */
   fail: (ensemble, words) => {

@@ -37,7 +37,7 @@ function picture(tree: Tree): unknown {
       znode.stat,
       znode.acl,
       znode.retention,
-      [...(znode.children ?? [])].sort(),
+      [...znode.children()].sort(),
     ]),
     sessions: [...tree.sessions.values()].map((session) => [
       session.toRecord(),

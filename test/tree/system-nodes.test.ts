@@ -8,7 +8,7 @@ const SYSTEM = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 test('a new tree has the znodes that ZooKeeper has, as ZooKeeper shows them', (t) => {
   const tree = new Tree()
   t.deepEqual([...tree.znodes.keys()], SYSTEM)
-  t.deepEqual([...tree.get('/')!.children!], ['zookeeper'])
+  t.deepEqual(tree.get('/')!.childNames, ['zookeeper'])
   t.like(tree.get('/')!.stat, { cversion: -1, numChildren: 1, czxid: 0 })
   t.like(tree.get('/zookeeper')!.stat, { cversion: -2, numChildren: 2, czxid: 0, aversion: 0 })
   t.like(tree.get('/zookeeper/config')!.stat, { aversion: -1, version: 0, dataLength: 0 })
