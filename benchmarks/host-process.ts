@@ -24,7 +24,7 @@ export interface Start {
   readonly isLeader: boolean
 }
 
-type Task = 'idle' | 'follow' | 'write' | 'fill' | 'load' | 'wait'
+type Task = 'idle' | 'follow' | 'write' | 'fill' | 'load' | 'loaded' | 'wait'
 
 /** One process and its answers. */
 export class Host {
@@ -82,6 +82,9 @@ async function serve(dir: string, size: number): Promise<void> {
   } satisfies Start)
 }
 
+/** The writes of `load` so far. */
+let loadWrites = 0
+
 const TASKS: Readonly<Record<Task, (zk: Library.Session, znodes: number) => Promise<number>>> = {
   /** The share of a core that all threads of this process use. */
   async idle() {
@@ -118,10 +121,11 @@ const TASKS: Readonly<Record<Task, (zk: Library.Session, znodes: number) => Prom
   async load(zk, znodes) {
     const data = Buffer.alloc(100, 'x')
     const writeOn = async (from: number): Promise<never> => {
-      for (let at = from; ; at += 1) await zk.setData(`/many/${at % znodes}`, data)
+      for (let at = from; ; at += 1, loadWrites += 1) await zk.setData(`/many/${at % znodes}`, data)
     }
     return Promise.race(Array.from({ length: 1000 }, (_, from) => writeOn(from)))
   },
+  loaded: () => Promise.resolve(loadWrites),
   /** The longest write within some seconds. */
   async wait(zk) {
     const end = performance.now() + FOLLOW_MS

@@ -10,27 +10,44 @@ import { machineLine, median, printTable, spread } from './report.js'
 import { comparisonMissing, startZooKeepers } from './zookeeper.js'
 
 const SIZES = [32_000, 200_000, 500_000]
-const KILLS = 3
+const KILLS = 5
 const PAUSE_MS = 1500
+
+/** The rate at which the hosts write until `wait` resolves. */
+async function writesPerSecond(
+  hosts: readonly Host[],
+  wait: () => Promise<unknown>,
+): Promise<number> {
+  const count = async (): Promise<number> =>
+    (await Promise.all(hosts.map((host) => host.ask('loaded')))).reduce((sum, each) => sum + each)
+  const first = await count()
+  const begun = performance.now()
+  await wait()
+  return (((await count()) - first) * 1000) / (performance.now() - begun)
+}
 
 async function measure(dir: string, znodes: number): Promise<string[][]> {
   const hosts = [1, 2, 3].map(() => new Host(dir, 3))
   const first = await Promise.all(hosts.map((host) => host.joined))
   const at = first.findIndex(({ isLeader }) => !isLeader)
+  const others = hosts.filter((_, index) => index !== at)
+  const start = (): Promise<Start> => (hosts[at] = new Host(dir, 3)).joined
   const restart = async (name: string, lostFiles: readonly string[] = []): Promise<string[]> => {
     const starts: Start[] = []
+    const before: number[] = []
+    const during: number[] = []
     for (let kill = 0; kill < KILLS; kill += 1) {
-      await delay(PAUSE_MS)
+      before.push(await writesPerSecond(others, () => delay(PAUSE_MS)))
       await hosts[at]?.end('SIGKILL')
       for (const suffix of lostFiles) await rm(join(dir, `${first[at]?.id}${suffix}`))
-      hosts[at] = new Host(dir, 3)
-      starts.push(await hosts[at].joined)
+      during.push(await writesPerSecond(others, async () => starts.push(await start())))
     }
     return [
       `${znodes.toLocaleString('en')} znodes, ${name}`,
       spread(starts.map(({ joinMs }) => joinMs / 1000)),
       (median(starts.map(({ cpuMs }) => cpuMs)) / 1000).toFixed(2),
       (treesFloorMs(znodes) / 1000).toFixed(2),
+      [before, during].map((rates) => Math.round(median(rates)).toLocaleString('en')).join(' → '),
       starts.map(({ synchronizations }) => synchronizations).join(' '),
       starts.map(({ snapshots }) => snapshots).join(' '),
     ]
@@ -38,7 +55,7 @@ async function measure(dir: string, znodes: number): Promise<string[][]> {
   try {
     await hosts[at]?.ask('fill', znodes)
     const idle = await restart('others idle')
-    for (const [index, host] of hosts.entries()) if (index !== at) void host.ask('load', znodes)
+    for (const host of others) void host.ask('load', znodes)
     return [
       idle,
       await restart('others write'),
@@ -73,7 +90,7 @@ async function measureZooKeeper(dir: string, znodes: number): Promise<string[]> 
 
 console.log(machineLine())
 console.log(
-  '\nThe join of a killed member. CPU is the processor time of its own process.\nThe floor only builds two Maps, beside all three members.\n',
+  '\nThe join of a killed member. CPU is the processor time of its own process.\nThe floor only builds two Maps, beside all three members.\nThe writes are those of the others, before the kill and during the start.\n',
 )
 const missing = comparisonMissing()
 if (missing !== undefined) console.log(`Without ZooKeeper: ${missing}\n`)
@@ -93,6 +110,7 @@ try {
     { title: 'ZooKeeper s', width: 18 },
     { title: 'CPU s', width: 6 },
     { title: 'floor s', width: 7 },
+    { title: 'writes/s', width: 15 },
     { title: 'synchronizations', width: 16 },
     { title: 'by snapshot', width: 11 },
   ]

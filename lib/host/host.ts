@@ -52,7 +52,7 @@ interface HostOptions {
   /** Releases the slot. Called after the storage was closed for the last time. */
   readonly releaseSlot: () => void
   /** Held while this process starts. The host releases it. */
-  readonly starting?: Starting
+  readonly starting?: Starting | undefined
   /** The storage, which is already open, and the data that it has recovered. */
   readonly opened: { readonly storage: Storage; readonly recovered: Recovered }
   readonly transport: (context: {

@@ -1,8 +1,14 @@
 /** Passes the outputs of Views on to the host. Requests wait here, in their order, while the `Throttle` is closed. */
+import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_PER_SESSION_MAX } from '../base/limits.js'
 import type { ViewOutput } from '../replica/view-message.js'
+import { sizeOfRequest } from '../tree/size.js'
 import { mono } from './clock.js'
 import type { Starting } from './starting-lock.js'
 import { Throttle } from './throttle.js'
+
+// More than this never waits. So an application that does not await its writes gets no `OVERLOADED` from the delay.
+export const HELD_REQUESTS_MAX: number = REQUESTS_PER_SESSION_MAX / 4
+export const HELD_BYTES_MAX: number = REQUEST_BYTES_IN_FLIGHT_MAX / 4
 
 interface Held {
   readonly view: number
@@ -14,6 +20,8 @@ export class ViewOutputs {
   readonly #pass: (view: number, output: ViewOutput) => void
   readonly #throttle = new Throttle(() => this.#starting?.isHeldByAnother() === true)
   #held: Held[] = []
+  #heldRequests = 0
+  #heldBytes = 0
   #timer: NodeJS.Timeout | undefined
 
   constructor(starting: Starting | undefined, pass: (view: number, output: ViewOutput) => void) {
@@ -27,6 +35,10 @@ export class ViewOutputs {
     if (output.kind !== 'requests') return this.#pass(view, output)
     this.#held.push({ view, output })
     if (this.#timer === undefined) this.#passOrWait()
+    if (this.#held.length === 0) return
+    this.#heldRequests += output.requests.length
+    for (const request of output.requests) this.#heldBytes += sizeOfRequest(request)
+    if (this.#heldRequests > HELD_REQUESTS_MAX || this.#heldBytes > HELD_BYTES_MAX) this.flush()
   }
 
   /** Passes on all waiting requests. Must be called before a View is detached, and before the host stops. */
@@ -35,6 +47,8 @@ export class ViewOutputs {
     this.#timer = undefined
     const held = this.#held
     this.#held = []
+    this.#heldRequests = 0
+    this.#heldBytes = 0
     for (const { view, output } of held) {
       this.#throttle.sent(mono(), output.requests)
       this.#pass(view, output)

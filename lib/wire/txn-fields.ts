@@ -39,10 +39,6 @@ import { addProperties, createFieldsOf, withProperties } from './properties.js'
 import { copyOf } from './slab.js'
 import type { Part } from './slab.js'
 
-export function fieldsOfTxn({ time, digest, origin, body }: Txn): Packable {
-  return [time, digest, origin && [origin.session, origin.cxid, origin.settled], encodeBody(body)]
-}
-
 /** @param copy Copies the data of each znode out of the decoded bytes. */
 export function txnOf(value: unknown, copy: Part): Txn {
   const fields = fieldsOf(value, 4)

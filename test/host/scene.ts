@@ -2,6 +2,7 @@
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../lib/base/random.js'
 import { Host } from '../../lib/host/host.js'
+import type { Starting } from '../../lib/host/starting-lock.js'
 import type { Member } from '../../lib/protocol/member.js'
 import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
 import type { FsyncTrace, ViewInput } from '../../lib/replica/view-message.js'
@@ -52,7 +53,7 @@ export class Scene {
   identity: (() => Member) | undefined
   readonly storage: MemoryStorage
 
-  constructor(voterIds: readonly number[], tickMs = 10) {
+  constructor(voterIds: readonly number[], tickMs = 10, starting?: Starting) {
     const random = new Random(1)
     const identity = { replicaId: 1, voterIds }
     const storage = new MemoryStorage(new MemoryDisk(), identity, () => random.uint32())
@@ -70,6 +71,7 @@ export class Scene {
       random,
       storage: () => storage,
       releaseSlot: () => undefined,
+      starting,
       opened: { storage, recovered: storage.open() },
       transport: ({ identity: own }) => {
         this.identity = own
@@ -85,8 +87,9 @@ export class Scene {
     t: ExecutionContext,
     voterIds: readonly number[],
     tickMs?: number,
+    starting?: Starting,
   ): Promise<Scene> {
-    const scene = new Scene(voterIds, tickMs)
+    const scene = new Scene(voterIds, tickMs, starting)
     t.teardown(() => scene.host.close())
     await scene.host.start()
     scene.host.attachView(VIEW)

@@ -37,6 +37,26 @@ test('a fuzzy snapshot and the decided log make the same state in a View as in i
   t.true(view.isLoaded)
 })
 
+test('a View loads a long log without a snapshot together with its replica, but not a short one', async (t) => {
+  const story = await Story.begin(1)
+  const session = await story.open(1)
+  const { replica, machine } = story.process(1)
+  const preloaded = (): LocalState => {
+    const view = new LocalState()
+    const recovered = { ...machine.disk.reload(1), decided: replica.loaded!.tree.lastZxid }
+    t.is(recovered.snapshot, undefined)
+    loadTree(recovered, (input) => give(view, input))
+    return view
+  }
+  await story.settled(session.create('/small'))
+  t.false(preloaded().isLoaded)
+  for (const name of ['a', 'b', 'c', 'd', 'e'])
+    await story.settled(session.create(`/${name}`, name.repeat(300_000)))
+  const { isLoaded, tree } = preloaded()
+  const { lastZxid, digest } = replica.loaded!.tree
+  t.deepEqual([isLoaded, tree.lastZxid, tree.digest], [true, lastZxid, digest])
+})
+
 test('a View survives a stored snapshot that is not a valid tree, and gets the leader’s snapshot', async (t) => {
   const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0 }
   const story = await Story.begin(3, { bounds })

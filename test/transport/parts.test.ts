@@ -135,3 +135,39 @@ test('invalid parts are refused, and use no memory', (t) => {
   const long = new Stream().part(`${full('x')}x`, 1).bytes.subarray(0, PART_HEADER_BYTES)
   t.is(read(long).refusal, 'FRAME_TOO_LARGE')
 })
+
+test('a chunk is freed once no incomplete frame refers to it, however lanes and chunks overlap', (t) => {
+  const random = new Random(5)
+  for (let round = 0; round < 100; round++) {
+    const stream = new Stream()
+    const begun = ['', '', '']
+    const expected: string[] = []
+    const add = (lane: number, goesOn: boolean): void => {
+      const letter = String.fromCharCode(65 + stream.parts.length)
+      const content = letter.repeat(goesOn ? PART_BYTES : random.range(1, PART_BYTES))
+      stream.part(content, lane, goesOn)
+      begun[lane] += content
+      if (!goesOn) expected.push(begun.splice(lane, 1, '')[0]!)
+    }
+    for (let part = 0; part < 20; part++) {
+      const lane = random.integer(3)
+      add(lane, begun[lane]!.length < 2 * PART_BYTES && random.chance(0.5))
+    }
+    for (const lane of [0, 1, 2]) add(lane, false)
+    const { bytes } = stream
+    const chunks: Uint8Array[] = []
+    for (let at = 0; at < bytes.length; at += chunks.at(-1)!.length)
+      chunks.push(new Uint8Array(bytes.subarray(at, at + random.range(PART_BYTES, 65_536))))
+    const large = chunks.filter(({ length }) => length >= PART_BYTES)
+    t.deepEqual(read(...chunks), { heard: expected })
+    t.true(large.every(({ length }) => length === 0))
+  }
+})
+
+test('a chunk that shares its buffer is not freed', (t) => {
+  const { bytes } = new Stream().part('x'.repeat(PART_BYTES), 0)
+  const shared = new Uint8Array(bytes.length + 1)
+  shared.set(bytes)
+  t.is(read(shared.subarray(0, bytes.length)).heard.length, 1)
+  t.is(shared.length, bytes.length + 1)
+})

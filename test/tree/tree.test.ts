@@ -257,3 +257,18 @@ test('Tree.check finds every inconsistency', (t) => {
     t.throws(() => leader.tree.check(), { name: 'InvariantError' }, String(spoil))
   }
 })
+
+test('children keep the order of their creation when the first, the last or a middle one is deleted', (t) => {
+  const { leader, session } = started()
+  leader.submit(session, create('/p'))
+  const expected: string[] = []
+  for (const step of '+a +b +c +d -a -d +a -c +e -b -a -e +f'.split(' ')) {
+    const name = step.slice(1)
+    leader.submit(session, step.startsWith('+') ? create(`/p/${name}`) : remove(`/p/${name}`))
+    leader.commit()
+    if (step.startsWith('+')) expected.push(name)
+    else expected.splice(expected.indexOf(name), 1)
+    const parent = leader.tree.get('/p')!
+    t.deepEqual([parent.childNames, [...parent.children()]], [expected, expected], step)
+  }
+})
