@@ -213,8 +213,7 @@ export class Host {
 
   #stop(): void {
     this.#isOver = true
-    this.#outputs.flush()
-    this.#options.starting?.release()
+    this.#outputs.stop()
     clearImmediate(this.#turn)
     this.#timer.set(Infinity)
     clearTimeout(this.#paceTimer)

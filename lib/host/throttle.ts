@@ -5,8 +5,9 @@
  * few cores, writers at full speed take most of the processor from it and also add to its work. It then needs several
  * times as long, and the ensemble has one voter less for all that time.
  *
- * Only requests of this process's Views wait, and they keep their order. To the replica that looks like a slower
- * application, so it affects no guarantee. starting-lock.ts tells whether a process starts.
+ * A process that writes less than its share never waits. In a process that writes more, all requests wait, and they keep
+ * their order. To the replica that looks like a slower application, so it affects no guarantee.
+ * starting-lock.ts tells whether a process starts.
  */
 import type { Request } from '../protocol/request.js'
 
@@ -59,8 +60,6 @@ export class Throttle {
   }
 
   #look(now: number): void {
-    // After a long time without a look, the process that starts now is probably another one.
-    if (now - this.#lookedAt > START_MS_MAX) this.#startSeenAt = undefined
     this.#lookedAt = now
     this.#startSeenAt = this.#isAnotherStarting() ? (this.#startSeenAt ?? now) : undefined
   }

@@ -1,5 +1,6 @@
 /** Passes the outputs of Views on to the host. Requests wait here, in their order, while the `Throttle` is closed. */
 import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_PER_SESSION_MAX } from '../base/limits.js'
+import type { Request } from '../protocol/request.js'
 import type { ViewOutput } from '../replica/view-message.js'
 import { sizeOfRequest } from '../tree/size.js'
 import { mono } from './clock.js'
@@ -16,7 +17,7 @@ interface Held {
 }
 
 export class ViewOutputs {
-  readonly #starting: Starting | undefined
+  #starting: Starting | undefined
   readonly #pass: (view: number, output: ViewOutput) => void
   readonly #throttle = new Throttle(() => this.#starting?.isHeldByAnother() === true)
   #held: Held[] = []
@@ -38,10 +39,12 @@ export class ViewOutputs {
     if (this.#held.length === 0) return
     this.#heldRequests += output.requests.length
     for (const request of output.requests) this.#heldBytes += sizeOfRequest(request)
-    if (this.#heldRequests > HELD_REQUESTS_MAX || this.#heldBytes > HELD_BYTES_MAX) this.flush()
+    const isFull = this.#heldRequests > HELD_REQUESTS_MAX || this.#heldBytes > HELD_BYTES_MAX
+    // `close` waits only for a limited time, and the replica may stop right after it.
+    if (isFull || output.requests.some(closesSession)) this.flush()
   }
 
-  /** Passes on all waiting requests. Must be called before a View is detached, and before the host stops. */
+  /** Passes on all waiting requests. Must be called before a View is detached. */
   flush(): void {
     clearTimeout(this.#timer)
     this.#timer = undefined
@@ -55,9 +58,22 @@ export class ViewOutputs {
     }
   }
 
+  /** Drops the waiting requests, because the host has stopped. */
+  stop(): void {
+    clearTimeout(this.#timer)
+    this.#timer = undefined
+    this.#held = []
+    this.#starting?.release()
+    this.#starting = undefined
+  }
+
   readonly #passOrWait = (): void => {
     const now = mono()
     if (!this.#throttle.isClosed(now)) return this.flush()
     this.#timer = setTimeout(this.#passOrWait, this.#throttle.pauseMs(now))
   }
+}
+
+function closesSession(request: Request): boolean {
+  return request.kind === 'request' && request.body.kind === 'closeSession'
 }

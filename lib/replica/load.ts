@@ -13,8 +13,10 @@ import type { ViewInput } from './view-message.js'
 /** Passes a part of the state to Views before the replica loads that part, so that their threads work in parallel. */
 export type Preload = (input: ViewInput) => void
 
-/** The txns in one `Preload` message have about this many bytes. A log of less does not make a tree that is slow to send. */
+/** The txns in one `Preload` message have about this many bytes. */
 const PRELOADED_BYTES = 512 * 1024
+/** Without a snapshot, Views are preloaded only with a log of more bytes than this. A shorter log makes a small tree. */
+const SHORT_LOG_BYTES = 512 * 1024
 /** Views are not preloaded with a log that has more txns than this for each znode of the snapshot. */
 const TXNS_PER_ZNODE_MAX = 8
 /** The approximate number of znodes in one batch of a snapshot, if the znodes are small. */
@@ -66,7 +68,7 @@ function isPreloadQuicker({ snapshot, entries, decided = 0 }: Recovered): boolea
     return txns.length <= (snapshot.batches ?? 0) * BATCH_ZNODES * TXNS_PER_ZNODE_MAX
   let bytes = 0
   for (const { txn } of txns) bytes += sizeOfTxn(txn)
-  return bytes > PRELOADED_BYTES
+  return bytes > SHORT_LOG_BYTES
 }
 
 function treeOf(recovered: Recovered, preload: Preload | undefined): Tree {

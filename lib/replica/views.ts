@@ -54,11 +54,11 @@ export class Views {
   }
 
   /**
-   * A function that passes the state to Views while the replica loads it from disk. It serves only Views that have no
-   * state yet and at least the default flow-control window. `undefined` if there is no such View.
+   * A function that passes the state to Views while the replica loads it from disk. It serves only waiting Views that
+   * have no state yet: any other could be read before it has the log. `undefined` if there is no such View.
    */
   get preload(): Preload | undefined {
-    return this.#preloadOf((feed) => feed.isNew && !this.#smallWindowViews.has(feed.view))
+    return this.#preloadOf((feed) => feed.isNew && this.#isWaiting(feed))
   }
 
   /**

@@ -171,7 +171,8 @@ export class PartReader {
   }
 
   /**
-   * Delivers the frames that `chunk` completes, in order. Do not use the chunk after this call.
+   * Delivers the frames that `chunk` completes, in order. Do not use the chunk after this call: its buffer
+   * may be freed.
    *
    * @returns The length of the chunk.
    * @throws FrameError for data that no correct peer sends. The reader is stopped then.

@@ -46,8 +46,8 @@ export class Znode {
   /** Version of `acl`. */
   aversion: number
   numChildren: number = 0
-  // The children form a ring in the order of their creation. A `Set` of their names would take as long to fill as the
-  // tree's own map.
+  // The children form a ring in the order of their creation. With a `Set` of their names, loading a large
+  // tree takes a third longer.
   #firstChild: Znode | undefined = undefined
   #next: Znode = this
   #previous: Znode = this

@@ -82,10 +82,11 @@ test('a start that never ends slows the writers only for a limited time, and the
     write(throttle, requests(100), 1, until, from).longestWaitMs
   t.true(waitMs(0, START_MS_MAX + 200) > 0)
   t.is(waitMs(START_MS_MAX + 300, 4 * START_MS_MAX), 0)
+  t.is(waitMs(6 * START_MS_MAX, 7 * START_MS_MAX), 0, 'also after a pause of the writer')
   isStarting = false
-  t.is(waitMs(4 * START_MS_MAX, 5 * START_MS_MAX), 0)
+  t.is(waitMs(7 * START_MS_MAX, 8 * START_MS_MAX), 0)
   isStarting = true
-  t.true(waitMs(5 * START_MS_MAX, 5 * START_MS_MAX + 1000) > 0)
+  t.true(waitMs(8 * START_MS_MAX, 8 * START_MS_MAX + 1000) > 0)
 })
 
 /** Returns outputs whose throttle is closed, and the list of the outputs that pass from now on. */
@@ -105,6 +106,14 @@ test('held requests follow in their order, and heartbeats do not wait for them',
   for (const output of [first, second, heartbeat]) outputs.add(0, output)
   await eventually('all outputs have passed', () => passed.length === 3)
   t.deepEqual(passed, [heartbeat, first, second])
+})
+
+test('closing a session sends the held requests at once, because its process may be about to end', (t) => {
+  const { outputs, passed } = closedOutputs()
+  outputs.add(0, { kind: 'requests', requests: requests(1) })
+  t.is(passed.length, 0)
+  outputs.add(0, { kind: 'requests', requests: requests(1, { kind: 'closeSession' }) })
+  t.is(passed.length, 2)
 })
 
 test('requests are not held until their session is overloaded', (t) => {

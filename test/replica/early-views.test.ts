@@ -59,7 +59,7 @@ test('a View loads a long log without a snapshot together with its replica, but 
 
 test('a View survives a stored snapshot that is not a valid tree, and gets the leader’s snapshot', async (t) => {
   const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0 }
-  const story = await Story.begin(3, { bounds })
+  const story = await Story.begin(3, { bounds, areViewsWaiting: true })
   const session = await story.open(story.theLeader)
   await story.settled(session.create('/a'))
   for (let version = 1; version < 40; version++)

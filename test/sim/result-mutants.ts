@@ -64,7 +64,10 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
     bug: 'a list of children omits the newest child',
     file: 'session/permitted-reads.js',
     edits: [
-      ['[...children], stat', '[...children].slice(0, Math.max(1, children.size - 1)), stat'],
+      [
+        '[...znode.childNames], stat',
+        'znode.childNames.slice(0, Math.max(1, znode.numChildren - 1)), stat',
+      ],
     ],
   },
   {

@@ -1,5 +1,6 @@
 /** How a replica that missed txns, or wrote undecided ones, returns to the common state. */
 import ava from 'ava'
+import { join } from '../../lib/index.js'
 import { listed } from './listed.js'
 import { agreed, ensemble, Remote, sorted } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
@@ -110,4 +111,15 @@ test('after a stopped leader continues under a new leader, no resolved write is 
   await agreed(remotes)
   t.is((await second!.call('children', '/a')).length, 200)
   t.deepEqual((await leader.call('settled')).rejected, 0)
+})
+
+test('a join with readOnly resolves with the whole decided log applied, however long it is', async (t) => {
+  const dir = temporaryDirectory(t)
+  const writer = await join({ dir })
+  const data = 'x'.repeat(200)
+  await Promise.all(Array.from({ length: 5000 }, (_, name) => writer.create(`/${name}`, data)))
+  await writer.close()
+  const reader = await join({ dir, readOnly: true })
+  t.teardown(() => reader.close())
+  t.truthy(reader.existsSync('/4999'))
 })
