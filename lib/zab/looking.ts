@@ -27,6 +27,8 @@ export class Looking<T> implements Role<T> {
   #vote: Vote
   /** The votes of this round by voter, including this member's own. */
   readonly #ballots = new Map<number, Ballot>()
+  /** The members whose last notification claimed no vote, in any round. Only `waitingFor` reads it. */
+  readonly #withoutVote = new Set<number>()
   /** Requests of members that already want to follow this one: they finished the round before this member. */
   readonly #early = new Map<LinkNumber, FollowerInfoMessage>()
   /** True if some voter has reported, in any round, that it is not empty. */
@@ -80,6 +82,7 @@ export class Looking<T> implements Role<T> {
   onLinkDown(link: LinkState): void {
     this.#early.delete(link.link)
     this.#ballots.delete(link.member.replicaId)
+    this.#withoutVote.delete(link.member.replicaId)
     this.#revote(false)
     this.#tally()
   }
@@ -140,7 +143,7 @@ export class Looking<T> implements Role<T> {
     if (this.#isFirstStart()) return false
     if (id === options.id) return !history.isVoter
     const ballot = this.#ballots.get(id)
-    return ballot !== undefined && !ballot.voter
+    return ballot === undefined ? this.#withoutVote.has(id) : !ballot.voter
   }
 
   #ownVote(): Vote {
@@ -203,6 +206,8 @@ export class Looking<T> implements Role<T> {
     if (message.state === 'leading' && isMine) return this.#zab.follow(link)
     if (!message.empty) this.#hasHeardOfData = true
     const ballot = this.#ballotOf(link, message)
+    if (ballot.voter) this.#withoutVote.delete(sender)
+    else this.#withoutVote.add(sender)
     if (!ballot.voter && !(ballot.empty && this.#zab.history.isEmpty)) {
       // The sender's vote does not count. Its ballot is kept so that `waitingFor` can name the members without a vote.
       this.#ballots.set(sender, ballot)
