@@ -14,6 +14,7 @@ import { StorageError } from '../storage/storage-error.js'
 import type { StorageErrorCode } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import { sizeOfTxn } from '../tree/size.js'
+import { Ballast } from './ballast.js'
 import { instant, mono } from './clock.js'
 import { Retries } from './retries.js'
 import type { Retry } from './retries.js'
@@ -44,6 +45,7 @@ export class Disk {
   listener: ((trace: FsyncTrace) => void) | undefined
   readonly #options: DiskOptions
   readonly #retries = new Retries()
+  readonly #ballast = new Ballast()
   /** `undefined` while the disk is closed. */
   #storage: Storage | undefined
   /** The timer of the next maintenance or the next retry. */
@@ -85,15 +87,17 @@ export class Disk {
   }
 
   /**
-   * Writes everything that was requested since the last call, in one transaction.
+   * Writes everything that was requested since the last call, in one transaction. Must be called in each turn.
    *
    * @returns The tickets (ids of `persist` effects) whose writes are now on the disk.
    * @throws StorageError if the transaction fails.
    */
   flush(): readonly Ticket[] {
     const tickets = this.#tickets
-    if (tickets.length === 0) return tickets
     const writes = this.#writes
+    const bytes = bytesOf(writes)
+    this.#ballast.grew(mono(), bytes)
+    if (tickets.length === 0) return tickets
     this.#writes = []
     this.#tickets = []
     assert(this.#storage !== undefined, 'the storage must be open when writes are flushed')
@@ -108,7 +112,7 @@ export class Disk {
       start: begun.wall,
       durationMs,
       writes: writes.length,
-      bytes: bytesOf(writes),
+      bytes,
     })
     this.#maintainLater()
     return tickets

@@ -1,7 +1,7 @@
 /**
  * Frees a large buffer at once, instead of at a later garbage collection.
  *
- * V8 starts a full collection each time that about 24 MB of buffers have piled up, even if all of them are garbage. Under
+ * V8 starts a full collection each time that about 8 MB of buffers have piled up, even if all of them are garbage. Under
  * load, the buffers of received batches alone caused several such collections a second in each thread.
  */
 import { MessageChannel } from 'node:worker_threads'
