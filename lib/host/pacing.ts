@@ -56,15 +56,10 @@ export class Pacing {
   received(now: number, link: LinkNumber, message: Message): void {
     if (message.kind === 'forward') this.requested(now, link)
     if (message.kind !== 'ack') return
+    const acks = this.#acks.filter((ack) => ack.link !== link)
     const { zxid, voter } = message
-    const acks = this.#acks
-    const rank = this.#rankOf(link)
-    // One ack after the other from the quickest voter is the usual case.
-    if (voter && rank === 0 && zxid > acks[0]!.zxid) return void (acks[0] = { link, zxid })
-    if (rank >= 0) acks.splice(rank, 1)
-    let at = acks.length
-    while (at > 0 && acks[at - 1]!.zxid < zxid) at -= 1
-    if (voter) acks.splice(at, 0, { link, zxid })
+    if (voter) acks.splice(acks.findLastIndex((ack) => ack.zxid >= zxid) + 1, 0, { link, zxid })
+    this.#acks = acks
   }
 
   /** Must be called with each message for a peer. */
@@ -100,14 +95,7 @@ export class Pacing {
   #isNeeded(link: LinkNumber): boolean {
     // The number of followers that form a majority together with the leader.
     const needed = Math.floor(this.voters / 2)
-    const rank = this.#rankOf(link)
+    const rank = this.#acks.findIndex((ack) => ack.link === link)
     return this.#acks.length < needed || (rank >= 0 && rank < needed)
-  }
-
-  /** The index of the link in `#acks`, or −1. */
-  #rankOf(link: LinkNumber): number {
-    let rank = this.#acks.length - 1
-    while (rank >= 0 && this.#acks[rank]!.link !== link) rank -= 1
-    return rank
   }
 }

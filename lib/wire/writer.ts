@@ -1,6 +1,6 @@
 /**
  * Writes MessagePack values one by one into a buffer that it reuses. Txns, requests and znodes are written this way,
- * because building arrays of their fields for msgpackr takes three times as long. The bytes equal those of msgpackr, which
+ * because msgpackr would need an array of fields for each of them. The bytes equal those of msgpackr, which
  * encodes every value that has no short path here.
  */
 import { packTemporary } from './pack.js'
