@@ -14,7 +14,6 @@ import { StorageError } from '../storage/storage-error.js'
 import type { StorageErrorCode } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import { sizeOfTxn } from '../tree/size.js'
-import { Ballast } from './ballast.js'
 import { instant, mono } from './clock.js'
 import { Retries } from './retries.js'
 import type { Retry } from './retries.js'
@@ -45,7 +44,6 @@ export class Disk {
   listener: ((trace: FsyncTrace) => void) | undefined
   readonly #options: DiskOptions
   readonly #retries = new Retries()
-  readonly #ballast = new Ballast()
   /** `undefined` while the disk is closed. */
   #storage: Storage | undefined
   /** The timer of the next maintenance or the next retry. */
@@ -87,7 +85,7 @@ export class Disk {
   }
 
   /**
-   * Writes everything that was requested since the last call, in one transaction. Must be called in each turn.
+   * Writes everything that was requested since the last call, in one transaction.
    *
    * @returns The tickets (ids of `persist` effects) whose writes are now on the disk.
    * @throws StorageError if the transaction fails.
@@ -95,8 +93,6 @@ export class Disk {
   flush(): readonly Ticket[] {
     const tickets = this.#tickets
     const writes = this.#writes
-    const bytes = bytesOf(writes)
-    this.#ballast.grew(mono(), bytes)
     if (tickets.length === 0) return tickets
     this.#writes = []
     this.#tickets = []
@@ -112,7 +108,7 @@ export class Disk {
       start: begun.wall,
       durationMs,
       writes: writes.length,
-      bytes,
+      bytes: bytesOf(writes),
     })
     this.#maintainLater()
     return tickets

@@ -5,6 +5,7 @@
  */
 import { types } from 'node:util'
 import { DATA_BYTES_MAX } from '../base/limits.js'
+import type { Slabs } from '../wire/slab.js'
 import { validatePath, validateSequentialPath } from '../protocol/path.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
 
@@ -44,8 +45,12 @@ export function checkVersion(version: unknown): asserts version is number {
   }
 }
 
-/** Returns a private copy of the bytes, or the string as UTF-8. */
-export function copyData(data: unknown): Uint8Array {
+/**
+ * Returns a private copy of the bytes, or the string as UTF-8.
+ *
+ * @param slabs Where to put a copy that the application never sees.
+ */
+export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
   if (typeof data === 'string') {
     checkSize(Buffer.byteLength(data))
     return Buffer.from(data)
@@ -54,7 +59,7 @@ export function copyData(data: unknown): Uint8Array {
     throw badArguments(`data must be a string or a Uint8Array, not ${describe(data)}`)
   }
   checkSize(data.byteLength)
-  return Buffer.from(data)
+  return slabs === undefined ? Buffer.from(data) : slabs.copyAll(data)
 }
 
 function checkSize(bytes: number): void {

@@ -5,6 +5,7 @@
 // Imported, because jsdom has no global TextDecoder.
 import { TextDecoder } from 'node:util'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import { copyInto } from '../wire/slab.js'
 import { badArguments, describe } from './arguments.js'
 import type { Content } from './permitted-reads.js'
 
@@ -43,9 +44,15 @@ export function decodeData(
     if (content.json === undefined) content.json = decodeJson(path, content.data)
     return content.json
   }
-  if (encoding !== 'utf8') return Buffer.from(content.data ?? EMPTY)
+  if (encoding !== 'utf8') return bufferOf(content.data ?? EMPTY)
   if (content.text === undefined) content.text = decodeText(path, content.data)
   return content.text
+}
+
+function bufferOf(data: Uint8Array): Buffer {
+  const buffer = Buffer.allocUnsafe(data.length)
+  copyInto(buffer, 0, data)
+  return buffer
 }
 
 function decodeText(path: string, data: Uint8Array | undefined): string {

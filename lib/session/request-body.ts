@@ -19,6 +19,7 @@ import { CONTAINER, TTL_MS_MAX } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
 import { bytesOfAcl, isOpen } from '../tree/access.js'
 import { payloadBytes } from '../tree/size.js'
+import { Slabs } from '../wire/slab.js'
 import {
   argumentError,
   badArguments,
@@ -54,6 +55,8 @@ export function checkCreatePathOptions(options: CreatePathOptions | undefined): 
   checkSignal(options?.signal)
 }
 
+const slabs = new Slabs()
+
 export function checkCreateOptions(options: CreateOptions | undefined): void {
   checkOptions(options, CREATE_OPTIONS)
   checkSignal(options?.signal)
@@ -73,7 +76,7 @@ export function createBody(
   const body = {
     kind: 'create',
     path: paths.toTreePath(path, sequential),
-    data: data === undefined ? undefined : copyData(data),
+    data: data === undefined ? undefined : copyData(data, slabs),
     ephemeral,
     sequential,
   } as const
@@ -128,7 +131,7 @@ export function setDataBody(
 ): SetDataOperation {
   const entered = paths.toTreePath(path)
   checkVersion(version)
-  return { kind: 'setData', path: entered, data: copyData(data), version }
+  return { kind: 'setData', path: entered, data: copyData(data, slabs), version }
 }
 
 export function setAclBody(

@@ -18,6 +18,7 @@ import { readEntries, writeEntries } from './entry.js'
 import { countOf, fieldsOf, unexpected, zxidOf } from './field.js'
 import { INCARNATION } from './identity.js'
 import type { Reader } from './reader.js'
+import { Slabs } from './slab.js'
 import { SESSION, SNAPSHOT_TAIL, packZnodes, readKnownZnodes } from './snapshot.js'
 import { decodeTxn } from './txn.js'
 import type { Writer } from './writer.js'
@@ -100,6 +101,7 @@ function read(from: Reader): Message {
 
 const FRAME: BatchFormat<Message> = { write, read }
 const writer = new BatchWriter(FRAME)
+const slabs = new Slabs()
 
 /** Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does not. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {
@@ -120,7 +122,7 @@ export function encodeFrames(messages: readonly Message[]): Uint8Array[] {
     writer.add(messages[end - 1]!)
     if (writer.length < FRAME_BYTES_WANTED && end < messages.length) continue
     const frame = writer.take()
-    if (frame.length <= FRAME_BYTES_MAX) frames.push(Buffer.from(frame))
+    if (frame.length <= FRAME_BYTES_MAX) frames.push(slabs.copyAll(frame))
     else frames.push(...encodeHalves(messages.slice(first, end)))
     first = end
   }
