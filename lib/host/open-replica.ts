@@ -43,7 +43,7 @@ export async function openReplica(
     ensemble.kind === 'listed'
       ? new ListedSlots(dir, ensemble)
       : new SharedSlots(dir, ensemble.size)
-  const starting = new StartingLock(slots)
+  const starting = new StartingLock(slots, options.throttle)
   try {
     if (hosted === undefined) starting.take()
     const opened =

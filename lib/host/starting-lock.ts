@@ -18,11 +18,16 @@ export type Starting = Pick<StartingLock, 'release' | 'isHeldByAnother'>
 
 export class StartingLock {
   readonly #directory: { readonly dir: string }
+  readonly #heedsOthers: boolean
   #lock: SlotLock | undefined
 
-  /** @param directory Its path may change, because a shared directory can be moved. */
-  constructor(directory: { readonly dir: string }) {
+  /**
+   * @param directory Its path may change, because a shared directory can be moved.
+   * @param heedsOthers If false, `isHeldByAnother` is always false.
+   */
+  constructor(directory: { readonly dir: string }, heedsOthers = true) {
     this.#directory = directory
+    this.#heedsOthers = heedsOthers
   }
 
   get #path(): string {
@@ -48,7 +53,7 @@ export class StartingLock {
 
   isHeldByAnother(): boolean {
     try {
-      return this.#lock === undefined && isLocked(this.#path)
+      return this.#heedsOthers && this.#lock === undefined && isLocked(this.#path)
     } catch (error) {
       log('the lock of starting processes cannot be tested: %o', error)
       return false

@@ -28,6 +28,8 @@ export interface ThreadOptions {
   readonly secret: Uint8Array | undefined
   readonly insecure: boolean
   readonly tls: CheckedTls | undefined
+  /** False if this process does not slow its writes for a starting one (throttle.ts). */
+  readonly throttle?: boolean | undefined
   /** True if the application reads nothing before the replica first has a leader. */
   readonly areViewsWaiting?: boolean | undefined
   /** Limits for tests. Low values trigger events that are rare in production. */

@@ -54,6 +54,8 @@ export interface JoinOptions {
   readonly tls?: MemberTlsOptions | undefined
   /** Accept TCP connections without any authentication. */
   readonly insecure?: boolean | undefined
+  /** `false`: this process writes at full speed while another process of its directory starts. Default: `true`. */
+  readonly throttle?: boolean | undefined
   /** Aborts the call of `join`. Has no effect after `join` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -71,6 +73,7 @@ const NAMES: readonly string[] = [
   'secret',
   'tls',
   'insecure',
+  'throttle',
   'signal',
 ]
 const SIZE_MAX = 99
@@ -94,6 +97,7 @@ export interface CheckedJoin extends CheckedSession {
   /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
   readonly tls: unknown
   readonly insecure: boolean
+  readonly throttle: boolean
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
@@ -108,6 +112,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
   }
   checkBoolean('insecure', given.insecure)
   checkBoolean('observer', given.observer)
+  checkBoolean('throttle', given.throttle)
   return {
     ...checkSessionOptions(given),
     dir: given.dir,
@@ -115,6 +120,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     secret: checkSecret(given.secret),
     tls: given.tls,
     insecure: given.insecure === true,
+    throttle: given.throttle !== false,
   }
 }
 

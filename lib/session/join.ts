@@ -122,10 +122,20 @@ async function open(
   internals: JoinInternals,
   release: () => void,
 ): Promise<Session | undefined> {
-  const { ensemble, secret, insecure, tls, readOnly, superDigest } = checked
+  const { ensemble, secret, insecure, tls, throttle, readOnly, superDigest } = checked
   const { bounds = {}, timing = {} } = internals
   const areViewsWaiting = !readOnly
-  const threadOptions = { dir, ensemble, secret, insecure, tls, areViewsWaiting, bounds, timing }
+  const threadOptions = {
+    dir,
+    ensemble,
+    secret,
+    insecure,
+    tls,
+    throttle,
+    areViewsWaiting,
+    bounds,
+    timing,
+  }
   // Loaded here and not at import, so that importing the package loads no native code.
   const { startReplica } = await import('./start-replica.js')
   const replica = await startReplica(threadOptions, { readOnly, superDigest }, release)

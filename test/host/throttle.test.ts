@@ -154,6 +154,22 @@ test('others see the lock of a starting process, unless the machine has many cor
   t.false(other.isHeldByAnother())
 })
 
+test('a process with the option throttle: false announces its own start, but ignores those of others', (t) => {
+  const dir = temporaryDirectory(t)
+  const [ignoring, other] = [new StartingLock({ dir }, false), new StartingLock({ dir })]
+  ignoring.take(2)
+  t.true(other.isHeldByAnother())
+  ignoring.release()
+  other.take(2)
+  t.false(ignoring.isHeldByAnother())
+  other.release()
+})
+
+test('the option throttle must be a boolean', async (t) => {
+  const joining = join({ dir: temporaryDirectory(t), throttle: 'false' as never })
+  await t.throwsAsync(joining, { code: 'BAD_ARGUMENTS', message: /'throttle'/ })
+})
+
 test('a lock that cannot be used slows nobody, and does not prevent a start', async (t) => {
   const dir = temporaryDirectory(t)
   mkdirSync(joinPath(dir, 'starting.lock'))
