@@ -17,7 +17,10 @@ export const OPERATIONS_PER_SECOND = 2000
 export const BURST_OPERATIONS = 200
 /** No request waits longer. So a process with very many outstanding requests exceeds its share. */
 export const DELAY_MS_MAX = 500
-/** One start slows the writers for at most this time, because the starting process may be stopped. */
+/**
+ * One start slows the writers for at most this time, because the starting process may be stopped. Two starts count as one
+ * if this process writes too little in between to look at the lock.
+ */
 export const START_MS_MAX = 15_000
 /** The interval at which a busy process looks for a starting one. */
 const LOOK_MS = 50

@@ -40,8 +40,7 @@ export class ViewOutputs {
     this.#heldRequests += output.requests.length
     for (const request of output.requests) this.#heldBytes += sizeOfRequest(request)
     const isFull = this.#heldRequests > HELD_REQUESTS_MAX || this.#heldBytes > HELD_BYTES_MAX
-    // `close` waits only for a limited time, and the replica may stop right after it.
-    if (isFull || output.requests.some(closesSession)) this.flush()
+    if (isFull || output.requests.some(isUrgent)) this.flush()
   }
 
   /** Passes on all waiting requests. Must be called before a View is detached. */
@@ -74,6 +73,10 @@ export class ViewOutputs {
   }
 }
 
-function closesSession(request: Request): boolean {
-  return request.kind === 'request' && request.body.kind === 'closeSession'
+/**
+ * The first lease of a new session has already begun. `close` waits only for a limited time, and the replica may stop right
+ * after it.
+ */
+function isUrgent(request: Request): boolean {
+  return request.kind === 'createSession' || request.body.kind === 'closeSession'
 }

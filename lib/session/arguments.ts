@@ -59,7 +59,19 @@ export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
     throw badArguments(`data must be a string or a Uint8Array, not ${describe(data)}`)
   }
   checkSize(data.byteLength)
+  if (data.byteLength === 0) checkAttached(data)
   return slabs === undefined ? Buffer.from(data) : slabs.copyAll(data)
+}
+
+/** An array whose buffer was transferred or has shrunk looks empty. Writing it would delete the data of a znode. */
+function checkAttached(data: Uint8Array): void {
+  try {
+    data.at(0)
+  } catch {
+    throw badArguments(
+      'data must be a readable Uint8Array, but its buffer was detached or has shrunk',
+    )
+  }
 }
 
 function checkSize(bytes: number): void {

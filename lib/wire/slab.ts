@@ -13,8 +13,13 @@
 import { Buffer } from 'node:buffer'
 
 export const SLAB_BYTES = 8192
-/** For each byte that V8 counts, this many bytes are allocated that it does not count. */
-export const UNCOUNTED_PER_COUNTED = 3
+/** The share of the buffers that V8 counts. So four times as much garbage can pile up as V8 would allow. */
+export const COUNTED_SHARE = 0.25
+/**
+ * Steps of the golden ratio have no period. If every fourth buffer were counted, an application with that rhythm could
+ * replace just those quickly, and the garbage in the others would never start a collection.
+ */
+const PHASE_STEP = (Math.sqrt(5) - 1) / 2
 /** A byte string longer than this gets its own buffer. */
 const SLAB_STRING_BYTES_MAX = SLAB_BYTES / 4
 /** Each copy begins at a multiple of this. Then `set` reads a `SharedArrayBuffer` by words, and not byte by byte. */
@@ -29,10 +34,19 @@ export type Part<T = Uint8Array> = (bytes: Uint8Array, begin: number, end: numbe
  * Use one instance only for byte strings with similar lifetimes: one long-lived string keeps its whole slab in memory.
  */
 export class Slabs {
+  readonly #hidesLarge: boolean
   #slab: Uint8Array = new Uint8Array(0)
   #usedBytes = 0
-  /** The bytes that may still be allocated before V8 must count a buffer. */
-  #uncountedBytesLeft = 0
+  /** From 0 to 1. Decides whether V8 counts the next buffer. */
+  #phase = 0
+
+  /**
+   * @param hidesLarge If true, V8 also counts only a share of the long strings. Use that only in the replica's thread: V8
+   *   allows much more garbage in a large heap, such as that of an application.
+   */
+  constructor({ hidesLarge = false }: { readonly hidesLarge?: boolean } = {}) {
+    this.#hidesLarge = hidesLarge
+  }
 
   /**
    * Copies the bytes from `begin` to `end`. Calls `make` with the buffer that holds the copy and the copy's offsets.
@@ -41,7 +55,7 @@ export class Slabs {
     const length = end - begin
     const source = length === bytes.length ? bytes : viewOf(bytes, begin, end)
     if (length > SLAB_STRING_BYTES_MAX) {
-      const own = this.#allocate(length)
+      const own = this.#hidesLarge ? this.#allocate(length) : new Uint8Array(length)
       copyInto(own, 0, source)
       return make(own, 0, length)
     }
@@ -61,8 +75,8 @@ export class Slabs {
   }
 
   #allocate(length: number): Uint8Array {
-    const isCounted = length > this.#uncountedBytesLeft
-    this.#uncountedBytesLeft += isCounted ? UNCOUNTED_PER_COUNTED * length : -length
+    const isCounted = this.#phase < COUNTED_SHARE
+    this.#phase = (this.#phase + PHASE_STEP) % 1
     return new Uint8Array(isCounted ? new ArrayBuffer(length) : new SharedArrayBuffer(length))
   }
 }

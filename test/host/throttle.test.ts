@@ -116,6 +116,16 @@ test('closing a session sends the held requests at once, because its process may
   t.is(passed.length, 2)
 })
 
+test('a request for a new session is not held, because its first lease has begun', (t) => {
+  const { outputs, passed } = closedOutputs()
+  const origin = { replica: 1, incarnationKey: 1, view: VIEW, number: 1 }
+  outputs.add(0, {
+    kind: 'requests',
+    requests: [{ kind: 'createSession', origin, timeoutMs: 500 }],
+  })
+  t.is(passed.length, 1)
+})
+
 test('requests are not held until their session is overloaded', (t) => {
   const data = new Uint8Array(HELD_BYTES_MAX / 16)
   const large = requests(16, { kind: 'setData', path: '/', data, version: -1 })

@@ -101,6 +101,14 @@ test('Sync methods throw', async (t) => {
   t.throws(() => loose.on('error', () => undefined), expected)
 })
 
+test('data whose buffer was transferred is refused, and is not written as empty data', async (t) => {
+  const { session } = await openScene()
+  const data = new Uint8Array(8)
+  structuredClone(data, { transfer: [data.buffer] })
+  await t.throwsAsync(session.create('/a', data), { code: 'BAD_ARGUMENTS', message: /detached/ })
+  t.is(await session.create('/a', new Uint8Array(0)), '/a')
+})
+
 test('data over the limit is DATA_TOO_LARGE, one byte less is not', async (t) => {
   const { session } = await openScene()
   const limit = 1024 * 1024

@@ -1,7 +1,7 @@
 /** Copies of byte strings are exact and independent, and V8 always counts a part of their memory. */
 import test from 'ava'
 import { hashData } from '../../lib/tree/digest.js'
-import { SLAB_BYTES, Slabs, UNCOUNTED_PER_COUNTED, copyInto } from '../../lib/wire/slab.js'
+import { COUNTED_SHARE, SLAB_BYTES, Slabs, copyInto, copyOf } from '../../lib/wire/slab.js'
 
 const LENGTHS = [0, 1, 7, 8, 9, 159, 160, 161, 1024, 2048, 2049, 4095, 4099, SLAB_BYTES, 70_001]
 
@@ -17,7 +17,7 @@ function shared(bytes: Uint8Array, offset: number): Uint8Array {
 }
 
 test('a copy keeps its bytes when its source changes and when further copies are made', (t) => {
-  const slabs = new Slabs()
+  const slabs = new Slabs({ hidesLarge: true })
   const lengths = Array.from({ length: 8 }, () => LENGTHS).flat()
   const copies = lengths.map((length, seed) => {
     const source = shared(patternOf(length, seed), seed % 8)
@@ -38,23 +38,24 @@ test('copyInto changes only the bytes that it copies', (t) => {
   }
 })
 
-test('V8 counts a fixed share of the memory of the copies, for each mix of lengths', (t) => {
-  for (const lengths of [[100], [1024], [100_000], [100_000, 10, 3000, 2000]]) {
-    const slabs = new Slabs()
-    const buffers = new Set<ArrayBufferLike>()
-    for (let bytes = 0; bytes < 4_000_000;) {
-      for (const length of lengths) {
-        buffers.add(slabs.copyAll(new Uint8Array(length)).buffer)
-        bytes += length
+test('V8 counts its share of the buffers at each place of any short rhythm of writes', (t) => {
+  for (const length of [SLAB_BYTES / 4, SLAB_BYTES]) {
+    const slabs = new Slabs({ hidesLarge: true })
+    const data = new Uint8Array(length)
+    const buffers = [...new Set(Array.from({ length: 4000 }, () => slabs.copyAll(data).buffer))]
+    for (let period = 1; period <= 12; period++) {
+      for (let place = 0; place < period; place++) {
+        const own = buffers.filter((_, index) => index % period === place)
+        const share = own.filter((buffer) => buffer instanceof ArrayBuffer).length / own.length
+        t.true(Math.abs(share - COUNTED_SHARE) < 0.1, `${share} at ${place} of ${period}`)
       }
     }
-    const bytesOf = (isShared: boolean): number =>
-      [...buffers]
-        .filter((buffer) => buffer instanceof SharedArrayBuffer === isShared)
-        .reduce((sum, { byteLength }) => sum + byteLength, 0)
-    const ratio = bytesOf(true) / bytesOf(false)
-    t.true(ratio <= UNCOUNTED_PER_COUNTED && ratio > UNCOUNTED_PER_COUNTED - 1, `${ratio}`)
   }
+})
+
+test('V8 counts all large data of znodes, which may be in the large heap of an application', (t) => {
+  for (let copies = 0; copies < 8; copies++)
+    t.true(copyOf(new Uint8Array(SLAB_BYTES)).buffer instanceof ArrayBuffer)
 })
 
 test('the hash of data does not depend on where the data is', (t) => {
