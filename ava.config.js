@@ -16,6 +16,7 @@ const TOGETHER = [
   'replica',
   'session',
   'model',
+  'recipes',
   'sim/checkers',
 ]
 

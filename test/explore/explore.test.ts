@@ -1,6 +1,7 @@
 /** Explores a few small spaces completely, and checks that a bug would be found there. */
 import test from 'ava'
 import { Random } from '../../lib/base/random.js'
+import { IS_THOROUGH } from '../thorough.js'
 import { NO_LIMITS, explore } from './explore.js'
 import { openLibrary } from './library.js'
 import { hunt } from './planted.js'
@@ -12,7 +13,8 @@ const QUICK = ['ack-newleader-early', 'voteless-counts', 'adopted-epochs-ignored
 const library = await openLibrary()
 
 for (const space of SPACES) {
-  test.serial(`no reachable state violates an invariant: ${space.about}`, (t) => {
+  const run = space.isSlow === true && !IS_THOROUGH ? test.serial.skip : test.serial
+  run(`no reachable state violates an invariant: ${space.about}`, (t) => {
     const limits = space.depth === undefined ? NO_LIMITS : { ...NO_LIMITS, depth: 14 }
     const { outcome, path, states } = explore(space, library, space.small, limits)
     t.is(outcome.violation?.message, undefined, path.join('\n'))

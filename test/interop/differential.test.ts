@@ -1,13 +1,14 @@
 /** Apache ZooKeeper and the gateway give the same answers, except as listed in docs/divergence.md. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { zooKeeperMissing } from './apache-zookeeper.js'
 import { differ } from './differential.js'
 import { generate } from './generate.js'
 import { SCENARIOS } from './scenarios.js'
 import type { Step } from './script.js'
 
-const SEEDS = [101, 102]
+const SEEDS = IS_THOROUGH ? [101, 102] : [101]
 const OPERATIONS = 1500
 
 const MISSING = zooKeeperMissing()

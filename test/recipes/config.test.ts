@@ -64,7 +64,7 @@ test('an invalid value that was stored before is reported at once, with its path
   t.deepEqual(await config.ready(), { perSecond: 2 })
 })
 
-test('`ready` warns if the process that was writing the values has died', async (t) => {
+test.serial('`ready` warns if the process that was writing the values has died', async (t) => {
   const { sessions } = await scene(t)
   const [one, two] = sessions
   await one.createPath('/app/a', '1')

@@ -1,5 +1,6 @@
 // Runs a few seeds of each property of the recipes for data and for meetings. run.ts runs many.
 import test from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { COORDINATION_PROPERTIES } from './property/coordination.js'
 import { runProperty } from './property/frame.js'
 import { LIVE_PROPERTIES } from './property/live.js'
@@ -21,7 +22,7 @@ const PROPERTIES = [
 
 for (const property of PROPERTIES) {
   test.serial(`${property.name} keeps its property under faults`, async (t) => {
-    for (const seed of [1, 2, 3]) {
+    for (const seed of IS_THOROUGH ? [1, 2, 3] : [1]) {
       const { violation, achieved } = await runProperty(property, seed)
       t.is(violation, undefined)
       t.true(achieved > 0)

@@ -1,10 +1,11 @@
 // Runs a few seeds of the properties of the locks: with random faults they stay safe, make progress and leave nothing
 // behind. run.ts runs many.
 import test from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { runProperty } from './property/frame.js'
 import { LOCK_PROPERTIES } from './property/locks.js'
 
-const SEEDS = 6
+const SEEDS = IS_THOROUGH ? 6 : 2
 
 for (const property of LOCK_PROPERTIES) {
   test(`${property.name}: never too many holders, every contender gets its turn, no znode is left behind`, async (t) => {

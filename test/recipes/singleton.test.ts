@@ -60,7 +60,7 @@ test('the call resolves or rejects like the job, and the next process gets the t
   t.is(await singleton(sessions[2], 'job', () => 'again'), 'again')
 })
 
-test('an abort ends the call when the job has ended, or at once while it waits', async (t) => {
+test('an abort ends a singleton when the job has ended, or at once while it waits', async (t) => {
   const { world, sessions } = await scene(t)
   const abort = new AbortController()
   let ended = false
@@ -104,7 +104,7 @@ test('after the end of the session, the call rejects when the job has ended', as
   t.true(ended)
 })
 
-test('wrong arguments are refused', async (t) => {
+test('wrong arguments of a singleton are refused', async (t) => {
   const { sessions } = await scene(t)
   t.is(await codeOf(singleton(sessions[0], 'a/b', () => 1)), 'BAD_ARGUMENTS')
   t.is(await codeOf(singleton(sessions[0], '..', () => 1)), 'BAD_ARGUMENTS')

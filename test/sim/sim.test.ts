@@ -1,11 +1,12 @@
 /**
- * Whole ensembles under virtual time and seeded faults: sixty seeds, and every case that was kept. `npm run sim`
+ * Whole ensembles under virtual time and seeded faults: some seeds, and every case that was kept. `npm run sim`
  * runs as many as you like.
  */
 import test from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { keptCases, optionsOf } from './case.js'
 import { ThreadPool } from './thread-pool.js'
-import { SEEDS } from './marks/unseen.js'
+import { SEEDS as SEEDS_FOR_MARKS } from './marks/unseen.js'
 import type { Task } from './report.js'
 import { Totals } from './totals.js'
 
@@ -13,6 +14,7 @@ import { Totals } from './totals.js'
 const AT_ONCE = 20
 /** One in this many seeds is run twice. Both runs must be equal. */
 const TWICE_EVERY = 60
+const SEEDS = IS_THOROUGH ? SEEDS_FOR_MARKS : AT_ONCE
 
 const pool = new ThreadPool()
 const totals = new Totals()
@@ -41,7 +43,9 @@ for (let first = 1; first <= SEEDS; first += AT_ONCE) {
   )
 }
 
-test.serial('the seeds reach every rare state that is expected of this many runs', (t) => {
+const thorough = IS_THOROUGH ? test.serial : test.serial.skip
+
+thorough('the seeds reach every rare state that is expected of this many runs', (t) => {
   t.is(totals.seeds, SEEDS)
   t.deepEqual(totals.unseen, [], 'test/sim/marks/table.ts says what each means')
 })

@@ -1,9 +1,10 @@
 import test from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { differenceOf, simulateTwice } from './twice.js'
 import type { Run } from './twice.js'
 
 test('two runs of one seed give the same trace, line by line', async (t) => {
-  for (const seed of [13, 29]) {
+  for (const seed of IS_THOROUGH ? [13, 29] : [13]) {
     const { violation } = await simulateTwice(seed)
     t.is(violation?.message, undefined, `seed ${seed}`)
   }

@@ -3,11 +3,12 @@ import { symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { IS_THOROUGH } from '../thorough.js'
 import { Remote, agreed, ensemble, sorted } from './remote.js'
 import { Child, eventually, programPath, temporaryDirectory } from './support.js'
 import type { Ended, StartOptions } from './support.js'
 
-const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? 6)
+const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 3))
 
 function start(
   t: ExecutionContext,

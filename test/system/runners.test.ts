@@ -7,6 +7,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { NPM_ENV } from '../npm.js'
 import { shownFile, testFor, titles } from '../testing/guide.js'
+import { IS_THOROUGH } from '../thorough.js'
 import { Child, rootPath, temporaryDirectory } from './support.js'
 
 const run = promisify(execFile)
@@ -16,6 +17,9 @@ const VITEST = '4.1.12'
 const JEST = '30.5.2'
 
 const MINUTES = 60_000
+
+/** These tests install packages from the registry. */
+const thorough = IS_THOROUGH ? test.serial : test.serial.skip
 
 /** A project with that runner from the registry. `undefined`, with a log line, if the runner is not available. */
 async function project(
@@ -105,7 +109,7 @@ async function check(
   t.deepEqual([numPassedTests, numTotalTests], [titles().length + 1, titles().length + 1])
 }
 
-test.serial('Vitest runs the example of the documentation, without flags', async (t) => {
+thorough('Vitest runs the example of the documentation, without flags', async (t) => {
   t.timeout(6 * MINUTES)
   const dir = await project(t, 'vitest', VITEST)
   if (dir === undefined) return
@@ -116,7 +120,7 @@ test.serial('Vitest runs the example of the documentation, without flags', async
   await check(t, dir, 'vitest/vitest.mjs', ['run', '--root', dir, '--reporter=json'])
 })
 
-test.serial('Jest runs it, as its own documentation says for ES modules', async (t) => {
+thorough('Jest runs it, as its own documentation says for ES modules', async (t) => {
   t.timeout(6 * MINUTES)
   const dir = await project(t, 'jest', JEST)
   if (dir === undefined) return
