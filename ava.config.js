@@ -39,6 +39,6 @@ export default {
   files: ['dist/test/**/*.test.js', ...(areFilesNamed ? [] : TOGETHER.flatMap(together))],
   require: ['./dist/test/guard.js'],
   workerThreads: false,
-  concurrency: 3,
+  concurrency: 4,
   timeout: '120s',
 }

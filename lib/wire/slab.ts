@@ -13,7 +13,7 @@
 import { Buffer } from 'node:buffer'
 
 export const SLAB_BYTES = 8192
-/** The share of the buffers that V8 counts. So four times as much garbage can pile up as V8 would allow. */
+/** The share of the buffers that V8 counts. So the garbage can grow to four times the amount that V8 would allow. */
 export const COUNTED_SHARE = 0.25
 /**
  * Steps of the golden ratio have no period. If every fourth buffer were counted, an application with that rhythm could
