@@ -53,13 +53,19 @@ async function measure(dir: string, znodes: number, throttle: boolean): Promise<
       starts.map(({ snapshots }) => snapshots).join(' '),
     ]
   }
+  const load = (): void => {
+    for (const host of others) void host.ask('load', znodes)
+  }
   try {
     await hosts[at]?.ask('fill', znodes)
-    const idle = throttle ? [await restart('others idle')] : []
-    for (const host of others) void host.ask('load', znodes)
-    if (!throttle) return [await restart('others write, throttle: false')]
+    if (!throttle) {
+      load()
+      return [await restart('others write, throttle: false')]
+    }
+    const idle = await restart('others idle')
+    load()
     return [
-      ...idle,
+      idle,
       await restart('others write'),
       await restart('others write, database lost', ['.db', '.db-wal']),
     ]

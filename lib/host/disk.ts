@@ -92,8 +92,8 @@ export class Disk {
    */
   flush(): readonly Ticket[] {
     const tickets = this.#tickets
-    const writes = this.#writes
     if (tickets.length === 0) return tickets
+    const writes = this.#writes
     this.#writes = []
     this.#tickets = []
     assert(this.#storage !== undefined, 'the storage must be open when writes are flushed')

@@ -74,8 +74,8 @@ export class ViewOutputs {
 }
 
 /**
- * The first lease of a new session has already begun. `close` waits only for a limited time, and the replica may stop right
- * after it.
+ * Opening a session must not wait, because its first lease has already begun. Closing one must not wait, because the
+ * replica may stop right after the timeout of `close`.
  */
 function isUrgent(request: Request): boolean {
   return request.kind === 'createSession' || request.body.kind === 'closeSession'

@@ -5,9 +5,9 @@
  */
 import { types } from 'node:util'
 import { DATA_BYTES_MAX } from '../base/limits.js'
-import type { Slabs } from '../wire/slab.js'
 import { validatePath, validateSequentialPath } from '../protocol/path.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
+import type { Slabs } from '../wire/slab.js'
 
 /** The codes that a `TypeError` of this library can have. */
 export type ArgumentCode = 'BAD_ARGUMENTS' | 'DATA_TOO_LARGE'

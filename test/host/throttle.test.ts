@@ -1,7 +1,9 @@
 /** While another process of its directory starts, a process slows its bulk writes, and only those. */
+import { execFile } from 'node:child_process'
 import { mkdirSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { join as joinPath } from 'node:path'
+import { promisify } from 'node:util'
 import test from 'ava'
 import { StartingLock } from '../../lib/host/starting-lock.js'
 import type { Starting } from '../../lib/host/starting-lock.js'
@@ -16,7 +18,7 @@ import { HELD_BYTES_MAX, HELD_REQUESTS_MAX, ViewOutputs } from '../../lib/host/v
 import { join } from '../../lib/index.js'
 import type { Request, RequestBody } from '../../lib/protocol/request.js'
 import type { ViewOutput } from '../../lib/replica/view-message.js'
-import { eventually, temporaryDirectory } from '../system/support.js'
+import { eventually, rootPath, temporaryDirectory } from '../system/support.js'
 import { Scene, VIEW } from './scene.js'
 
 const ANOTHER_STARTS: Starting = { isHeldByAnother: () => true, release: () => undefined }
@@ -164,7 +166,7 @@ test('others see the lock of a starting process, unless the machine has many cor
   t.false(other.isHeldByAnother())
 })
 
-test('a process with the option throttle: false announces its own start, but ignores those of others', (t) => {
+test('a lock that does not heed others still announces its own start', (t) => {
   const dir = temporaryDirectory(t)
   const [ignoring, other] = [new StartingLock({ dir }, false), new StartingLock({ dir })]
   ignoring.take(2)
@@ -173,6 +175,29 @@ test('a process with the option throttle: false announces its own start, but ign
   other.take(2)
   t.false(ignoring.isHeldByAnother())
   other.release()
+})
+
+test('a bulk writer looks for starting processes, unless it has joined with throttle: false', async (t) => {
+  const looks = async (throttle: boolean | undefined): Promise<boolean> => {
+    const dir = temporaryDirectory(t)
+    // Each look at this lock fails, and so appears in the log.
+    mkdirSync(joinPath(dir, 'starting.lock'))
+    const program = `
+      const { join } = await import('vivarium')
+      const zk = await join(${JSON.stringify({ dir, throttle })})
+      const requests = []
+      for (let burst = 0; burst < 5; burst++) {
+        for (let request = 0; request < 1000; request++) requests.push(zk.sync())
+        await new Promise(setImmediate)
+      }
+      await Promise.all(requests)
+      await zk.close()`
+    const options = { cwd: rootPath(), env: { ...process.env, DEBUG: 'vivarium:host' } }
+    const args = ['--input-type=module', '-e', program]
+    const { stderr } = await promisify(execFile)(process.execPath, args, options)
+    return stderr.includes('the lock of starting processes cannot be tested')
+  }
+  t.deepEqual([await looks(undefined), await looks(false)], [true, false])
 })
 
 test('the option throttle must be a boolean', async (t) => {
