@@ -3,6 +3,7 @@ import { readdirSync, mkdtempSync, rmSync } from 'node:fs'
 import type { RequestListener } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join as path } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import test from 'ava'
 import { admin } from '../../lib/admin/index.js'
 import type { AdminOptions } from '../../lib/admin/index.js'
@@ -277,7 +278,7 @@ test('when its session has expired, the console continues with the next one', as
 })
 
 test('the page shows JSON data with its original indentation', async (t) => {
-  const url = new URL(`file://${rootPath('lib/admin/page/json-text.js')}`)
+  const url = pathToFileURL(rootPath('lib/admin/page/json-text.js'))
   const { indent } = (await import(url.href)) as { indent: (text: string) => string | undefined }
   const stored = '{"a":12345678901234567890,"a" : [1, "x, {y}: \\"z\\"" ], "b":{ }}'
   const lines = ['{', '  "a": 12345678901234567890,', '  "a": [', '    1,']

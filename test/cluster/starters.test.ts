@@ -90,7 +90,9 @@ test.serial('a service whose replica has failed ends, so that it is started agai
 function unitLine(name: string, specifiers: Readonly<Record<string, string>>): string[] {
   const page = readFileSync(rootPath('docs/cluster.md'), 'utf8')
   const [, value = ''] = new RegExp(`^${name}=(.*)$`, 'm').exec(page) ?? []
-  return value.replaceAll(/%(.)/g, (_, letter: string) => specifiers[letter] ?? '').split(' ')
+  return value
+    .split(' ')
+    .map((word) => word.replaceAll(/%(.)/g, (_, letter: string) => specifiers[letter] ?? ''))
 }
 
 test.serial('the unit for systemd', async (t) => {
@@ -148,13 +150,14 @@ test.serial('pm2 in cluster mode, and its reload', async (t) => {
   }
   const pm2 = async (...args: string[]): Promise<void> => {
     const command = join(dir, 'node_modules/pm2/bin/pm2')
-    await run(process.execPath, [command, '--silent', ...args], { env, timeout: 2 * MINUTES })
+    const options = { cwd: rootPath('dist/examples/workers'), env, timeout: 2 * MINUTES }
+    await run(process.execPath, [command, '--silent', ...args], options)
   }
   const pidFile = join(dir, 'home/pm2.pid')
   // This is always needed, because the daemon of pm2 would outlive this test.
   t.teardown(() => (existsSync(pidFile) ? pm2('kill') : undefined))
-  const service = rootPath('dist/examples/workers/service.js')
-  await pm2('start', service, '-i', '3', '--name', 'visits')
+  // The name is relative, because pm2 takes a path with a blank for a shell command.
+  await pm2('start', 'service.js', '-i', '3', '--name', 'visits')
   await served(t, [port])
   await pm2('reload', 'visits')
   await served(t, [port])

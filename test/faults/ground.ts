@@ -3,7 +3,9 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { canRunAs } from '../system/other-user.js'
 import { compileShim } from './shim.js'
+import { USERS } from './rounds.js'
 import type { Ground } from './rounds.js'
 
 const DISK_BYTES = '160m'
@@ -45,5 +47,7 @@ export function enterGround(): Ground {
 function groundIn(directory: string, mayFill: boolean): Ground {
   const shim = compileShim(directory)
   if (shim === undefined) console.log('no C compiler here: the disk has no hiccups')
-  return { disk: join(directory, 'disk'), notes: directory, shim, mayFill }
+  const mayChangeUser = canRunAs(USERS.first, USERS.group)
+  if (!mayChangeUser) console.log('no other user can run these programs: the user id never changes')
+  return { disk: join(directory, 'disk'), notes: directory, shim, mayFill, mayChangeUser }
 }

@@ -37,7 +37,7 @@ const MEMBERS = [1, 2, 3] as const
 /** Long enough for a slow machine. */
 const JOIN_MS_MAX = 60_000
 /** Users that share nothing but the group of the directory. */
-const USERS = { first: 21_000, count: 5, group: 20_000 }
+export const USERS = { first: 21_000, count: 5, group: 20_000 } as const
 const ENDS = ['kill', 'exit', 'close', 'terminate', 'heap'] as const
 type End = (typeof ENDS)[number]
 
@@ -48,6 +48,8 @@ export interface Ground {
   readonly notes: string
   readonly shim: string | undefined
   readonly mayFill: boolean
+  /** True if programs can run as `USERS`. */
+  readonly mayChangeUser: boolean
 }
 
 class Program {
@@ -162,7 +164,7 @@ export class Rounds {
     this.#random = new Random(seed)
     this.#directory = join(ground.disk, 'data-0')
     mkdirSync(this.#directory)
-    if (process.getuid?.() === 0) {
+    if (ground.mayChangeUser) {
       // Imitates a group-writable volume that changing user ids share.
       chownSync(this.#directory, 0, USERS.group)
       chmodSync(this.#directory, 0o2775)
@@ -228,8 +230,9 @@ export class Rounds {
   }
 
   #start(form: Form): Program[] {
-    const mayChangeUser = form === this.#shared && process.getuid?.() === 0
-    this.#user = mayChangeUser ? USERS.first + this.#random.integer(USERS.count) : undefined
+    // The user is drawn even if it cannot be used, so that a seed gives the same faults for everybody.
+    const user = form === this.#shared ? USERS.first + this.#random.integer(USERS.count) : undefined
+    this.#user = this.#ground.mayChangeUser ? user : undefined
     if (this.#user !== undefined) this.#count(`as user ${this.#user}`)
     return MEMBERS.map((member) => {
       const env: Record<string, string> = {}
@@ -345,7 +348,7 @@ export class Rounds {
 
   /** Copies belong to the user that made them. */
   #giveTo(directory: string): void {
-    if (process.getuid?.() !== 0) return
+    if (!this.#ground.mayChangeUser) return
     chownSync(directory, 0, USERS.group)
     chmodSync(directory, 0o2775)
     for (const name of readdirSync(directory)) chownSync(join(directory, name), 0, USERS.group)

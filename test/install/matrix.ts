@@ -8,6 +8,7 @@ import { renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { rootPath } from '../system/support.js'
 import { COMMONJS, COMPILER_OPTIONS, MODULE, TYPED } from './programs.js'
 import { MORE_SETTINGS, NEW_SETTINGS, OLD_SETTINGS, SETTINGS } from './programs.js'
@@ -128,7 +129,7 @@ const tarball = join(
 // An installation from git has only committed files.
 const repository = join(base, 'repository')
 await said(base, 'git', 'clone', '--quiet', rootPath(), repository)
-const fromGit = `git+file://${repository}`
+const fromGit = `git+${pathToFileURL(repository).href}`
 
 const INSTALLERS: readonly (readonly [name: string, ...command: string[]])[] = [
   ['npm', 'npm', 'install', '--ignore-scripts'],

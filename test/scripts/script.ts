@@ -3,6 +3,7 @@
  * same text with the new trace.
  */
 import { readdirSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Ensemble } from './ensemble.js'
 import { execute } from './language.js'
@@ -26,7 +27,7 @@ export function scriptNames(): string[] {
 }
 
 export function readScript(name: string): string {
-  return readFileSync(new URL(name, `file://${SCRIPTS_FOLDER}`), 'utf8')
+  return readFileSync(join(SCRIPTS_FOLDER, name), 'utf8')
 }
 
 export function runScript(text: string): Run {

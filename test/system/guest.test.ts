@@ -139,7 +139,7 @@ test.serial(
     const dir = temporaryDirectory(t)
     const preload = join(dir, 'preload.cjs')
     writeFileSync(preload, "console.log(require('node:worker_threads').isMainThread)")
-    const env = { NODE_OPTIONS: `--require ${preload}` }
+    const env = { NODE_OPTIONS: `--require ${JSON.stringify(preload)}` }
     const execArgv = ['--conditions=development', '--expose-gc']
     const ended = await start(t, 'options', { dir: join(dir, 'data'), env, execArgv }).end()
     t.is(ended.code, 0, ended.stderr)

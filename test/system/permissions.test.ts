@@ -5,9 +5,10 @@ import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { joinWith } from '../../lib/session/join.js'
+import { canRunAs } from './other-user.js'
 import { Remote, RemoteError } from './remote.js'
 import type { RemoteOptions } from './remote.js'
-import { programPath, temporaryDirectory } from './support.js'
+import { temporaryDirectory } from './support.js'
 
 /** One at a time: some need processes of several users. */
 const test = ava.serial
@@ -23,8 +24,7 @@ function as(user: number): RemoteOptions {
 /** Only root can switch to other users, and they must be able to read this program. */
 function canBeOthers(t: ExecutionContext): boolean {
   const [command = '', ...args] = as(20_001).wrapper ?? []
-  const reads = spawnSync(command, [...args, 'cat', programPath('remote-program.js')])
-  if (reads.status === 0) return true
+  if (canRunAs(20_001, TEAM) && spawnSync(command, [...args, 'true']).status === 0) return true
   t.log('skipped: no process of another user can run this program')
   t.pass()
   return false
@@ -124,7 +124,7 @@ test('a permission error names the owner, the mode and the required access', asy
 
 test('the error for a read-only file system says that it is read-only', async (t) => {
   const dir = temporaryDirectory(t)
-  const mount = `mount --bind ${dir} ${dir} && mount -o remount,bind,ro ${dir}`
+  const mount = `mount --bind "${dir}" "${dir}" && mount -o remount,bind,ro "${dir}"`
   const wrapper = ['unshare', '-Urm', 'sh', '-c', `${mount} && exec "$0" "$@"`]
   if (spawnSync(wrapper[0]!, [...wrapper.slice(1), 'true']).status !== 0) {
     t.pass()

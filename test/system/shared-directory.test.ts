@@ -116,7 +116,7 @@ test('containers that share a volume form one ensemble, under any path, each wit
   const env = { TMPDIR: made(base, 'tmp') }
   const remotes: Remote[] = []
   for (const dir of [made(base, 'data'), made(base, 's'.repeat(150)), made(base, 'data')]) {
-    const mounts = `mount --bind ${volume} ${dir} && mount -t tmpfs tmpfs ${env.TMPDIR}`
+    const mounts = `mount --bind "${volume}" "${dir}" && mount -t tmpfs tmpfs "${env.TMPDIR}"`
     remotes.push(await Remote.join(t, { dir }, { ...container(mounts), env }))
   }
   await expectOne(t, remotes)
