@@ -25,9 +25,9 @@ export const ACL_BYTES_MAX: number = 8 * KIB
 export const IDENTITY_UNITS_MAX = 256
 /** Interval between a leader's checks of TTL znodes and, by default, of containers. */
 export const CLEANER_INTERVAL_MS = 1000
-/** Expired znodes that a leader deletes in one check: 10,000 a minute. */
-export const CLEANED_MAX = 166
-/** Containers and TTL znodes that a leader examines in one check. */
+/** Expired znodes that a leader deletes in one batch. Each new container or TTL znode allows one deletion more. */
+export const CLEANED_MAX = 256
+/** Containers and TTL znodes from before its time that a new leader examines in one check. */
 export const CLEANER_EXAMINED_MAX = 20_000
 /** Identities of one session, added by `addAuth`. */
 export const IDENTITIES_MAX = 64

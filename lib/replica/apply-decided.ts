@@ -3,6 +3,7 @@
  * differs from the leader's (P9 in docs/promises.md).
  */
 import { InvariantError } from '../base/assert.js'
+import type { Applied } from '../tree/change.js'
 import { DivergenceError } from '../tree/divergence-error.js'
 import { Overlay } from '../tree/overlay.js'
 import type { Store } from '../tree/store.js'
@@ -12,8 +13,8 @@ import type { Entry } from '../zab/entry.js'
 import type { History } from '../zab/history.js'
 
 /** @throws DivergenceError if the digest is wrong or the txn does not fit the state. */
-export function applyDecided(tree: Tree, entry: Entry<Txn>): void {
-  follow(tree, entry, () => tree.apply(entry, 'strict'))
+export function applyDecided(tree: Tree, entry: Entry<Txn>): Applied {
+  return follow(tree, entry, () => tree.apply(entry, 'strict'))
 }
 
 /**
@@ -38,9 +39,9 @@ export function checkDigest(tree: Tree, { newest }: History<Txn>): void {
   throw new DivergenceError(newest.zxid, newest.txn.digest, tree.digest)
 }
 
-function follow(state: Store, { zxid, txn }: Entry<Txn>, apply: () => void): void {
+function follow<T>(state: Store, { zxid, txn }: Entry<Txn>, apply: () => T): T {
   try {
-    apply()
+    return apply()
   } catch (error) {
     if (!(error instanceof InvariantError)) throw error
     throw new DivergenceError(zxid, txn.digest, state.digest)

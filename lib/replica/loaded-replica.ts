@@ -145,7 +145,7 @@ export class LoadedReplica {
     if (lateMs > this.#options.timing.tickMs) this.#leader.proposer?.extend(lateMs)
     this.#zab.onTimeout(now.mono)
     this.count('expiries', this.#leader.proposer?.expire(now.mono) ?? 0)
-    this.#leader.proposer?.clean(now)
+    this.#leader.proposer?.cleaner.check(now)
     this.#tickAt = this.#nextTick(now)
   }
 
@@ -345,9 +345,9 @@ export class LoadedReplica {
   }
 
   #apply(now: Instant, entry: Entry<Txn>): void {
-    applyDecided(this.#tree, entry)
+    const { changes } = applyDecided(this.#tree, entry)
     this.#pendingRequests.applied(entry.zxid, entry.txn, this.#tree)
-    this.#leader.proposer?.applied(now.mono, entry)
+    this.#leader.proposer?.applied(now.mono, entry, changes)
   }
 
   #onServing(now: Instant, leader: number): void {
@@ -431,7 +431,7 @@ export class LoadedReplica {
     if (proposer === undefined) return
     const { length } = this.history
     const isDone = proposer.propose(now)
-    const cleaned = proposer.takeCleaned()
+    const cleaned = proposer.cleaner.takeCleaned()
     this.count('containersDeleted', cleaned.containersDeleted)
     this.count('ttlDeleted', cleaned.ttlDeleted)
     if (this.history.length > length) this.count('proposals', this.history.length - length)

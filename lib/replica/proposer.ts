@@ -4,12 +4,7 @@
  * all its state, when the leadership ends.
  */
 import { assert } from '../base/assert.js'
-import {
-  CLEANED_MAX,
-  CLEANER_INTERVAL_MS,
-  CLEANER_EXAMINED_MAX,
-  LOG_BYTES_MAX,
-} from '../base/limits.js'
+import { LOG_BYTES_MAX } from '../base/limits.js'
 import { loggedCodeOf } from '../protocol/change-refusal.js'
 import type { Member, ProcessIdentity } from '../protocol/member.js'
 import type {
@@ -18,16 +13,14 @@ import type {
   SessionId,
   SessionRequest,
 } from '../protocol/request.js'
-import { CONTAINER } from '../protocol/retention.js'
 import type { Zxid } from '../protocol/zxid.js'
-import { ExpiredWalk } from '../tree/expired.js'
+import type { Change } from '../tree/change.js'
 import { Overlay } from '../tree/overlay.js'
 import {
   isDuplicate,
   prepare,
   prepareCloseSession,
   prepareCreateSession,
-  prepareDeleteExpired,
   prepareReconfigure,
   prepareRegister,
 } from '../tree/prepare.js'
@@ -37,6 +30,7 @@ import type { Entry } from '../zab/entry.js'
 import type { History } from '../zab/history.js'
 import type { Leading } from '../zab/leading.js'
 import type { LinkNumber } from '../zab/links.js'
+import { Cleaner } from './cleaner.js'
 import type { Instant } from './input.js'
 import { Leases, pingPauseMs } from './leases.js'
 import type { Confirmation, ReportSource } from './leases.js'
@@ -64,14 +58,6 @@ export interface NewMember extends Pick<
   readonly process: ProcessIdentity | undefined
 }
 
-/** The number of znodes whose deletion the leader has proposed because they had expired. */
-export interface Cleaned {
-  readonly containersDeleted: number
-  readonly ttlDeleted: number
-}
-
-const NOTHING_CLEANED: Cleaned = Object.freeze({ containersDeleted: 0, ttlDeleted: 0 })
-
 export class Proposer {
   readonly #leading: Leading<Txn>
   readonly #history: History<Txn>
@@ -91,11 +77,7 @@ export class Proposer {
     SessionId,
     { readonly heartbeat: number; readonly source: ReportSource }
   >()
-  readonly #expired: ExpiredWalk
-  #cleanAt: number
-  /** The number of `clean` tasks that wait in `#intake`. */
-  #cleaning: number = 0
-  #cleaned: Cleaned = NOTHING_CLEANED
+  readonly cleaner: Cleaner
   #intake: Work[] = []
 
   constructor(
@@ -118,8 +100,7 @@ export class Proposer {
     this.#voterChanges = voterChanges
     this.#outstandingMax = bounds.outstandingProposalsMax
     this.#compact = compact
-    this.#expired = new ExpiredWalk(tree, now, bounds.containerIntervalMs)
-    this.#cleanAt = now + CLEANER_INTERVAL_MS
+    this.cleaner = new Cleaner(now, this.#overlay, bounds.containerIntervalMs)
     // A new leader gives every session its full timeout, from the moment it is established.
     for (const { id, timeoutMs } of tree.sessions.values()) this.#open(now, id, timeoutMs)
   }
@@ -139,6 +120,7 @@ export class Proposer {
    * zxids.
    */
   propose(now: Instant): boolean {
+    for (const path of this.cleaner.take()) this.#intake.push({ kind: 'clean', path })
     let taken = 0
     // Proposals pause while the log is too large, as when a running snapshot prevents trimming. The log must fit into
     // the send queue of a link, because a learner may be sent all of it at once.
@@ -164,8 +146,9 @@ export class Proposer {
   }
 
   /** Called when one of this leader's txns was decided and applied. */
-  applied(now: number, { zxid, txn: { body } }: Entry<Txn>): void {
+  applied(now: number, { zxid, txn: { body } }: Entry<Txn>, changes: readonly Change[]): void {
     this.#overlay.prune(zxid)
+    this.cleaner.applied(zxid, changes)
     if (body.kind === 'createSession') this.#opened(now, zxid, body)
     // Moving a session to a View extends its lease, because the View sends no heartbeats until it has this txn.
     if (body.kind === 'attachSession') this.#leases.touch(now, body.session)
@@ -201,25 +184,6 @@ export class Proposer {
     const sessions = this.#leases.expired(now)
     for (const session of sessions) this.#end(session)
     return sessions.length
-  }
-
-  /** Requests the deletion of expired containers and TTL znodes: a few at each interval. */
-  clean(now: Instant): void {
-    if (now.mono < this.#cleanAt) return
-    this.#cleanAt = now.mono + CLEANER_INTERVAL_MS
-    // Adds no deletions while some from an earlier interval are still queued.
-    if (this.#cleaning > 0) return
-    for (const path of this.#expired.next(now, CLEANER_EXAMINED_MAX, CLEANED_MAX)) {
-      this.#intake.push({ kind: 'clean', path })
-      this.#cleaning += 1
-    }
-  }
-
-  /** Returns how many deletions of expired containers and TTL znodes were proposed since the last call. */
-  takeCleaned(): Cleaned {
-    const cleaned = this.#cleaned
-    this.#cleaned = NOTHING_CLEANED
-    return cleaned
   }
 
   /**
@@ -325,7 +289,7 @@ export class Proposer {
       this.#leases.reopen(mono, session)
       return undefined
     }
-    if (work.kind === 'clean') return this.#prepareClean(work.path, zxid, wall)
+    if (work.kind === 'clean') return this.cleaner.prepare(work.path, zxid, wall)
     if (work.kind === 'grant') return this.#prepareRegister(work.member, true, zxid, wall)
     if (work.kind === 'register') {
       const { member, vote } = work
@@ -365,19 +329,6 @@ export class Proposer {
     if (grant !== undefined) this.#intake.push({ kind: 'grant', member: grant })
     const error = { kind: 'error', code: loggedCodeOf(code) } as const
     return prepareReconfigure(this.#overlay, request, error, zxid, wall)
-  }
-
-  #prepareClean(path: string, zxid: Zxid, wall: number): Txn | undefined {
-    this.#cleaning -= 1
-    const retention = this.#overlay.get(path)?.retention
-    const txn = prepareDeleteExpired(this.#overlay, path, zxid, wall)
-    if (txn === undefined) return undefined
-    const { containersDeleted, ttlDeleted } = this.#cleaned
-    this.#cleaned =
-      retention === CONTAINER
-        ? { containersDeleted: containersDeleted + 1, ttlDeleted }
-        : { containersDeleted, ttlDeleted: ttlDeleted + 1 }
-    return txn
   }
 }
 

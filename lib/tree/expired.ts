@@ -4,7 +4,11 @@
  *
  * @see org.apache.zookeeper.server.ContainerManager
  */
+import { Fifo } from '../base/fifo.js'
+import { KeyedHeap } from '../base/keyed-heap.js'
 import { CONTAINER, KEPT } from '../protocol/retention.js'
+import type { Retention } from '../protocol/retention.js'
+import type { Change } from './change.js'
 import type { Tree } from './tree.js'
 import type { Znode } from './znode.js'
 
@@ -21,52 +25,103 @@ export function isExpired(
 }
 
 /**
- * Walks over all containers and TTL znodes again and again, in slices, so that a million of them do not block the
- * replica. It checks containers at longer intervals, because a client may leave its container empty for a moment.
+ * Follows the changes of a tree, and so knows its expired znodes without a search. A znode that is in use costs no time.
+ *
+ * A container stays while it is in use: a client has created or deleted a child since the check before the last one. A
+ * container whose last child was an expired container needs no further check, so a chain of them goes at once.
  */
-export class ExpiredWalk {
+export class ExpiredZnodes {
   readonly #tree: Tree
   readonly #containerIntervalMs: number
-  /** A round over the znodes includes containers only if it starts at or after this time (monotonic ms). */
+  /** The next check at or after this time (monotonic ms) includes the containers. */
   #containersAt: number
-  #takesContainers: boolean = false
-  #paths: Iterator<string> | undefined = undefined
+  /** The wall clock of the last check. */
+  #checkedAt = -Infinity
+  /** The TTL znodes without children, by the end of their time to live. */
+  readonly #timed = new KeyedHeap<string>()
+  /** The empty containers that wait for a check. */
+  #empty = new Set<string>()
+  /** The containers that were empty at a check. */
+  readonly #due = new Fifo<string>()
+  /** The containers that were used since the last check, and in the interval before it. */
+  #used = new Set<string>()
+  #usedBefore = new Set<string>()
+  /** The znodes that the tree had at first. They are read in slices, so that a million of them do not block. */
+  #unread: Iterator<string> | undefined
 
   /** @param mono  Monotonic ms. Containers are first checked one interval later. */
   constructor(tree: Tree, mono: number, containerIntervalMs: number) {
     this.#tree = tree
     this.#containerIntervalMs = containerIntervalMs
     this.#containersAt = mono + containerIntervalMs
+    this.#unread = tree.retained.size === 0 ? undefined : tree.retained.values()
+  }
+
+  /** The number of paths that this object keeps. */
+  get size(): number {
+    const used = this.#used.size + this.#usedBefore.size
+    return this.#timed.size + this.#empty.size + this.#due.length + used
   }
 
   /**
-   * Checks the next `looksMax` containers and TTL znodes at most, and returns up to `pathsMax` expired paths. Stops
-   * after the last such znode; the next call then starts again with the first.
+   * Must be called after each txn that the tree has applied.
+   *
+   * @param cleaned The retention of the expired znode that the txn deletes; `KEPT` for any other txn.
+   * @returns The number of containers and TTL znodes that the txn has created.
    */
-  next(
-    { mono, wall }: { readonly mono: number; readonly wall: number },
-    looksMax: number,
-    pathsMax: number,
-  ): string[] {
-    const due: string[] = []
-    if (this.#tree.retained.size === 0) return due
-    this.#paths ??= this.#begin(mono)
-    for (let looks = 0; looks < looksMax && due.length < pathsMax; looks++) {
-      const { done, value: path } = this.#paths.next()
-      if (done === true) {
-        this.#paths = undefined
-        break
+  applied(changes: readonly Change[], cleaned: Retention): number {
+    const { retained } = this.#tree
+    if (retained.size === 0 && this.size === 0) return 0
+    let created = 0
+    for (const { kind, path, parent } of changes) {
+      if (kind === 'deleted') this.#forget(path)
+      else if (retained.has(path)) {
+        this.note(path)
+        if (kind === 'created') created += 1
       }
-      const znode = this.#tree.get(path)
-      if (znode === undefined || !isExpired(znode, wall)) continue
-      if (znode.retention !== CONTAINER || this.#takesContainers) due.push(path)
+      if (kind === 'data' || !retained.has(parent)) continue
+      this.note(parent)
+      if (cleaned === KEPT) this.#used.add(parent)
+      else if (cleaned === CONTAINER && this.#empty.delete(parent)) this.#due.push(parent)
     }
-    return due
+    return created
   }
 
-  #begin(mono: number): Iterator<string> {
-    this.#takesContainers = mono >= this.#containersAt
-    if (this.#takesContainers) this.#containersAt = mono + this.#containerIntervalMs
-    return this.#tree.retained.values()
+  /** Looks at the znode again. Call it for a path from `take` whose znode was not deleted. */
+  note(path: string): void {
+    const znode = this.#tree.get(path)
+    if (znode === undefined || znode.retention === KEPT || znode.numChildren > 0) this.#forget(path)
+    else if (znode.retention !== CONTAINER) this.#timed.set(path, znode.mtime + znode.retention)
+    else if (znode.created > 0) this.#empty.add(path)
+  }
+
+  /** Makes the znodes due that have expired by now. Reads at most `looksMax` of the znodes that the tree had at first. */
+  check({ mono, wall }: { readonly mono: number; readonly wall: number }, looksMax: number): void {
+    for (let looks = 0; looks < looksMax && this.#unread !== undefined; looks++) {
+      const { done, value: path } = this.#unread.next()
+      if (done === true) this.#unread = undefined
+      else this.note(path)
+    }
+    this.#checkedAt = wall
+    this.#usedBefore = this.#used
+    this.#used = new Set()
+    if (mono < this.#containersAt) return
+    this.#containersAt = mono + this.#containerIntervalMs
+    for (const path of this.#empty) this.#due.push(path)
+    this.#empty = new Set()
+  }
+
+  /** Removes and returns the path of a znode that is due; `undefined` if there is none. */
+  take(): string | undefined {
+    for (let path = this.#due.shift(); path !== undefined; path = this.#due.shift()) {
+      if (!this.#used.has(path) && !this.#usedBefore.has(path)) return path
+      this.note(path)
+    }
+    return this.#timed.popBelow(this.#checkedAt)
+  }
+
+  #forget(path: string): void {
+    this.#timed.delete(path)
+    this.#empty.delete(path)
   }
 }

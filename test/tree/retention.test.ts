@@ -1,6 +1,6 @@
 import test from 'ava'
-import { CONTAINER, TTL_MS_MAX } from '../../lib/protocol/retention.js'
-import { ExpiredWalk } from '../../lib/tree/expired.js'
+import { CONTAINER, KEPT, TTL_MS_MAX } from '../../lib/protocol/retention.js'
+import { ExpiredZnodes } from '../../lib/tree/expired.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
 function started(): { leader: Leader; session: number } {
@@ -12,9 +12,17 @@ function at({ wall }: Leader, mono = 0): { mono: number; wall: number } {
   return { mono, wall }
 }
 
+/** Makes a check, and takes all paths that are due. */
+function checked(expired: ExpiredZnodes, leader: Leader, mono = 0, looksMax = Infinity): string[] {
+  expired.check(at(leader, mono), looksMax)
+  const paths: string[] = []
+  for (let path = expired.take(); path !== undefined; path = expired.take()) paths.push(path)
+  return paths
+}
+
 /** All znodes that have expired by the leader's clock. */
 function due(leader: Leader): string[] {
-  return new ExpiredWalk(leader.tree, 0, 0).next(at(leader), Infinity, Infinity)
+  return checked(new ExpiredZnodes(leader.tree, 0, 0), leader)
 }
 
 test('a time to live is from 1 ms to below 2^40 ms, and an ephemeral cannot have a retention', (t) => {
@@ -73,7 +81,7 @@ test('a container that never had a child does not expire', (t) => {
   t.is(leader.clean('/box'), undefined)
 })
 
-test('a walk checks containers once in each interval, and times to live in every round', (t) => {
+test('containers are due once in each interval, and times to live at every check', (t) => {
   const { leader, session } = started()
   leader.submit(session, create('/box', { retention: CONTAINER }))
   leader.submit(session, create('/box/c'))
@@ -81,16 +89,13 @@ test('a walk checks containers once in each interval, and times to live in every
   leader.submit(session, create('/t', { retention: 1 }))
   leader.commit()
   leader.wall += 10
-  const walk = new ExpiredWalk(leader.tree, 5000, 60_000)
-  const round = (mono: number): string[] => walk.next(at(leader, mono), Infinity, Infinity)
-  t.deepEqual(round(5000), ['/t'])
-  t.deepEqual(round(64_999), ['/t'])
-  t.deepEqual(round(65_000), ['/box', '/t'])
-  t.deepEqual(round(66_000), ['/t'])
-  t.deepEqual(round(125_000), ['/box', '/t'])
-  // A round counts as one, however many slices it has.
-  t.deepEqual(walk.next(at(leader, 185_000), 1, 1), ['/box'])
-  t.deepEqual(walk.next(at(leader, 185_001), 1, 1), ['/t'])
+  const expired = new ExpiredZnodes(leader.tree, 5000, 60_000)
+  t.deepEqual(checked(expired, leader, 5000), ['/t'])
+  t.deepEqual(checked(expired, leader, 64_999), [])
+  t.deepEqual(checked(expired, leader, 65_000), ['/box'])
+  expired.note('/box')
+  t.deepEqual(checked(expired, leader, 66_000), [])
+  t.deepEqual(checked(expired, leader, 125_000), ['/box'])
 })
 
 test('a time to live begins with the last setData, and does not end while there are children', (t) => {
@@ -143,21 +148,39 @@ test('the deletion of an expired znode has no outcome, and fires watches', (t) =
   t.deepEqual(applied!.changes, [{ kind: 'deleted', path: '/t', parent: '/' }])
 })
 
-test('a walk checks at most the given number of znodes, reaches all of them, and begins again', (t) => {
+test('a new leader reads at most the given number of znodes in one check, and reaches all', (t) => {
   const { leader, session } = started()
   for (let index = 0; index < 10; index++) {
     leader.submit(session, create(`/${index}`, { retention: index < 5 ? 1_000_000 : 1 }))
   }
   leader.commit()
   leader.wall += 100
-  const walk = new ExpiredWalk(leader.tree, 0, 0)
-  t.deepEqual(walk.next(at(leader), 4, 100), [])
-  t.deepEqual(walk.next(at(leader), 4, 100), ['/5', '/6', '/7'])
-  t.deepEqual(walk.next(at(leader), 4, 1), ['/8'])
+  const expired = new ExpiredZnodes(leader.tree, 0, 0)
+  t.deepEqual(checked(expired, leader, 0, 4), [])
+  t.deepEqual(checked(expired, leader, 0, 4), ['/5', '/6', '/7'])
   leader.submit(session, remove('/9'))
   leader.commit()
-  t.deepEqual(walk.next(at(leader), 4, 100), [], 'what is gone is not found')
-  t.deepEqual(walk.next(at(leader), 100, 100), ['/5', '/6', '/7', '/8'])
+  t.deepEqual(checked(expired, leader, 0, 4), ['/8'], 'what is gone is not found')
+})
+
+test('a check reads no znode that is in use, and nothing is kept of a deleted one', (t) => {
+  const { leader, session } = started()
+  const expired = new ExpiredZnodes(leader.tree, 0, 0)
+  const write = (body: Parameters<Leader['submit']>[1]): void => {
+    leader.submit(session, body)
+    for (const { changes } of leader.commit()) expired.applied(changes, KEPT)
+  }
+  write(multi(create('/box', { retention: CONTAINER }), create('/box/t', { retention: 1000 })))
+  leader.wall += 900
+  write(setData('/box/t', 'x'))
+  leader.wall += 900
+  const get = leader.tree.get.bind(leader.tree)
+  leader.tree.get = () => t.fail('a znode was read')
+  t.deepEqual(checked(expired, leader), [])
+  leader.tree.get = get
+  write(multi(remove('/box/t'), remove('/box')))
+  t.deepEqual(checked(expired, leader), [])
+  t.is(expired.size, 0)
 })
 
 test('the tree’s list of containers and TTL znodes is right after every kind of change', (t) => {
