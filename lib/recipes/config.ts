@@ -4,7 +4,8 @@
  *
  * @see org.apache.curator.framework.recipes.shared.SharedValue
  */
-import { codeOf, reasonOf } from '../base/kind.js'
+import { explain } from '../base/explanation.js'
+import { codeOf } from '../base/kind.js'
 import {
   badArguments,
   checkBoolean,
@@ -385,7 +386,7 @@ export class Config<T> {
 }
 
 function invalid(path: string, fault: unknown): Error {
-  const reason = reasonOf(fault)
+  const reason = explain(fault)
   const message = `the value at ${path} is invalid: ${reason}`
   return refusalError({ code: 'BAD_DATA', message, cause: fault })
 }

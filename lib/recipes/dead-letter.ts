@@ -2,7 +2,7 @@
  * Dead letters: queue items whose processing has failed for good. `<queue>/dead/<name>` has the original data of the
  * item. Its child `failure` has the error as JSON.
  */
-import { reasonOf } from '../base/kind.js'
+import { explain } from '../base/explanation.js'
 import { op } from '../session/op.js'
 import type { Op } from '../session/op.js'
 import type { Session } from '../session/session.js'
@@ -10,12 +10,10 @@ import { childrenOf } from './requests.js'
 import { dateOf } from './time.js'
 import { ITEM_LABEL } from './znode-names.js'
 
-const ERROR_LENGTH_MAX = 10_000
-
 /** An item that has failed for good. */
 export class DeadLetter {
   readonly data: Buffer
-  /** The message of the error. */
+  /** The message of the error, with its `code`, `cause` and `errors`. */
   readonly error: string
   /** The number of attempts to process the item. */
   readonly attempts: number
@@ -64,7 +62,7 @@ export class DeadLetter {
 
 /** Returns the operations that create the dead letter. */
 export function deadLetterOps(path: string, data: Buffer, error: unknown, attempts: number): Op[] {
-  const failure = { error: reasonOf(error).slice(0, ERROR_LENGTH_MAX), attempts }
+  const failure = { error: explain(error), attempts }
   return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
 }
 

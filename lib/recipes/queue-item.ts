@@ -93,7 +93,7 @@ export class QueueItem {
   /**
    * Moves the item to the dead letters of the queue.
    *
-   * @param error The reason. Its message is stored.
+   * @param error The reason. Its message, `code`, `cause` and `errors` are stored as text.
    * @throws ZooKeeperError if `held` is false.
    */
   async bury(error: unknown): Promise<void> {

@@ -6,7 +6,8 @@
  * before it starts the job. The write succeeds only if the znode still has the version that was read, so no time is
  * settled twice.
  */
-import { codeOf, reasonOf } from '../base/kind.js'
+import { explain } from '../base/explanation.js'
+import { codeOf } from '../base/kind.js'
 import { badArguments, checkOptions, checkSignal, describe } from '../session/arguments.js'
 import type { Stat } from '../protocol/stat.js'
 import type { Session } from '../session/session.js'
@@ -186,7 +187,7 @@ async function run(
 }
 
 function warn(error: unknown, { time }: ScheduledRun): void {
-  const message = `the scheduled run of ${time.toISOString()} has failed: ${reasonOf(error)}`
+  const message = `the scheduled run of ${time.toISOString()} has failed: ${explain(error)}`
   process.emitWarning(message, { type: 'VivariumWarning' })
 }
 

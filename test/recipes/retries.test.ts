@@ -105,10 +105,10 @@ test('a consumer can make an item a dead letter at once', async (t) => {
   const queue = new Queue(sessions[0], '/jobs')
   await queue.put('nonsense')
   const item: QueueItem = await queue.takeLocked()
-  await item.bury(new Error('no such customer'))
+  await item.bury(new Error('no such customer', { cause: { status: 404 } }))
   t.false(item.held)
   const [letter] = await queue.deadLetters()
-  t.like(letter, { error: 'no such customer', attempts: 1 })
+  t.like(letter, { error: 'no such customer (cause: { status: 404 })', attempts: 1 })
   t.is(await codeOf(item.bury('again')), 'NO_NODE')
 })
 

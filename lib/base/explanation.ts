@@ -1,0 +1,101 @@
+/**
+ * Puts an error of the application into words. The message alone often says nothing: `fetch` has the reason in `cause`,
+ * an `AggregateError` has it in `errors`, and some libraries throw plain objects.
+ */
+
+/** The greatest length of an explanation, in UTF-16 code units. */
+const TEXT_UNITS_MAX = 10_000
+/** The greatest length of a text inside the thrown value, so that a long one leaves room for the others. */
+const INNER_UNITS_MAX = 1000
+const DEPTH_MAX = 8
+/** The number of entries that are shown of one list or object. */
+const ENTRIES_MAX = 20
+/** The number of objects that are shown in all. */
+const OBJECTS_MAX = 100
+
+/**
+ * Returns the message of a thrown value, followed by its `code`, `errors` and `cause` unless the message contains them.
+ * A value without a message is shown with its properties. Never throws.
+ */
+export function explain(thrown: unknown): string {
+  return cut(textOf(thrown, 0, new Set()), TEXT_UNITS_MAX)
+}
+
+function textOf(value: unknown, depth: number, seen: Set<object>): string {
+  try {
+    if (typeof value !== 'object' || value === null) {
+      return cut(String(value), depth === 0 ? TEXT_UNITS_MAX : INNER_UNITS_MAX)
+    }
+    if (seen.has(value)) return '(repeated)'
+    if (depth > DEPTH_MAX || seen.size >= OBJECTS_MAX) return '…'
+    seen.add(value)
+    const inner = (part: unknown): string => textOf(part, depth + 1, seen)
+    if (Array.isArray(value)) return `[${listOf(value, inner)}]`
+    const message = read(value, 'message')
+    if (typeof message !== 'string') return objectText(value, inner)
+    return errorText(value, message, inner, depth === 0 ? TEXT_UNITS_MAX : INNER_UNITS_MAX)
+  } catch {
+    // A proxy or a `toString` has thrown.
+    return '(unreadable)'
+  }
+}
+
+function errorText(
+  error: object,
+  message: string,
+  inner: (part: unknown) => string,
+  unitsMax: number,
+): string {
+  const start = cut(message === '' ? inner(read(error, 'name') ?? 'Error') : message, unitsMax)
+  const details: string[] = []
+  for (const key of ['code', 'errors', 'cause']) {
+    const part = read(error, key)
+    if (part === undefined || part === null) continue
+    const text = inner(part)
+    if (text !== '[]' && !start.includes(text)) details.push(`${key}: ${text}`)
+  }
+  if (details.length === 0) return start
+  const end = ` (${cut(details.join('; '), TEXT_UNITS_MAX / 2)})`
+  return cut(start, TEXT_UNITS_MAX - end.length) + end
+}
+
+function objectText(value: object, inner: (part: unknown) => string): string {
+  if (ArrayBuffer.isView(value)) return `(${value.byteLength} bytes)`
+  const own = ownText(value)
+  if (own !== undefined && read(value, 'code') === undefined) return cut(own, TEXT_UNITS_MAX)
+  // A class may define these three as getters, which `Object.keys` does not list.
+  const known = ['code', 'errors', 'cause'].filter((key) => read(value, key) !== undefined)
+  const keys = [...new Set([...known, ...Object.keys(value)])]
+  const entry = (key: string): string => `${cut(key, INNER_UNITS_MAX)}: ${inner(read(value, key))}`
+  const entries = keys.length === 0 ? '{}' : `{ ${listOf(keys, entry)} }`
+  return own === undefined ? entries : `${cut(own, INNER_UNITS_MAX)} ${entries}`
+}
+
+/** Returns the result of the object's `toString`; `undefined` if that says nothing. */
+function ownText(value: { toString(): string }): string | undefined {
+  try {
+    const text = String(value)
+    return text === '[object Object]' ? undefined : text
+  } catch {
+    return undefined
+  }
+}
+
+function listOf<T>(values: readonly T[], show: (value: T) => string): string {
+  const shown = values.slice(0, ENTRIES_MAX).map((value) => show(value))
+  if (values.length > ENTRIES_MAX) shown.push(`and ${values.length - ENTRIES_MAX} more`)
+  return shown.join(', ')
+}
+
+/** @returns `undefined` if a getter throws. */
+function read(value: object, key: string): unknown {
+  try {
+    return Reflect.get(value, key)
+  } catch {
+    return undefined
+  }
+}
+
+function cut(text: string, unitsMax: number): string {
+  return text.length <= unitsMax ? text : `${text.slice(0, unitsMax - 1)}…`
+}
