@@ -13,6 +13,7 @@ import type { Stat } from '../protocol/stat.js'
 import type { Session } from '../session/session.js'
 import { retryWhileOverloaded } from './requests.js'
 import { Cron } from './cron.js'
+import { stepOf } from './due-time.js'
 import { quietAtEnd } from './life.js'
 import { checkJob, runInTurn } from './singleton.js'
 import type { SingletonRun } from './singleton.js'
@@ -24,8 +25,6 @@ import { dateOf, sleep } from './time.js'
  * schedule dies, another process may need that long to take over.
  */
 const LATE_MS_MAX = 60_000
-/** The greatest difference between the wall clocks of two processes that is tolerated. */
-const SKEW_MS = 5000
 /**
  * The longest sleep. It is short because the wall clock may be changed meanwhile, and because a timer cannot wait for
  * longer than 24 days.
@@ -135,24 +134,16 @@ async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Prom
       await sleep(session, REPAIR_MS, signal)
       continue
     }
-    const { settled, isSame, version } = state
-    const current = settled.at(now)
-    const until = current?.[1] ?? now
-    const due = cron.until(now)
-    // True if a time less than `SKEW_MS` in the future is already recorded as run. Then a process whose clock is
-    // slightly ahead has run the job, and that run covers the missed times.
-    const isCaughtUp = settled.next(now) - now < SKEW_MS
-    // True if there is no missed run to catch up on: the schedule or its expression is new, the clock was set back, or
-    // another process has caught up already.
-    const isNew = !isSame || current === undefined || (due > until && isCaughtUp)
-    const time = isNew ? Math.max(now, until) : due
-    if (!isNew && time <= until) {
-      await sleep(session, Math.min(cron.after(Math.max(now, until)) - now, SLEEP_MS_MAX), signal)
+    const { settled, former, version } = state
+    const step = stepOf(cron, former, settled, now)
+    if ('wakeAt' in step) {
+      await sleep(session, Math.min(step.wakeAt - now, SLEEP_MS_MAX), signal)
       continue
     }
-    const next = settled.with(time, (ms) => cron.after(ms))
+    const { time, settledUntil } = step
+    const next = settled.with(settledUntil, (ms) => cron.after(ms))
     const token = await settle(session, path, stateOf(cron, next), version)
-    if (token === undefined || isNew) continue
+    if (token === undefined || time === undefined) continue
     // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
     // means that the clock was set back.
     const wasBusy = time <= busyUntil && busyUntil <= now
@@ -193,8 +184,8 @@ function warn(error: unknown, { time }: ScheduledRun): void {
 
 interface State {
   readonly settled: SettledTimes
-  /** True if the state was written with the same expression and time zone. */
-  readonly isSame: boolean
+  /** The expression with which the state was written. It is the plan's own object if nothing has changed. */
+  readonly former: Cron | undefined
   readonly version: number
 }
 
@@ -212,8 +203,19 @@ function read(session: Session, { path, cron }: Plan): State | undefined {
   const found = tryRead(session, path)
   if (found === undefined) return undefined
   const { data, stat } = found
-  const settled = SettledTimes.from(fieldsIn(data)['settled'])
-  return { settled, isSame: data === stateOf(cron, settled), version: stat.version }
+  const fields = fieldsIn(data)
+  const settled = SettledTimes.from(fields['settled'])
+  const former = data === stateOf(cron, settled) ? cron : cronIn(fields)
+  return { settled, former, version: stat.version }
+}
+
+/** Returns `undefined` if the state has no valid expression. */
+function cronIn({ expression, timeZone }: Partial<Record<string, unknown>>): Cron | undefined {
+  try {
+    return new Cron(expression, timeZone)
+  } catch {
+    return undefined
+  }
 }
 
 function fieldsIn(data: string): Partial<Record<string, unknown>> {

@@ -112,19 +112,27 @@ test('a schedule continues in the next session', async (t) => {
   t.deepEqual(gaps(runs), [1, 1])
 })
 
-test('earlier times of a new expression do not count as missed', async (t) => {
-  const { world, sessions } = await scene(t)
-  const abort = new AbortController()
-  const before = startAll(sessions.slice(0, 1), EVERY_MINUTE, { signal: abort.signal })
-  await world.until(() => before.length === 1, { timeout: 2 * MINUTE })
-  abort.abort('a new release')
-  await world.advance(5 * MINUTE)
-  const after = startAll(sessions.slice(1), '*/2 * * * *')
-  await world.advance(1000)
-  t.is(after.length, 0)
-  await world.until(() => after.length === 2, { timeout: 5 * MINUTE })
-  t.deepEqual(gaps(after), [2])
-})
+// The virtual time begins at 22:13:20 UTC. No process runs the schedule from 22:14 until 22:19.
+for (const [what, before, after, timeZone, expected] of [
+  ['has no run for times that only one has', '15,20 * * * *', '16,21 * * * *', 'UTC', [21]],
+  ['runs the latest time that both have', '15-17 * * * *', '15,16,18,21 * * * *', 'UTC', [16, 21]],
+  ['compares moments, not local times', '15,17 22 * * *', '15,21 23 * * *', 'CET', [15, 21]],
+] as const) {
+  test(`a deployment that changes the expression ${what}`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const abort = new AbortController()
+    const old = startAll(sessions.slice(0, 1), before, { signal: abort.signal })
+    await world.advance(1000)
+    abort.abort('a new release')
+    await world.advance(5.5 * MINUTE)
+    const runs = startAll(sessions.slice(1), after, { timeZone })
+    await world.advance(2.5 * MINUTE)
+    t.deepEqual(
+      [...old, ...runs].map(({ minute }) => minute % 60),
+      [...expected],
+    )
+  })
+}
 
 for (const [aheadMinutes, missed] of [
   [30, 'once'],
