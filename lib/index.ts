@@ -1,6 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The public API of vivarium: `join`, sessions, and their types. */
-export type { PeerStatus, ReplicaRole } from './replica/view-message.js'
+export type { PeerStatus, ReplicaRole, StalledVoter } from './replica/view-message.js'
 export { join } from './session/join.js'
 export type { ReplicaMessage } from './session/join.js'
 export type { AttachOptions, JoinOptions } from './session/join-options.js'

@@ -14,6 +14,7 @@ import { Console } from './console.js'
 import { Durations } from './durations.js'
 import { refusedClient, refusedMethod } from './guard.js'
 import { metricsLines } from './metrics-text.js'
+import { obstacleOf } from './readiness.js'
 
 export interface AdminOptions {
   /**
@@ -45,14 +46,8 @@ const READS = ['GET', 'HEAD']
 const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 
 const PUBLIC: Readonly<Record<string, Page>> = {
-  '/livez': (replica) => {
-    const { error } = replica.status()
-    return health(error === undefined, error?.message)
-  },
-  '/readyz': (replica) => {
-    const { established, waitingFor, error } = replica.status()
-    return health(established, error?.message ?? waitingFor)
-  },
+  '/livez': (replica) => health(replica.status().error?.message),
+  '/readyz': (replica) => health(obstacleOf(replica)),
   '/metrics': (replica, durations) => {
     const lines = [...metricsLines(replica.metrics()), ...durations.lines()]
     return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
@@ -139,10 +134,10 @@ function withSlash(path: string): Answer {
   return { status: 308, body: `${location}\n`, headers: { location } }
 }
 
-function health(isFine: boolean, reason: string | undefined): Answer {
-  return isFine
+function health(obstacle: string | undefined): Answer {
+  return obstacle === undefined
     ? { status: 200, body: 'ok\n' }
-    : { status: 503, body: `${reason ?? 'the replica is closed'}\n` }
+    : { status: 503, body: `${obstacle}\n` }
 }
 
 function notFound(prefix: string): Answer {

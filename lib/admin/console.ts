@@ -9,6 +9,7 @@ import type { ReplicaHandle } from '../session/handle.js'
 import { Session } from '../session/session.js'
 import { json } from './answer.js'
 import type { Answer } from './answer.js'
+import { ConsoleSession } from './console-session.js'
 import { refusedClient, refusedMethod, refusedWrite } from './guard.js'
 import { History } from './history.js'
 import { pageFile } from './page-files.js'
@@ -47,19 +48,19 @@ export class Console {
   readonly #replica: ReplicaHandle
   readonly #options: ConsoleOptions
   readonly #history: History
-  #session: Session | undefined
-  #isFollowing = false
+  readonly #session: ConsoleSession | undefined
 
   /** @param from The session through which the console reads and writes. */
   constructor(from: { readonly replica: ReplicaHandle }, options: ConsoleOptions) {
     this.#replica = from.replica
-    this.#session = from instanceof Session ? from : undefined
+    this.#session = from instanceof Session ? new ConsoleSession(from) : undefined
     this.#options = options
     this.#history = new History(from.replica)
   }
 
   close(): void {
     this.#history.close()
+    this.#session?.close()
   }
 
   /**
@@ -97,39 +98,30 @@ export class Console {
       return json(this.#history.since(after))
     },
     [ZNODE]: async (url) => {
-      const report = await znodeReport(this.#current(), new Query(url, ZNODE_PARAMETERS))
+      const report = await znodeReport(await this.#current(), new Query(url, ZNODE_PARAMETERS))
       return json({ ...report, canWrite: this.#options.write })
     },
-    '/api/data': (url) => {
-      const { data } = this.#current().getDataSync(new Query(url, ['path']).required('path'))
+    '/api/data': async (url) => {
+      const session = await this.#current()
+      const { data } = session.getDataSync(new Query(url, ['path']).required('path'))
       const headers = { 'content-disposition': 'attachment; filename="data"' }
       return { status: 200, type: 'application/octet-stream', body: data, headers }
     },
     '/api/sessions': (url) =>
       json(sessionsReport(this.#replica, new Query(url, SESSION_PARAMETERS))),
     '/api/recipes': async (url) => {
-      return json(await recipesReport(this.#current(), new Query(url, RECIPE_PARAMETERS)))
+      return json(await recipesReport(await this.#current(), new Query(url, RECIPE_PARAMETERS)))
     },
   }
 
   async #write(request: IncomingMessage): Promise<Answer> {
-    return refusedWrite(request) ?? (await writeZnode(this.#current(), request))
+    return refusedWrite(request) ?? (await writeZnode(await this.#current(), request))
   }
 
-  /** Returns the current session. If it has expired, also asks for the next session, which later calls return. */
-  #current(): Session {
-    const session = this.#session
-    if (session === undefined)
+  #current(): Promise<Session> {
+    if (this.#session === undefined)
       throw badArguments('the console needs a session: pass the result of join() to admin()')
-    if (session.state === 'expired' && !this.#isFollowing) {
-      this.#isFollowing = true
-      const follow = (next: Session | undefined): void => {
-        this.#isFollowing = false
-        this.#session = next ?? session
-      }
-      session.nextSession().then(follow, () => follow(undefined))
-    }
-    return session
+    return this.#session.current()
   }
 }
 

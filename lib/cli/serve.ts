@@ -110,25 +110,23 @@ function served(
     output.note(`${error.message} (this process tries again by itself in ${delayMs} ms)`)
   })
   return new Promise<void>((resolve, reject) => {
-    const check = (): void => {
-      if (session.state === 'failed') {
-        const { error } = replica.status()
-        reject(error ?? new Failure(EXIT.refused, 'REPLICA_FAILED', 'the replica has stopped'))
-        return
-      }
+    let hasSaid = false
+    const check = (current: Session): void => {
       // `connected` means that the txn that opened this session was applied here, and so were all earlier txns.
-      if (session.state !== 'connected') return
-      session.off('state', check)
-      session.on('state', failed)
+      if (current.state !== 'connected' || hasSaid) return
+      hasSaid = true
       clearTimeout(timer)
       say(session, port, plan, output)
     }
-    const failed = (): void => {
-      if (session.state === 'failed') check()
+    const fail = (cause: unknown): void => reject(replica.status().error ?? cause)
+    // Only a living session learns that the replica has failed. So the next session replaces one that has expired.
+    const follow = (current: Session): void => {
+      current.on('state', () => check(current))
+      current.nextSession().then(follow, fail)
+      check(current)
     }
-    session.on('state', check)
     void interruption.asked().then(resolve)
-    check()
+    follow(session)
   }).finally(() => clearTimeout(timer))
 }
 

@@ -28,6 +28,11 @@ export interface WorkersOptions {
   readonly stopTimeout?: number | undefined
   /** The time in ms after which a restart fails if a new process is not ready. Default: 60,000. */
   readonly readyTimeout?: number | undefined
+  /**
+   * The time in ms after which a worker is killed and replaced, if a signal has stopped it and the others cannot go on
+   * without its vote. `Infinity` turns this off. Default: 5000.
+   */
+  readonly stallTimeout?: number | undefined
   /** Aborts the start and ends all workers. Has no effect once `startWorkers` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -45,6 +50,7 @@ export interface CheckedWorkers {
   readonly workers: number
   readonly program: Program
   readonly readyMs: number
+  readonly stallMs: number
   readonly signal: AbortSignal | undefined
 }
 
@@ -58,12 +64,14 @@ const NAMES = [
   'env',
   'stopTimeout',
   'readyTimeout',
+  'stallTimeout',
   'signal',
 ]
 const WORKERS_MAX = 1024
 const SIZE_MAX = 99
 const STOP_MS = 10_000
 const READY_MS = 60_000
+const STALL_MS = 5000
 /** The longest delay of a timer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
@@ -79,10 +87,13 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   checkDuration('stopTimeout', stopMs, 0, TIMEOUT_MS_MAX)
   const readyMs = given.readyTimeout ?? READY_MS
   checkDuration('readyTimeout', readyMs, 1, TIMEOUT_MS_MAX)
+  const stallMs = given.stallTimeout ?? STALL_MS
+  if (stallMs !== Infinity) checkDuration('stallTimeout', stallMs, 0, TIMEOUT_MS_MAX)
   checkSignal(given.signal)
   return {
     workers: checkInteger('workers', given.workers ?? size, WORKERS_MAX),
     readyMs: Number(readyMs),
+    stallMs: Number(stallMs),
     signal: given.signal,
     program: {
       exec: checkExec(given.exec),

@@ -57,7 +57,7 @@ export interface WorkerStatus {
 export interface Death {
   readonly code: number | null
   readonly signal: string | null
-  /** The reason why the process could not be started, or why its replica has stopped for good. */
+  /** The reason why the process could not be started, why its replica has stopped for good, or why it was killed. */
   readonly error?: Error
 }
 
@@ -68,7 +68,7 @@ export class SupervisedWorker {
   #worker: Worker | undefined
   #ended: Promise<void> = Promise.resolve()
   #isStopping = false
-  /** The error of a replica that has stopped for good. Its process was told to end. */
+  /** The reason why the process must end: its replica has stopped for good, or it stalls the others. */
   #failure: Error | undefined
   #killing: NodeJS.Timeout | undefined
   #isRetired = false
@@ -232,6 +232,13 @@ export class SupervisedWorker {
     // to end at once.
     if (this.#failure === undefined) this.#terminate()
     await this.#ended
+  }
+
+  /** Kills the process, because a stopped process cannot handle SIGTERM. That counts as a death. */
+  kill(reason: string): void {
+    this.#failure ??= new Error(reason)
+    this.#worker?.process.kill('SIGKILL')
+    this.#changed()
   }
 
   #terminate(): void {

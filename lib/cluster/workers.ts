@@ -10,6 +10,8 @@ import { refusalError } from '../session/refusal.js'
 import { checkWorkersOptions } from './options.js'
 import type { CheckedWorkers, WorkersOptions } from './options.js'
 import { canSpare } from './report.js'
+import { STALL_CHECK_MS, Stalls } from './stalls.js'
+import { stoppedAmong } from './stopped-processes.js'
 import { SupervisedWorker } from './supervised-worker.js'
 import type { WorkerStatus } from './supervised-worker.js'
 
@@ -40,6 +42,7 @@ export class Workers {
   readonly #checks = new Set<() => void>()
   readonly #reported = new Map<SupervisedWorker, string>()
   readonly #readyMs: number
+  readonly #stallTimer: NodeJS.Timeout | undefined
   /**
    * The peak number of workers that have served (listened on a port or called `ready`) at the same time. While that
    * many workers serve, a new process can be ready without serving.
@@ -48,12 +51,15 @@ export class Workers {
   #isClosing = false
   #closed: Promise<void> | undefined
 
-  private constructor({ workers, program, readyMs }: CheckedWorkers) {
+  private constructor({ workers, program, readyMs, stallMs }: CheckedWorkers) {
     this.#readyMs = readyMs
     const onChange = (worker: SupervisedWorker): void => this.#onChange(worker)
     this.#workers = Array.from({ length: workers }, (_, index) => {
       return new SupervisedWorker(index + 1, program, onChange)
     })
+    if (stallMs === Infinity) return
+    const stalls = new Stalls(stallMs, stoppedAmong)
+    this.#stallTimer = setInterval(() => this.#killStalled(stalls), STALL_CHECK_MS).unref()
   }
 
   /** Starts the workers. Resolves when all are ready. If that fails, all of them are ended. */
@@ -172,7 +178,22 @@ export class Workers {
     if (!this.#isClosing) worker.start()
   }
 
+  #killStalled(stalls: Stalls): void {
+    const running = this.#workers.flatMap((worker) => {
+      const { pid } = worker.status()
+      return pid === undefined ? [] : [{ worker, pid, report: worker.report }]
+    })
+    const due = stalls.due(running)
+    for (const { worker, pid } of running) {
+      if (!due.includes(pid) || worker.state === 'stopping') continue
+      const reason = `process ${pid} was stopped, and the other workers had no leader`
+      warn(`worker ${worker.number} is replaced: ${reason}`)
+      worker.kill(reason)
+    }
+  }
+
   async #close(): Promise<void> {
+    clearInterval(this.#stallTimer)
     for (const check of this.#checks) check()
     for (const worker of this.#workers) worker.retire()
     // The order is computed before the first worker is ended, because the leader changes meanwhile.

@@ -2,6 +2,7 @@
 import createDebug from 'debug'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
+import { countGateway } from '../session/gateways.js'
 import type { ReplicaHandle } from '../session/handle.js'
 import { remoteSessions } from '../session/remote-sessions.js'
 import type { RemoteSessions } from '../session/remote.js'
@@ -31,6 +32,7 @@ export class Gateway {
   readonly #refusals = new Map<string, number>()
   readonly #startedAt: number = performance.now()
   readonly #host: ConnectionHost
+  readonly #onClose: (() => void) | undefined
   #address = ''
   #port = 0
   #sweeper: NodeJS.Timeout | undefined
@@ -39,7 +41,8 @@ export class Gateway {
   #closing: Promise<void> | undefined
 
   /** Called only by `serve`. */
-  constructor(sessions: RemoteSessions, options: CheckedOptions) {
+  constructor(sessions: RemoteSessions, options: CheckedOptions, onClose?: () => void) {
+    this.#onClose = onClose
     this.#sessions = sessions
     this.#options = options
     this.#host = {
@@ -106,6 +109,7 @@ export class Gateway {
   }
 
   async #close(): Promise<void> {
+    this.#onClose?.()
     const ended = new Promise<void>((resolve) => {
       this.#server.close(() => resolve())
     })
@@ -227,15 +231,23 @@ export class Gateway {
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  */
 export async function serve(replica: ReplicaHandle, options?: GatewayOptions): Promise<Gateway> {
-  return serveSessions(remoteSessions(replica), options)
+  const sessions = remoteSessions(replica)
+  const uncount = countGateway(replica)
+  try {
+    return await serveSessions(sessions, options, uncount)
+  } catch (error) {
+    uncount()
+    throw error
+  }
 }
 
 /** Like `serve`, for any implementation of `RemoteSessions`. */
 export async function serveSessions(
   sessions: RemoteSessions,
   options?: GatewayOptions,
+  onClose?: () => void,
 ): Promise<Gateway> {
-  const gateway = new Gateway(sessions, checkOptions(options))
+  const gateway = new Gateway(sessions, checkOptions(options), onClose)
   await gateway.listen()
   return gateway
 }

@@ -20,7 +20,7 @@ import { continued } from '../replica/load.js'
 import type { Recovered } from '../replica/load.js'
 import type { ReplicaOptions } from '../replica/options.js'
 import { Replica } from '../replica/replica.js'
-import type { ReplicaStatus, ViewInput, ViewOutput } from '../replica/view-message.js'
+import type { ReplicaStatus, StalledVoter, ViewInput, ViewOutput } from '../replica/view-message.js'
 import { StorageError } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
 import type { Link, Transport } from '../transport/transport.js'
@@ -78,6 +78,8 @@ function persisted(ticket: Ticket): Input {
 }
 
 export class Host {
+  /** The voters whose processes do not answer. The next status shows them. */
+  stalled: readonly StalledVoter[] = []
   readonly #options: HostOptions
   readonly #replica: Replica
   readonly #transport: Transport
@@ -367,7 +369,7 @@ export class Host {
     }
   }
 
-  /** Adds to a status the facts that only the host knows: disk counters, link counters and refused members. */
+  /** Adds to a status the facts that only the host knows: disk counters, link counters, refused members and stalled voters. */
   #explained(input: ViewInput): ViewInput {
     if (input.kind !== 'status') return input
     return { kind: 'status', status: this.#explainedStatus(input.status) }
@@ -375,9 +377,11 @@ export class Host {
 
   #explainedStatus(status: ReplicaStatus): ReplicaStatus {
     const counters = { ...status.counters, ...this.#disk.counters, ...this.#traffic.counters }
-    const waitingFor =
-      status.waitingFor === undefined ? undefined : status.waitingFor + this.#admission.describe()
-    return { ...status, waitingFor, counters }
+    if (status.waitingFor === undefined) return { ...status, counters }
+    const { stalled } = this
+    const reasons = stalled.map(({ reason }) => `; ${reason}`).join('')
+    const waitingFor = status.waitingFor + this.#admission.describe() + reasons
+    return { ...status, waitingFor, stalled, counters }
   }
 
   #objectionTo(peer: Member): string | undefined {

@@ -20,6 +20,7 @@ import { TransportError, realPathsIn } from '../transport/transport-error.js'
 import { Host } from './host.js'
 import { isAnswered } from './probe.js'
 import { ownProcess } from './process-identity.js'
+import { eraseHolder, recordHolder } from './slot-holder.js'
 import type { Slot } from './slots.js'
 import type { StartingLock } from './starting-lock.js'
 import type { ThreadOptions } from './thread-options.js'
@@ -64,7 +65,7 @@ export async function openSlot(
       `replica ${id} cannot start: another process listens on ${realPathsIn(slot.listen)}`,
     )
   }
-  lock.acquire()
+  const releaseSlot = hold(slot, lock)
   const storage = create()
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
@@ -83,7 +84,7 @@ export async function openSlot(
       },
       random: new Random(randomBytes(6).readUIntBE(0, 6)),
       storage: create,
-      releaseSlot: () => lock.release(),
+      releaseSlot,
       starting,
       opened,
       transport: ({ identity: member, accept }) => {
@@ -110,8 +111,21 @@ export async function openSlot(
     return { id, host }
   } catch (error) {
     storage.close()
-    lock.release()
+    releaseSlot()
     throw error
+  }
+}
+
+/** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */
+function hold(slot: Slot, lock: SlotLock): () => void {
+  lock.acquire()
+  recordHolder(slot)
+  let isHeld = true
+  return () => {
+    // After the first call, the file may belong to the next holder.
+    if (isHeld) eraseHolder(slot)
+    isHeld = false
+    lock.release()
   }
 }
 

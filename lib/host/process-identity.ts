@@ -39,6 +39,12 @@ export function isGone(identity: ProcessIdentity): boolean {
   return stat.state === 'Z' || stat.state === 'X' || stat.startTime !== identity.startTime
 }
 
+/** True if a signal has stopped the process. False for a process that a debugger holds, and on other systems than Linux. */
+export function isStopped(pid: number): boolean {
+  const stat = ownMachine() === undefined ? 'unknown' : statOf(pid)
+  return typeof stat === 'object' && stat.state === 'T'
+}
+
 function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
   try {
     // A /proc that was mounted for another pid namespace is unusable, because its pids mean other processes.

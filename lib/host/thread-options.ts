@@ -40,7 +40,9 @@ export interface ThreadOptions {
 /** Indexes of the flags that the application's thread and the replica's thread share in memory. */
 export const FLAG_GONE = 0
 export const FLAG_RELEASED = 1
-export const FLAGS = 2
+/** Counts the beats of the replica's thread (pulse.ts). */
+export const FLAG_PULSE = 2
+export const FLAGS = 3
 
 /** Creates the shared memory that counts the batches which the thread of a View has received. */
 export function makeBatchCounter(): Int32Array {

@@ -9,6 +9,8 @@ import { FIRST_BACKUP_VIEW, QueryServer } from './query-server.js'
 import { openReplica } from './open-replica.js'
 import type { OpenedReplica } from './open-replica.js'
 import { openingFailureOf } from './opening-failure.js'
+import { beat } from './pulse.js'
+import { StallWatch } from './stall-watch.js'
 import { releaseThreads } from './thread.js'
 import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
@@ -18,7 +20,7 @@ const MAIN_VIEW = 0
 
 export interface ThreadSideOptions {
   readonly options: ThreadOptions
-  /** Memory that is shared with the main thread. It contains `FLAG_GONE` and `FLAG_RELEASED`. */
+  /** Memory that is shared with the main thread. It contains `FLAG_GONE`, `FLAG_RELEASED` and `FLAG_PULSE`. */
   readonly flags: Int32Array
   /** Memory that is shared with the main thread. It counts the batches that the main thread's View has received. */
   readonly taken: Int32Array
@@ -38,6 +40,7 @@ export class ThreadSide {
   )
   #host: Host | undefined
   #adoption: Adoption | undefined
+  #stallWatch: StallWatch | undefined
   #queryServer: QueryServer | undefined
   /** For an adopted slot: the voter ids that were last sent to the adopter's thread, joined by commas. */
   #voterIds = ''
@@ -64,7 +67,11 @@ export class ThreadSide {
       this.#queryServer = new QueryServer(host)
       this.#queryServer.start(slots.dir, id)
       // The replica of an adopted slot has no View.
-      if (this.#options.hosted === undefined) this.#attached.attach(this.#port, this.#taken)
+      if (this.#options.hosted === undefined) {
+        this.#attached.attach(this.#port, this.#taken)
+        this.#stallWatch = new StallWatch(slots, id, (stalled) => (host.stalled = stalled))
+        beat(this.#flags)
+      }
       this.#adoption = Adoption.of(this.#options, id, slots, () => this.#post({ kind: 'vacant' }))
       this.#post({ kind: 'ready' })
     } catch (error) {
@@ -97,6 +104,7 @@ export class ThreadSide {
   release(): void {
     Atomics.store(this.#flags, FLAG_GONE, 1)
     this.#host?.release()
+    this.#stallWatch?.close()
     void this.#queryServer?.close()
     // Closes the Views of other threads without waiting for a `close` message, because the main thread may be blocked.
     void this.#attached.end()
@@ -109,6 +117,7 @@ export class ThreadSide {
 
   #onStatus(status: ReplicaStatus): void {
     this.#adoption?.onStatus(status)
+    this.#stallWatch?.onStatus(status)
     const { voters: voterIds } = status
     if (this.#options.hosted === undefined || voterIds.join() === this.#voterIds) return
     this.#voterIds = voterIds.join()
@@ -124,6 +133,7 @@ export class ThreadSide {
     Atomics.store(this.#flags, FLAG_GONE, 1)
     const opened = await this.#opening.catch(() => undefined)
     await this.#attached.end()
+    this.#stallWatch?.close()
     await Promise.all([opened?.host.close(), this.#adoption?.close(), this.#queryServer?.close()])
     opened?.slots.close()
     this.#released()

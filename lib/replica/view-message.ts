@@ -37,6 +37,15 @@ export interface PeerStatus {
 }
 
 /** The replica's last status of itself and its ensemble; plain data for `status()`. */
+/** A voter of this directory whose process lives and does not answer. No other process can take its vote. */
+export interface StalledVoter {
+  readonly id: number
+  /** `undefined` if the pid is unknown, or belongs to another pid namespace. */
+  readonly pid: number | undefined
+  /** A text for operators. It says all that is known about the process. */
+  readonly reason: string
+}
+
 export interface ReplicaStatus {
   readonly id: number
   readonly role: ReplicaRole
@@ -60,6 +69,8 @@ export interface ReplicaStatus {
   readonly clusterId: string
   /** A text for users: the members or events for which the replica waits while it has no leader. */
   readonly waitingFor: string | undefined
+  /** The host adds them while there is no leader. */
+  readonly stalled?: readonly StalledVoter[] | undefined
   /** Counters for metrics and tests, by name. docs/metrics.md describes them. */
   readonly counters: Readonly<Record<string, number>>
 }

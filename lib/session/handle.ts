@@ -1,6 +1,6 @@
 /** The application's interface to the replica behind its sessions. The code that opens a replica implements it. */
 import type { MessagePort } from 'node:worker_threads'
-import type { PeerStatus, ReplicaRole } from '../replica/view-message.js'
+import type { PeerStatus, ReplicaRole, StalledVoter } from '../replica/view-message.js'
 import type { Digest } from '../tree/txn.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { Session } from './session.js'
@@ -16,7 +16,7 @@ export interface Status {
   readonly epoch: Epoch
   /** Id of the leader with which the replica is in sync; the replica's own id if it leads. */
   readonly leader: number | undefined
-  /** True while a leader serves this replica: writes are accepted and reads are current. */
+  /** True while a leader serves this replica: writes are accepted and reads are current. False while the replica's thread does not answer. */
   readonly established: boolean
   readonly voter: boolean
   /** Ids of all voters, ascending. */
@@ -39,6 +39,8 @@ export interface Status {
   readonly lastCommitted: Zxid
   /** While there is no leader: a text for operators that says which members or events the replica waits for. */
   readonly waitingFor: string | undefined
+  /** While there is no leader: the voters of this directory whose processes live and do not answer, ascending by id. */
+  readonly stalled: readonly StalledVoter[]
   /** Newest txn applied to this View's tree. */
   readonly lastZxid: Zxid
   readonly digest: Digest

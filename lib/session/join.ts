@@ -4,6 +4,7 @@
  * an error. host/ has the code that runs the replica. Only this file of the folder uses Node.js timers.
  */
 import { channel } from 'node:diagnostics_channel'
+import { existsSync } from 'node:fs'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { reasonOf } from '../base/kind.js'
 import type { Ensemble, ThreadOptions } from '../host/thread-options.js'
@@ -141,8 +142,9 @@ async function open(
   const replica = await startReplica(threadOptions, { readOnly, superDigest }, release)
   const signal = AbortSignal.any([replica.vacancy, ...(checked.signal ? [checked.signal] : [])])
   const name = `the replica in ${dir}`
+  const advise: Advise = (reported) => adviceFor(reported, ensemble, dir)
   try {
-    const session = await openFirstSession(replica, name, { ...checked, signal }, ensemble)
+    const session = await openFirstSession(replica, name, { ...checked, signal }, advise)
     warnOfOtherVoters(session, dir, ensemble)
     return session
   } catch (error) {
@@ -196,9 +198,9 @@ async function openFirstSession(
   replica: OpenReplica,
   name: string,
   { sessionTimeoutMs, signal }: CheckedSession,
-  ensemble?: Ensemble,
+  advise?: Advise,
 ): Promise<Session> {
-  const stopWarning = warnWhileWaiting(replica, name, ensemble)
+  const stopWarning = warnWhileWaiting(replica, name, advise)
   try {
     const session = await replica.openOwningSession({ timeout: sessionTimeoutMs, signal })
     joined.publish({ replica, session } satisfies ReplicaMessage)
@@ -218,18 +220,22 @@ function causeOf(error: unknown): unknown {
 }
 
 /** If the replica waits long, warns once. The warning names the missing members and says how to start them. */
-function warnWhileWaiting(replica: OpenReplica, name: string, ensemble?: Ensemble): () => void {
+function warnWhileWaiting(replica: OpenReplica, name: string, advise?: Advise): () => void {
   const timer = setTimeout(() => {
     const { reported } = replica
+    // The replica has warned of a stalled voter already.
+    if (reported?.stalled?.[0] !== undefined) return
     const waitingFor = reported?.waitingFor ?? 'the commit of its session'
-    const advice = reported && ensemble ? adviceFor(reported, ensemble) : ''
+    const advice = reported && advise ? advise(reported) : ''
     process.emitWarning(`${name} waits for ${waitingFor}${advice}`, { type: 'VivariumWarning' })
   }, WARN_AFTER_MS)
   timer.unref()
   return () => clearTimeout(timer)
 }
 
-function adviceFor(reported: ReplicaStatus, ensemble: Ensemble): string {
+type Advise = (reported: ReplicaStatus) => string
+
+function adviceFor(reported: ReplicaStatus, ensemble: Ensemble, dir: string): string {
   const { id, connected, lastLogged, voters } = reported
   if (ensemble.kind === 'listed') {
     if (id === ensemble.id) return ''
@@ -238,10 +244,12 @@ function adviceFor(reported: ReplicaStatus, ensemble: Ensemble): string {
       'over TCP this needs a secret or TLS, and ports from 49152 on that the other members can reach'
     )
   }
-  const missing = voters.filter((voter) => voter !== id && !connected.includes(voter)).length
-  if (lastLogged > 0 || missing === 0) return ''
+  const missing = voters.filter((voter) => voter !== id && !connected.includes(voter))
+  // A voter with a database may have data, although this replica has none. Then the directory must not be removed.
+  const mayHaveData = lastLogged > 0 || missing.some((voter) => existsSync(`${dir}/${voter}.db`))
+  if (mayHaveData || missing.length === 0) return ''
   return (
-    `. Start ${missing} more processes that join this directory. If you want fewer than ${ensemble.size}, remove the directory ` +
+    `. Start ${missing.length} more processes that join this directory. If you want fewer than ${ensemble.size}, remove the directory ` +
     'and join with `size: 1`, which needs only one process'
   )
 }

@@ -8,6 +8,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { AttachPort } from '../host/attach-port.js'
 import { AttachedThread } from '../host/attached-thread.js'
 import { systemClock } from '../host/clock.js'
+import { PulseWatch } from '../host/pulse.js'
 import type { ViewChannel } from '../host/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
 import { decodeViewInputs, encodeViewOutputs } from '../wire/port.js'
@@ -27,7 +28,8 @@ import { bindView } from './remote-sessions.js'
 import { ReplicaReports } from './replica-reports.js'
 import { CLOSE_TIMEOUT_MS } from './session-chain.js'
 import type { Session } from './session.js'
-import { metricsOf } from './status.js'
+import { StallWarnings } from './stall-warnings.js'
+import { metricsOf, silent } from './status.js'
 import { ThreadPort } from './thread-port.js'
 import { View } from './view.js'
 import type { ViewOptions } from './view.js'
@@ -41,6 +43,11 @@ export class OpenReplica implements ReplicaHandle {
   readonly #onEnd: () => void
   readonly #thread: ViewChannel
   readonly #view: View
+  readonly #pulse: PulseWatch
+  /** `undefined` in an attached thread, so that a process warns only once. */
+  readonly #warnings: StallWarnings | undefined
+  /** The last status from the replica's thread. */
+  #received: ReplicaStatus | undefined
   /**
    * Aborted if another process held the requested replica id and released it before this replica began to serve. `join`
    * then starts the replica again with that id.
@@ -60,15 +67,20 @@ export class OpenReplica implements ReplicaHandle {
     this.#thread = thread
     this.#onEnd = onEnd
     this.vacancy = port.vacancy.signal
+    this.#warnings = thread instanceof AttachedThread ? undefined : new StallWarnings(thread.dir)
+    this.#pulse = new PulseWatch(thread.gone, () => this.#onPulse())
     this.#view = new View({
       port: viewPortOf(thread, port),
       clock: systemClock,
       gone: thread.gone,
       ...options,
-      onStatus: (status) => this.#reports.onStatus(status),
+      onStatus: (status) => this.#onStatus(status),
       onDivergence: (zxid) => this.#reports.onDivergence(zxid),
       onRetry: (retry) => this.#reports.onRetry(retry),
-      onFailure: () => this.#reports.onFailure(),
+      onFailure: () => {
+        this.#pulse.close()
+        this.#reports.onFailure()
+      },
     })
     bindView(this, this.#view)
     bindThread(this, thread)
@@ -91,11 +103,12 @@ export class OpenReplica implements ReplicaHandle {
   }
 
   status(): Status {
-    return this.#view.status()
+    const status = this.#view.status()
+    return this.#pulse.isSilent ? silent(status) : status
   }
 
   metrics(): Readonly<Record<string, number>> {
-    return metricsOf(this.#view, this.#reports.last?.counters)
+    return metricsOf(this, this.#reports.last?.counters)
   }
 
   openSession(options?: SessionOptions): Promise<Session> {
@@ -133,6 +146,21 @@ export class OpenReplica implements ReplicaHandle {
     return this
   }
 
+  #onStatus(status: ReplicaStatus): void {
+    this.#received = status
+    this.#pulse.heard()
+    this.#warnings?.onStalled(status.stalled ?? [])
+    this.#reports.onStatus(status)
+  }
+
+  #onPulse(): void {
+    const status = this.#received
+    // Before its first status the thread loads the state, which may take long. `join` warns of that.
+    if (status === undefined) return
+    if (this.#pulse.isSilent) this.#warnings?.onSilence()
+    this.#reports.onStatus(this.#pulse.isSilent ? silent(status) : status)
+  }
+
   #close(timeoutMs: number): Promise<void> {
     this.#closing ??= this.#end(timeoutMs)
     return this.#closing
@@ -141,6 +169,7 @@ export class OpenReplica implements ReplicaHandle {
   async #end(timeoutMs: number): Promise<void> {
     const begun = systemClock.mono()
     await this.#view.closeSessions(timeoutMs)
+    this.#pulse.close()
     this.#view.close()
     await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
     this.#onEnd()

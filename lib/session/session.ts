@@ -319,6 +319,11 @@ export class Session {
     })
   }
 
+  /** Internal. The console takes the identities and the namespace for its own session from here. */
+  get scope(): Namespace {
+    return this.#namespace
+  }
+
   /** Resolves with `null` if the znode does not exist. A watch is set in both cases. */
   exists(path: string, options?: ReadOptions): Promise<Stat | null> {
     const znode = options === undefined ? plainZnode(this.#namespace, path) : undefined

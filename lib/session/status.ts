@@ -56,6 +56,7 @@ export function statusOf(
   const { lastZxid, digest, sessions, size: znodes, bytes } = localState.tree
   return {
     ...shown,
+    stalled: shown.stalled ?? [],
     adopted: shown.peers.filter(({ adopter }) => adopter === shown.id).map(({ id }) => id),
     lastZxid,
     digest,
@@ -86,15 +87,22 @@ export function stopped(last: ReplicaStatus): ReplicaStatus {
     connected: [],
     peers,
     waitingFor: undefined,
+    stalled: [],
   }
+}
+
+/** Returns the status of a replica whose thread does not answer. Its last report is no longer true. */
+export function silent<Last extends Status | ReplicaStatus>(last: Last): Last {
+  const waitingFor = 'the thread of this replica, which does not answer (its disk may hang)'
+  return { ...last, role: 'looking', leader: undefined, established: false, waitingFor }
 }
 
 /** Returns the last reported counters of the replica's thread, and the gauges of both threads. */
 export function metricsOf(
-  view: StatusSource & { status(): Status },
+  replica: { status(): Status },
   counters: ReplicaStatus['counters'] | undefined,
 ): Record<string, number> {
-  const status = view.status()
+  const status = replica.status()
   return {
     ...counters,
     sessions: status.ownSessions,

@@ -8,6 +8,7 @@ import type {
   ReplicaRole,
   ReplicaStatus,
   SnapshotTrace,
+  StalledVoter,
   Trace,
   TraceKind,
   ViewInput,
@@ -84,6 +85,8 @@ const PEER = record<PeerStatus>({
   adopter: optional(uint32Of),
 })
 
+const STALLED = record<StalledVoter>({ id: uint32Of, pid: optional(uint32Of), reason: textOf })
+
 const STATUS = record<ReplicaStatus>({
   id: uint32Of,
   role: ROLE,
@@ -98,6 +101,7 @@ const STATUS = record<ReplicaStatus>({
   voters: list(uint32Of),
   clusterId: nameOf,
   waitingFor: optional(textOf),
+  stalled: optional(list(STALLED)),
   counters: COUNTERS,
 })
 

@@ -7,8 +7,10 @@ import { join as path } from 'node:path'
 import test from 'ava'
 import { admin } from '../../lib/admin/index.js'
 import type { AdminOptions } from '../../lib/admin/index.js'
+import { serve } from '../../lib/gateway/index.js'
 import { join } from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
+import { ensemble } from '../../lib/testing/index.js'
 import { ask } from './support.js'
 import type { Answer } from './support.js'
 
@@ -51,6 +53,40 @@ test('a closed replica is not ready', async (t) => {
   t.is((await ask(handler, '/readyz')).status, 503)
   handler.close()
   rmSync(other, { recursive: true, force: true })
+})
+
+test('a process is ready only while its application has a living session', async (t) => {
+  const world = await ensemble({ size: 1 })
+  t.teardown(() => world.close())
+  const first = await world.join(1)
+  const handler = admin(first)
+  t.teardown(() => handler.close())
+  const ready = async (): Promise<number | undefined> => (await ask(handler, '/readyz')).status
+  await world.expire(first)
+  t.regex((await ask(handler, '/readyz')).body, /no living session/)
+  t.is((await ask(handler, '/livez')).status, 200)
+  t.is((await ask(handler, '/api/znode?path=/')).status, 200)
+  t.is(await ready(), 503, 'the session of the console does not count')
+  const next = await first.nextSession()
+  t.is(await ready(), 200)
+  await world.expire(next)
+  t.is(await ready(), 503)
+  await first.replica.openSession()
+  t.is(await ready(), 200)
+})
+
+test('a process with an open gateway is ready without a session', async (t) => {
+  const world = await ensemble({ size: 1 })
+  t.teardown(() => world.close())
+  const first = await world.join(1)
+  const handler = admin(first)
+  t.teardown(() => handler.close())
+  await world.expire(first)
+  const gateway = await serve(first.replica, { port: 0 })
+  await t.throwsAsync(serve(first.replica, { port: gateway.port }), { code: 'EADDRINUSE' })
+  t.is((await ask(handler, '/readyz')).status, 200)
+  await gateway.close()
+  t.is((await ask(handler, '/readyz')).status, 503)
 })
 
 test('every metric has its own name in the output', async (t) => {

@@ -264,17 +264,20 @@ test('without a leader the tree can still be read', async (t) => {
   t.false('acl' in JSON.parse(body))
 })
 
-test('when its session has expired, the console continues with the next one', async (t) => {
+test('when its session has expired, the console continues with the same identities and namespace', async (t) => {
   const world = await ensemble({ size: 1 })
   t.teardown(() => world.close())
   const one = await world.join(1)
-  const handler = admin(one)
+  await one.addAuth('digest', 'alice:secret')
+  await one.create('/part')
+  await one.create('/part/own', 'data', { acl: [{ scheme: 'auth', id: '', perms: 31 }] })
+  const handler = admin(one.namespace('/part'))
   await world.expire(one)
-  const { status, body } = await ask(handler, at('/'))
-  t.deepEqual([status, JSON.parse(body).error], [503, 'SESSION_EXPIRED'])
-  await one.nextSession()
-  t.is((await ask(handler, at('/'))).status, 200)
+  const { status, body } = await ask(handler, at('/own'))
+  t.deepEqual([status, JSON.parse(body).data.text], [200, 'data'])
   handler.close()
+  await world.advance(100)
+  t.is(one.replica.status().ownSessions, 0)
 })
 
 test('the page shows JSON data with its original indentation', async (t) => {

@@ -1,4 +1,4 @@
-/** A disk with a hiccup: a preloaded library that lets one read, or one sync, of a database fail with EIO. */
+/** A disk with a hiccup: a preloaded library that lets one read, or one sync, of a database fail with EIO. It can also let every sync hang while a file exists. */
 import { spawnSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -32,6 +32,8 @@ ssize_t pread64(int fd, void *bytes, size_t count, off_t at) {
 
 static int sync_once(int fd, long number) {
   static int seen;
+  const char *sign = getenv("SYNC_HANGS_WHILE");
+  while (sign != NULL && access(sign, F_OK) == 0) usleep(20000);
   if (is_struck("EIO_AT_SYNC", fd, &seen)) { errno = EIO; return -1; }
   return syscall(number, fd);
 }

@@ -205,6 +205,7 @@ const STATUS: Status = {
   connected: [],
   peers: [],
   adopted: [],
+  stalled: [],
   clusterId: 'fake',
   lastLogged: 1000,
   lastCommitted: 1000,

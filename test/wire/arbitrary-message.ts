@@ -124,6 +124,7 @@ export function status(random: Random): ReplicaStatus {
     peers: times(random.integer(4), (index) => peer(random, index + 1)),
     clusterId: name(random),
     waitingFor: bool(random) ? undefined : 'replica 2',
+    stalled: bool(random) ? undefined : [{ id: 2, pid: 4711, reason: 'it is stopped' }],
     counters: { proposals: count(random), 'link.bytes': count(random) },
   }
 }

@@ -1,0 +1,106 @@
+/**
+ * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock does not
+ * tell its owner. The file serves only for messages: the lock alone decides who has the slot.
+ */
+import { closeSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { hostname } from 'node:os'
+import createDebug from 'debug'
+import { codeOf } from '../base/kind.js'
+import type { ProcessIdentity } from '../protocol/member.js'
+import { openNewFile } from '../storage/file-access.js'
+import { isGone, isStopped, ownProcess } from './process-identity.js'
+import type { Slot } from './slots.js'
+
+const log = createDebug('vivarium:slots')
+
+type Place = Pick<Slot, 'lockPath'>
+
+interface HolderFile {
+  readonly pid: number
+  readonly host: string
+  /** Only Linux provides it. */
+  readonly identity?: ProcessIdentity | undefined
+}
+
+/** What this process knows of the process that holds a slot. */
+export interface Holder {
+  /** `undefined` unless the pid means that process here too. */
+  readonly pid: number | undefined
+  /** Names the process in a message. */
+  readonly name: string
+  /** True if the system says that the process is stopped. */
+  readonly isStopped: boolean
+}
+
+const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid', isStopped: false }
+
+/** Names this process. Call it while this process holds the lock. If the file cannot be written, the replica works without it. */
+export function recordHolder(slot: Place): void {
+  const holder: HolderFile = { pid: process.pid, host: hostname(), identity: ownProcess() }
+  try {
+    rmSync(pathOf(slot), { force: true })
+    const file = openNewFile(pathOf(slot))
+    try {
+      writeSync(file, `${JSON.stringify(holder)}\n`)
+    } finally {
+      closeSync(file)
+    }
+  } catch (error) {
+    log('the pid cannot be recorded: %o', error)
+  }
+}
+
+/** Call it before this process releases the lock. */
+export function eraseHolder(slot: Place): void {
+  try {
+    rmSync(pathOf(slot), { force: true })
+  } catch (error) {
+    log('the pid cannot be erased: %o', error)
+  }
+}
+
+/** An earlier release writes no file. So the file may be missing, or name a process that was killed. */
+export function holderOf(slot: Place): Holder {
+  const file = read(pathOf(slot))
+  if (file === undefined) return UNKNOWN
+  const { pid, host, identity } = file
+  if (!isVisible(file)) {
+    const name = `process ${pid} of another pid namespace (host name ${host})`
+    return { ...UNKNOWN, name }
+  }
+  if (identity === undefined ? !exists(pid) : isGone(identity)) return UNKNOWN
+  return { pid, name: `process ${pid}`, isStopped: identity !== undefined && isStopped(pid) }
+}
+
+/** True if the holder's pid means the same process here. */
+function isVisible({ host, identity }: HolderFile): boolean {
+  const own = ownProcess()
+  if (own !== undefined && identity !== undefined)
+    return own.bootId === identity.bootId && own.pidNamespace === identity.pidNamespace
+  // Other systems have no pid namespaces. On Linux, a process without /proc may be in any.
+  return process.platform !== 'linux' && host === hostname()
+}
+
+function exists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return codeOf(error) !== 'ESRCH'
+  }
+}
+
+function read(path: string): HolderFile | undefined {
+  try {
+    const file = JSON.parse(readFileSync(path, 'utf8')) as HolderFile
+    const { pid, host, identity } = file
+    const isValid = Number.isInteger(pid) && pid > 0 && pid < 2 ** 31 && /^[!-~]{0,255}$/.test(host)
+    return isValid && (identity === undefined || identity.pid === pid) ? file : undefined
+  } catch {
+    // The file is missing, or its process has not finished writing it.
+    return undefined
+  }
+}
+
+function pathOf({ lockPath }: Place): string {
+  return lockPath.replace(/lock$/, 'pid')
+}
