@@ -29,6 +29,8 @@ export const CLEANER_INTERVAL_MS = 1000
 export const CLEANED_MAX = 256
 /** Containers and TTL znodes from before its time that a new leader examines in one check. */
 export const CLEANER_EXAMINED_MAX = 20_000
+/** Bytes of buffers that a tree may keep although it uses less than half of each. */
+export const SPARSE_BYTES_MAX: number = 2 * MIB
 /** Identities of one session, added by `addAuth`. */
 export const IDENTITIES_MAX = 64
 
@@ -69,10 +71,14 @@ export const VIEW_CREDIT_BYTES: number = 8 * MIB
  * status reports.
  */
 export const VIEW_BATCHES_MAX = 4096
+/** Unread batches of a starting View. Above this limit, its replica pauses loading while the View makes progress. */
+export const PRELOADED_BATCHES_MAX = 16
 /** Undecided proposals of a leader. Above this limit, requests wait until a quorum has acknowledged older ones. */
 export const OUTSTANDING_PROPOSALS_MAX = 8192
 /** Bytes of one slice of a snapshot. */
 export const SNAPSHOT_SLICE_BYTES: number = 256 * KIB
+/** A starting replica drops a larger state when a leader's snapshot begins to arrive, so that it does not hold both. */
+export const REPLACED_BYTES_MAX: number = 8 * MIB
 /** Bytes of log after which a snapshot is taken (more if the tree is large). */
 export const LOG_BYTES_BEFORE_SNAPSHOT: number = 16 * MIB
 /** Upper limit of {@link LOG_BYTES_BEFORE_SNAPSHOT} for a large tree. */

@@ -64,8 +64,10 @@ export class AttachedViews {
     })
   }
 
-  toView(view: number, inputs: readonly ViewInput[]): void {
-    this.#senders.get(view)?.send(inputs)
+  toView(view: number, inputs: readonly ViewInput[], isPreload = false): void {
+    const sender = this.#senders.get(view)
+    if (isPreload) sender?.awaitRoom()
+    sender?.send(inputs)
   }
 
   /**

@@ -7,7 +7,7 @@
  * invariant is broken, the host ends the replica, but never the process.
  */
 import createDebug from 'debug'
-import { unreachable } from '../base/assert.js'
+import { assert, unreachable } from '../base/assert.js'
 import { reasonOf } from '../base/kind.js'
 import type { Random } from '../base/random.js'
 import type { ErrorCode } from '../protocol/error-code.js'
@@ -63,8 +63,8 @@ interface HostOptions {
   readonly onVoters: (voters: readonly ListedVoter[], decidedAt: Zxid) => readonly ListedVoter[]
   /** Returns a voter list that is newer than this replica's, if one is known. Called while there is no leader. */
   readonly newerVoters?: (() => readonly ListedVoter[] | undefined) | undefined
-  /** Sends a batch of inputs to a View. */
-  readonly toView: (view: number, inputs: readonly ViewInput[]) => void
+  /** Sends a batch of inputs to a View. With `isPreload`, it may first wait for a View that lags. */
+  readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
   /** Called with each status of the replica, before any View gets it. */
   readonly status: (status: ReplicaStatus) => void
   /** The replica has stopped for good. Its database is released right after this call. */
@@ -80,7 +80,7 @@ function persisted(ticket: Ticket): Input {
 export class Host {
   /** The voters whose processes do not answer. The next status shows them. */
   stalled: readonly StalledVoter[] = []
-  readonly #options: HostOptions
+  readonly #options: Omit<HostOptions, 'opened'>
   readonly #replica: Replica
   readonly #transport: Transport
   readonly #views = new ViewBatches()
@@ -94,6 +94,8 @@ export class Host {
   readonly #traffic = new Traffic()
   readonly #pacing = new Pacing()
   readonly #peers = new Peers(this.#traffic, this.#pacing)
+  /** Kept only until `start`. Otherwise the log of the start would stay in memory for ever. */
+  #recovered: Recovered | undefined
   #inbox: Input[] = []
   #identity: Member
   #turn: NodeJS.Immediate | undefined
@@ -109,14 +111,15 @@ export class Host {
   #hasServed = false
   #isOver = false
 
-  constructor(options: HostOptions) {
+  constructor({ opened, ...options }: HostOptions) {
     this.#options = options
     this.#outputs = new ViewOutputs(options.starting, (view, output) =>
       this.#onOutput(view, output),
     )
     this.#admission = new Admission(options.replica.voterIds)
     this.#voters = new KnownVoters(options.replica.addresses)
-    const { recovered, storage } = options.opened
+    const { recovered, storage } = opened
+    this.#recovered = recovered
     this.#disk = new Disk({
       storage,
       create: options.storage,
@@ -128,7 +131,7 @@ export class Host {
       { ...options.replica, compact: storeTxn },
       options.random,
       (view, input) => {
-        options.toView(view, [input])
+        options.toView(view, [input], true)
       },
     )
     this.#transport = options.transport({
@@ -150,8 +153,11 @@ export class Host {
       },
       heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
     })
+    const recovered = this.#recovered
+    assert(recovered !== undefined, 'a host must be started only once')
+    this.#recovered = undefined
     // A link may be up already, but `start` must be the first input.
-    this.#inbox.unshift({ kind: 'start', recovered: this.#options.opened.recovered })
+    this.#inbox.unshift({ kind: 'start', recovered })
     this.#scheduleTurn()
   }
 

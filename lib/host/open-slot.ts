@@ -26,7 +26,7 @@ import type { StartingLock } from './starting-lock.js'
 import type { ThreadOptions } from './thread-options.js'
 
 export interface HostEvents {
-  readonly toView: (view: number, inputs: readonly ViewInput[]) => void
+  readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
   /** Called with each status of the replica, before any View gets it. */
   readonly status: (status: ReplicaStatus) => void
   readonly failed: (code: ErrorCode, reason: string) => void

@@ -52,7 +52,7 @@ export class ThreadSide {
     this.#taken = taken
     this.#port = port
     this.#opening = openReplica(options, {
-      toView: (view, inputs) => this.#toView(view, inputs),
+      toView: (view, inputs, isPreload) => this.#toView(view, inputs, isPreload),
       status: (status) => this.#onStatus(status),
       failed: (code, reason) => this.failed(code, reason),
     })
@@ -110,9 +110,9 @@ export class ThreadSide {
     void this.#attached.end()
   }
 
-  #toView(view: number, inputs: readonly ViewInput[]): void {
+  #toView(view: number, inputs: readonly ViewInput[], isPreload?: boolean): void {
     if (view >= FIRST_BACKUP_VIEW) this.#queryServer?.toView(view, inputs)
-    else this.#attached.toView(view, inputs)
+    else this.#attached.toView(view, inputs, isPreload)
   }
 
   #onStatus(status: ReplicaStatus): void {

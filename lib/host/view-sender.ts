@@ -6,12 +6,14 @@
  * are unread, this class drops all traces. It also drops a status if an earlier status with the same leader is still
  * unread.
  */
-import { VIEW_BATCHES_MAX } from '../base/limits.js'
+import { PRELOADED_BATCHES_MAX, VIEW_BATCHES_MAX } from '../base/limits.js'
 import type { ViewInput } from '../replica/view-message.js'
 import { encodeViewInputs } from '../wire/port.js'
 
 /** An input with more items than this is sent at once. So the View processes it while the next one is encoded. */
 const ITEMS_MAX = 500
+/** A thread that has taken no batch for this long counts as blocked. */
+const BLOCKED_MS = 500
 
 export class ViewSender {
   readonly #taken: Int32Array
@@ -21,11 +23,28 @@ export class ViewSender {
   #statusSent = 0
   /** The leader in the last status that was sent. */
   #leader: number | undefined
+  /** The number of batches that the View's thread had taken when it was last found blocked. */
+  #blockedAt: number | undefined
 
   /** @param taken The memory from `makeBatchCounter`. The other thread increases it with `countBatch`. */
   constructor(taken: Int32Array, post: (batch: ArrayBuffer) => void) {
     this.#taken = taken
     this.#post = post
+  }
+
+  /**
+   * Blocks this thread while the View is far behind in loading the state. Otherwise much of the state would wait in
+   * batches, and a start would need more memory than the running process. A blocked View is not waited for.
+   */
+  awaitRoom(): void {
+    let waitedMs = 0
+    while (this.#isAhead(this.#sent, PRELOADED_BATCHES_MAX)) {
+      const taken = Atomics.load(this.#taken, 0)
+      if (taken === this.#blockedAt) return
+      // The other thread does not call `notify`, which would cost it time for each batch of its life.
+      Atomics.wait(this.#taken, 0, taken, 1)
+      if (++waitedMs >= BLOCKED_MS) this.#blockedAt = taken
+    }
   }
 
   send(inputs: readonly ViewInput[]): void {

@@ -1,7 +1,7 @@
 /** Loads a replica's initial state: its newest snapshot, and the part of the log that it knows to be decided. */
 import { assert, InvariantError } from '../base/assert.js'
 import { DivergenceError } from '../tree/divergence-error.js'
-import type { RecoveredSnapshot } from '../tree/record.js'
+import type { RecoveredSnapshot, SnapshotTail } from '../tree/record.js'
 import { sizeOfTxn } from '../tree/size.js'
 import { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
@@ -82,21 +82,43 @@ function treeOf(recovered: Recovered, preload: Preload | undefined): Tree {
     preload?.({ kind: 'snapshotEnd', tail: tree.tail(0), entries: [] })
   } else loadSnapshot(tree, base, snapshot, entries, preload)
   const rest = between(entries, tree.lastZxid, decided)
-  if (preload !== undefined) preloadTxns(rest, preload)
-  for (const entry of rest) applyDecided(tree, entry)
+  for (const part of partsOf(rest)) {
+    preload?.({ kind: 'txns', entries: part })
+    for (const entry of part) applyDecided(tree, entry)
+  }
   return tree
 }
 
-function preloadTxns(entries: Recovered['entries'], preload: Preload): void {
+/** Splits a log into parts for `Preload`. In one piece it would need several times its size on the way to a View. */
+function partsOf(entries: Recovered['entries']): Recovered['entries'][] {
+  const parts = []
   let first = 0
   let bytes = 0
   for (let end = 1; end <= entries.length; end++) {
     bytes += sizeOfTxn(entries[end - 1]!.txn)
     if (bytes < PRELOADED_BYTES && end < entries.length) continue
-    preload({ kind: 'txns', entries: entries.slice(first, end) })
+    parts.push(entries.slice(first, end))
     first = end
     bytes = 0
   }
+  return parts
+}
+
+/** Replays the log (tail.start, tail.end] over a tree that has loaded the snapshot, and ends that snapshot in the Views. */
+export function replayFuzzy(
+  tree: Tree,
+  tail: SnapshotTail,
+  entries: Recovered['entries'],
+  preload: Preload | undefined,
+): void {
+  const parts = partsOf(entries)
+  const last = parts.pop() ?? []
+  for (const part of parts) {
+    preload?.({ kind: 'snapshotTxns', tail: part === parts[0] ? tail : undefined, entries: part })
+    for (const entry of part) tree.apply(entry, 'fuzzy')
+  }
+  preload?.({ kind: 'snapshotEnd', tail, entries: last })
+  for (const entry of last) tree.apply(entry, 'fuzzy')
 }
 
 /** Entries above `after`, up to and including `upTo`. */
@@ -133,7 +155,6 @@ function load(
     preload?.({ kind: 'snapshotNodes', nodes: batch })
     tree.load(batch)
   }
-  preload?.({ kind: 'snapshotEnd', tail, entries })
   tree.loadTail(tail)
-  for (const entry of entries) tree.apply(entry, 'fuzzy')
+  replayFuzzy(tree, tail, entries, preload)
 }

@@ -5,13 +5,14 @@
  * the replica is the established leader, proposes new ones. `finish` ends a turn and returns its effects.
  */
 import { assert, unreachable } from '../base/assert.js'
+import { REPLACED_BYTES_MAX } from '../base/limits.js'
 import type { Random } from '../base/random.js'
 import { PROTOCOL_VERSION } from '../protocol/member.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Request } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { sizeOfTxn } from '../tree/size.js'
-import type { Tree } from '../tree/tree.js'
+import { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
 import type { ZabEffect } from '../zab/effect.js'
 import type { Entry } from '../zab/entry.js'
@@ -26,6 +27,7 @@ import { isOldCopy } from '../zab/registry-log.js'
 import { applyDecided, verifyUnappliedLog } from './apply-decided.js'
 import type { ReplicaCounter } from './counters.js'
 import type { Effect, Write } from './effect.js'
+import { hasEnded } from './ended-session.js'
 import { Forwards } from './forward.js'
 import type { Instant, LinkNumber, Ticket } from './input.js'
 import { LeaderState } from './leader-state.js'
@@ -41,6 +43,11 @@ import { Traces } from './traces.js'
 import type { ReplicaStatus } from './view-message.js'
 import type { Views } from './views.js'
 
+/** Thrown if a leader's snapshot breaks off after the replica has dropped its tree for it. The disk still has that tree. */
+export class DroppedTreeError extends Error {
+  override readonly name = 'DroppedTreeError'
+}
+
 export class LoadedReplica {
   readonly #options: ReplicaOptions
   readonly #journal = new Journal<Write>()
@@ -53,6 +60,8 @@ export class LoadedReplica {
   readonly #traces: Traces
   readonly #forwards: Forwards
   #tree: Tree
+  /** True while `#tree` is empty, because a leader's snapshot is about to replace it. */
+  #isTreeDropped = false
   /** Link to the leader that serves this replica. */
   #leaderLink: LinkNumber | undefined
   #tickAt: number
@@ -329,15 +338,11 @@ export class LoadedReplica {
       case 'snapshotWanted':
         return this.#snapshots.send(now, effect.link, this.#tree, effect.start)
       case 'snapshotBegins':
-        return this.#snapshots.receive(
-          now,
-          effect.link,
-          effect.start,
-          this.#views.preloadFromLeader(),
-        )
+        return this.#receiveSnapshot(now, effect.link, effect.start)
       case 'snapshotInstalled':
         return this.#installSnapshot(now)
       case 'snapshotVoid':
+        if (this.#isTreeDropped) throw new DroppedTreeError()
         return this.#snapshots.discard()
       default:
         return unreachable(effect)
@@ -442,6 +447,17 @@ export class LoadedReplica {
     role.resign('the counter of its epoch is used up')
   }
 
+  /** Begins to receive a leader's snapshot. A starting replica drops a large tree first: it may lack memory for both. */
+  #receiveSnapshot(now: Instant, link: LinkNumber, start: Zxid): void {
+    if (this.#views.areWaiting && this.#tree.bytes > REPLACED_BYTES_MAX) {
+      this.#snapshots.abandonOwn()
+      this.history.awaitSnapshot()
+      this.#tree = new Tree()
+      this.#isTreeDropped = true
+    }
+    this.#snapshots.receive(now, link, start, this.#views.preloadFromLeader())
+  }
+
   /**
    * Replaces the tree with the received snapshot. The snapshot is installed in the same disk transaction that stores
    * the new epoch and the log entries after the snapshot.
@@ -453,28 +469,12 @@ export class LoadedReplica {
       'the tree must contain exactly the decided txns',
     )
     this.#tree = tree
+    this.#isTreeDropped = false
   }
 
   #send(link: LinkNumber, message: Message): void {
     this.#effects.push({ kind: 'send', link, message })
   }
-}
-
-/**
- * True if the tree shows that the session has ended or belongs to another View. False if the tree is too old to know
- * the session, as can happen after a reload from disk.
- */
-function hasEnded(tree: Tree, request: Request): boolean {
-  if (request.kind === 'createSession') {
-    const { attach } = request
-    return attach !== undefined && isOver(tree, attach.session, attach.from)
-  }
-  const { session, attached = session } = request
-  return isOver(tree, session, attached)
-}
-
-function isOver({ sessions, lastZxid }: Tree, session: number, attached: number): boolean {
-  return attached <= lastZxid && sessions.get(session)?.attached !== attached
 }
 
 /**

@@ -21,7 +21,7 @@ import { voterIdsOf } from '../zab/registry-log.js'
 import { verifyUnappliedLog } from './apply-decided.js'
 import type { Effect } from './effect.js'
 import type { Input, Instant, LinkNumber } from './input.js'
-import { LoadedReplica } from './loaded-replica.js'
+import { DroppedTreeError, LoadedReplica } from './loaded-replica.js'
 import type { Recovered } from './load.js'
 import type { Message } from './message.js'
 import { unloaded } from './status.js'
@@ -119,7 +119,10 @@ export class Replica {
 
   #onError(error: unknown): readonly Effect[] {
     if (error instanceof DivergenceError) return this.#diverged(error)
-    throw error
+    if (!(error instanceof DroppedTreeError)) throw error
+    const reason = 'the leader’s snapshot broke off'
+    const given = this.#loaded?.unsentToViews ?? []
+    return [...given, ...this.#unload('loading', reason), { kind: 'reload', reason }]
   }
 
   #start(now: Instant, recovered: Recovered): readonly Effect[] {

@@ -13,6 +13,7 @@ import type { History } from '../zab/history.js'
 import type { JournalWriter, Ticket } from '../zab/journal.js'
 import type { LinkNumber } from '../zab/links.js'
 import type { Write } from './effect.js'
+import { replayFuzzy } from './load.js'
 import type { Preload } from './load.js'
 import type { Message, SnapNodesMessage } from './message.js'
 import { joinSessions } from './session-slices.js'
@@ -88,9 +89,7 @@ export class SnapshotReceiver {
     const tail = this.#tail
     assert(tail !== undefined, 'a snapshot must be complete before it is installed')
     this.#journal.write({ kind: 'snapshotComplete', snapshot: this.#number, tail })
-    const entries = history.between(tail.start, tail.end)
-    this.#preload?.({ kind: 'snapshotEnd', tail, entries })
-    for (const entry of entries) this.#tree.apply(entry, 'fuzzy')
+    replayFuzzy(this.#tree, tail, history.between(tail.start, tail.end), this.#preload)
     return { tree: this.#tree, tail }
   }
 

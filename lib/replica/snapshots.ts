@@ -133,6 +133,12 @@ export class Snapshots {
     for (const ack of receiver.onPersisted()) this.#send(receiver.link, ack)
   }
 
+  /** Drops a running snapshot of this replica's own state, because that state is about to be replaced. */
+  abandonOwn(): void {
+    this.#taker.abandon(this.#zab.history.committed)
+    this.#takingSince = undefined
+  }
+
   discard(): void {
     this.#receiving?.receiver.discard()
     this.#receiving = undefined

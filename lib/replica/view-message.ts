@@ -132,7 +132,13 @@ export type ViewInput =
   /** A snapshot begins. The View keeps its old state until `snapshotEnd`, and then replaces it in one step. */
   | { readonly kind: 'snapshotBegin' }
   | { readonly kind: 'snapshotNodes'; readonly nodes: readonly ZnodeRecord[] }
-  /** `entries` is the log (tail.start, tail.end]. The state may be shown only after they are applied. */
+  /** A first part of a long log (tail.start, tail.end]. Only the first such message has the tail. */
+  | {
+      readonly kind: 'snapshotTxns'
+      readonly tail: SnapshotTail | undefined
+      readonly entries: readonly Entry<Txn>[]
+    }
+  /** `entries` is the rest of the log (tail.start, tail.end]. The state may be shown only after they are applied. */
   | {
       readonly kind: 'snapshotEnd'
       readonly tail: SnapshotTail

@@ -71,6 +71,11 @@ export class Views {
     return this.#preloadOf((feed) => this.#isWaiting(feed))
   }
 
+  /** True until the replica first has a leader, if the application reads nothing before that. */
+  get areWaiting(): boolean {
+    return this.#areWaiting
+  }
+
   #isWaiting({ view }: ViewFeed): boolean {
     return this.#areWaiting && !this.#smallWindowViews.has(view)
   }

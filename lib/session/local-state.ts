@@ -24,8 +24,10 @@ export class LocalState {
   readonly watches: WatchTable<Watcher> = new WatchTable<Watcher>()
   /** The snapshot being loaded. */
   #next: Tree | undefined
-  /** False once a batch of znodes could not be loaded into `#next`. */
+  /** False once a part of the snapshot could not be loaded into `#next`. */
   #isNextValid = true
+  /** True once `#next` has loaded its tail. */
+  #hasTail = false
 
   /**
    * @param isOwn True if the txn answers a request of this View.
@@ -58,7 +60,14 @@ export class LocalState {
   /** True once the View has loaded its first snapshot from the replica. Before that there is nothing to read. */
   isLoaded = false
 
+  /** Frees the state before a snapshot replaces it. Only for a View that nobody can read yet. */
+  drop(): void {
+    this.tree = new Tree()
+    this.isLoaded = false
+  }
+
   beginSnapshot(): void {
+    this.#hasTail = false
     this.#next = new Tree()
     this.#isNextValid = true
   }
@@ -68,13 +77,23 @@ export class LocalState {
    * znodes do not form a valid tree, the old state stays, and another snapshot follows.
    */
   loadSnapshot(nodes: readonly ZnodeRecord[]): void {
-    assert(
-      this.#next !== undefined,
-      'beginSnapshot must be called before a snapshot is loaded or ended',
-    )
-    if (!this.#isNextValid) return
+    this.#load((next) => next.load(nodes))
+  }
+
+  /** Replays txns over the snapshot being loaded. The first call must have the snapshot's tail. */
+  replaySnapshot(tail: SnapshotTail | undefined, entries: readonly Positioned[]): void {
+    this.#load((next) => {
+      if (tail !== undefined && !this.#hasTail) next.loadTail(tail)
+      this.#hasTail = true
+      for (const entry of entries) next.apply(entry, 'fuzzy')
+    })
+  }
+
+  #load(step: (next: Tree) => void): void {
+    const next = this.#next
+    assert(next !== undefined, 'beginSnapshot must be called before a snapshot is loaded or ended')
     try {
-      this.#next.load(nodes)
+      if (this.#isNextValid) step(next)
     } catch {
       this.#isNextValid = false
     }
@@ -90,17 +109,10 @@ export class LocalState {
     tail: SnapshotTail,
     entries: readonly Positioned[],
   ): readonly Firing<Watcher>[] | undefined {
+    this.replaySnapshot(tail, entries)
     const next = this.#next
-    assert(next !== undefined, 'beginSnapshot must be called before a snapshot is loaded or ended')
     this.#next = undefined
-    try {
-      assert(this.#isNextValid, 'the znodes of a snapshot must form a valid tree')
-      next.loadTail(tail)
-      for (const entry of entries) next.apply(entry, 'fuzzy')
-      assert(!next.isFuzzy, 'the txns sent with a fuzzy snapshot must reach its end zxid')
-    } catch {
-      return undefined
-    }
+    if (next === undefined || !this.#isNextValid || next.isFuzzy) return undefined
     const before = this.tree
     this.tree = next
     this.isLoaded = true

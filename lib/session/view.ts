@@ -94,6 +94,8 @@ export class View implements SessionHost {
   #statusAt = 0
   /** True while a leader serves the replica, even if this View has not applied all committed txns yet. */
   #hasLeader = false
+  /** False until this View can have a session. */
+  #mayBeRead: boolean
   #isDiverged = false
   /** Why all calls are refused: the View was closed or has failed. `undefined` while the View is open. */
   #refusal: Refusal | undefined
@@ -103,6 +105,7 @@ export class View implements SessionHost {
     this.#options = options
     this.clock = options.clock
     this.isReadOnly = options.readOnly === true
+    this.#mayBeRead = this.isReadOnly
     this.superDigest = options.superDigest
     this.#outbox = new Outbox(
       options.port,
@@ -250,6 +253,7 @@ export class View implements SessionHost {
     // the lease could run out during the wait for a leader.
     const { identity, requested } = this.#sessions
     if (identity === undefined || !this.#hasLeader) return
+    this.#mayBeRead = true
     outbox.request(requested.take(identity, this.#heartbeats.now()))
   }
 
@@ -283,10 +287,15 @@ export class View implements SessionHost {
         this.#sessions.identify(input)
         return this.flushLater()
       case 'snapshotBegin':
+        // A start must not need memory for two states.
+        if (!this.#mayBeRead) this.localState.drop()
         this.localState.beginSnapshot()
         return this.#outbox.countInput()
       case 'snapshotNodes':
         this.localState.loadSnapshot(input.nodes)
+        return this.#outbox.countInput()
+      case 'snapshotTxns':
+        this.localState.replaySnapshot(input.tail, input.entries)
         return this.#outbox.countInput()
       case 'snapshotEnd':
         this.#onSnapshotEnd(input.tail, input.entries)

@@ -11,9 +11,10 @@ import type { Zxid } from '../protocol/zxid.js'
 import { follows, formatZxid } from '../protocol/zxid.js'
 import type { RecoveredSnapshot, SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Txn } from '../tree/txn.js'
+import { free } from '../transport/free.js'
 import { entryOf } from '../wire/entry.js'
 import { viewOf } from '../wire/slab.js'
-import { unpackSnapshotTail, unpackZnodes } from '../wire/snapshot.js'
+import { forgetBytesOf, unpackSnapshotTail, unpackZnodes } from '../wire/snapshot.js'
 import { StoredTxn } from '../wire/txn.js'
 import { WireError } from '../wire/wire-error.js'
 import type { Entry } from '../zab/entry.js'
@@ -81,21 +82,24 @@ export function damageOf(error: unknown): unknown {
 }
 
 /** Checks a blob's checksum. Checks its type too, because a flipped bit can change the type of a column. */
-function isSound(key: number, bytes: unknown, checksum: unknown): boolean {
+function isSound(key: number, bytes: unknown, checksum: unknown): bytes is Uint8Array {
   return isBytes(bytes) && checksumOf(key, bytes) === checksum
 }
 
 function readLog(database: Database.Database, { base, last }: Position): Entry<Txn>[] {
   const entries: Entry<Txn>[] = []
+  const longTxn = database.prepare('SELECT txn FROM log WHERE zxid = ?').pluck()
   let previous = base
   for (const run of logRuns(database, base)) {
     for (let at = 0; at < run.length;) {
       const zxid = numberIn(run, at, ZXID_DIGITS)
       const crc = numberIn(run, at + ZXID_DIGITS, CRC_DIGITS)
       const begin = at + ZXID_DIGITS + CRC_DIGITS + LENGTH_DIGITS
-      at = begin + numberIn(run, begin - LENGTH_DIGITS, LENGTH_DIGITS)
+      const length = numberIn(run, begin - LENGTH_DIGITS, LENGTH_DIGITS)
+      const isLong = length > RUN_TXN_BYTES_MAX
+      at = isLong ? begin : begin + length
       // A damaged row may have any length. Unlike `viewOf`, `subarray` accepts that.
-      const txn = run.subarray(begin, at)
+      const txn = isLong ? longTxn.get(zxid) : run.subarray(begin, at)
       if (!follows(previous, zxid)) {
         const hole = `${formatZxid(previous)} and ${formatZxid(zxid)}`
         throw new Damage(`the log has a hole between ${hole}`)
@@ -103,7 +107,10 @@ function readLog(database: Database.Database, { base, last }: Position): Entry<T
       if (!isSound(zxid, txn, crc)) {
         throw new Damage(`the log entry ${formatZxid(zxid)} has a wrong checksum`)
       }
-      entries.push(entryOf(zxid, new StoredTxn(run, begin, at)))
+      const stored = isLong
+        ? new StoredTxn(viewOf(txn, 0, txn.length), 0, txn.length)
+        : new StoredTxn(run, begin, at)
+      entries.push(entryOf(zxid, stored))
       previous = zxid
     }
   }
@@ -115,19 +122,22 @@ function readLog(database: Database.Database, { base, last }: Position): Entry<T
 
 /** The number of log rows that `logRuns` joins into one buffer. */
 const RUN_ROWS = 250
+/** A longer txn gets its own buffer. So a run stays small, and the log shares long data with the tree. */
+const RUN_TXN_BYTES_MAX = 2048
 const ZXID_DIGITS = 16
 const CRC_DIGITS = 10
 const LENGTH_DIGITS = 8
 
 /**
  * Yields the log rows after `base`, many in one buffer. Each row is its zxid, checksum and txn length as fixed-width
- * decimal numbers, then the txn. Reading each row as an object would take five times as long.
+ * decimal numbers, then the txn unless it is long. Reading each row as an object would take five times as long.
  */
 function* logRuns(database: Database.Database, base: Zxid): Iterable<Uint8Array> {
   const head = `printf('%0${ZXID_DIGITS}d%0${CRC_DIGITS}d%0${LENGTH_DIGITS}d', zxid, crc, length(txn))`
+  const body = `CASE WHEN length(txn) > ${RUN_TXN_BYTES_MAX} THEN '' ELSE txn END`
   const statement = database
     .prepare(
-      `SELECT max(zxid), CAST(group_concat(${head} || txn, '') AS BLOB)
+      `SELECT max(zxid), CAST(group_concat(${head} || ${body}, '') AS BLOB)
          FROM (SELECT * FROM log WHERE zxid > ? ORDER BY zxid LIMIT ${RUN_ROWS})`,
     )
     .raw()
@@ -212,7 +222,12 @@ function prepareBatch(
  */
 function checkBatches(database: Database.Database, snapshot: number, batches: number): void {
   const read = prepareBatch(database, snapshot)
-  for (let batch = 0; batch < batches; batch++) read(batch)
+  for (let batch = 0; batch < batches; batch++) freeBlob(read(batch))
+}
+
+/** Frees the bytes of a batch at once. As garbage, they would raise the memory of a start by up to 64 MB. */
+function freeBlob({ buffer, length }: Uint8Array): void {
+  if (buffer.byteLength === length) free(buffer as ArrayBuffer)
 }
 
 /** Yields the znodes of each batch. `checkBatches` has just passed, so an invalid batch now means a failing disk. */
@@ -229,6 +244,9 @@ function* readBatches(
     } catch (error) {
       throw storageErrorOf(database.name, error)
     }
-    yield unpackZnodes(nodes)
+    const records = unpackZnodes(nodes)
+    yield records
+    forgetBytesOf(records)
+    freeBlob(nodes)
   }
 }

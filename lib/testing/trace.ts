@@ -212,6 +212,8 @@ export function describeViewInput(input: ViewInput): string {
       return 'a snapshot begins'
     case 'snapshotNodes':
       return `a snapshot's ${input.nodes.length} znodes`
+    case 'snapshotTxns':
+      return `a snapshot's ${input.entries.length} txns`
     case 'snapshotEnd':
       return `a snapshot ends ${formatZxid(input.tail.start)}..${formatZxid(input.tail.end)}`
     case 'lease':

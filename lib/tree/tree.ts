@@ -13,6 +13,7 @@ import { applyTxn } from './apply.js'
 import { changeOf } from './change.js'
 import type { Applied, Change } from './change.js'
 import { checkTree } from './check.js'
+import { DataBuffers } from './data-buffers.js'
 import { addDigest, hashMember } from './digest.js'
 import { DivergenceError } from './divergence-error.js'
 import { Quotas, countQuotas, countUsage, setsQuota } from './quotas.js'
@@ -61,6 +62,7 @@ export class Tree implements Store {
   readonly #sessionsByOrigin: Map<string, SessionState> = new Map()
   readonly #members: Map<number, MemberRecord> = new Map()
   readonly #acls: AclTable = new AclTable()
+  readonly #buffers: DataBuffers = new DataBuffers()
   /** Containers and znodes with a time to live. */
   readonly #retained: Set<string> = new Set()
   #quotas: Quotas = new Quotas()
@@ -305,6 +307,7 @@ export class Tree implements Store {
   insert(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void {
     znode.acl = this.#acls.retain(znode.acl)
     this.#znodes.set(path, znode)
+    this.#buffers.add(znode)
     if (znode.retention !== KEPT) this.#retained.add(path)
     parent?.addChild(nameOf(path), znode)
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
@@ -317,6 +320,7 @@ export class Tree implements Store {
   /** `parent` is missing only in fuzzy replay. */
   remove(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void {
     this.#znodes.delete(path)
+    this.#buffers.remove(znode, lengthOf(znode))
     if (znode.retention !== KEPT) this.#retained.delete(path)
     znode.leaveParent()
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.delete(path)
@@ -329,6 +333,8 @@ export class Tree implements Store {
 
   dataChanged(path: string, znode: Znode, bytes: number): void {
     this.#bytes += bytes
+    this.#buffers.remove(znode, lengthOf(znode) - bytes)
+    this.#buffers.add(znode)
     if (this.#quotas.all.size > 0) {
       this.#quotas.count(path, 0, bytes)
       this.#quotas.limit(path, znode.data, this.#usageOf)

@@ -9,6 +9,7 @@ import { KEPT } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
 import type { Stat } from '../protocol/stat.js'
 import type { Zxid } from '../protocol/zxid.js'
+import type { DataOwner, Sharing } from './data-buffers.js'
 import { addDigest, hashAccess, hashContent, hashIdentity, hashZnode } from './digest.js'
 import { DivergenceError } from './divergence-error.js'
 import type { ZnodeRecord } from './record.js'
@@ -26,7 +27,7 @@ const HASH = 7
 
 const NO_NAMES: readonly string[] = Object.freeze([])
 
-export class Znode {
+export class Znode implements DataOwner {
   // The fields that reads use come first. So they are close together in memory, which makes reads among a million
   // znodes faster.
   /** The access control list. The default is the object {@link OPEN_ACL} itself. */
@@ -60,6 +61,8 @@ export class Znode {
   readonly #numbers: number[]
   /** Hash of ACL, ACL version and retention; 0 for the defaults. */
   #access: Digest
+  sharing: Sharing | undefined = undefined
+  sharingIndex: number = 0
 
   /**
    * Use {@link createZnode} or {@link znodeFromRecord}.

@@ -70,7 +70,8 @@ export function passwordOf(value: unknown): Uint8Array {
   const bytes = bytesOf(value)
   if (bytes.length !== PASSWORD_BYTES)
     throw unexpected('a session password of 16 bytes', bytes.length)
-  return copyOf(bytes)
+  // A session may live long, so its password must not share a buffer.
+  return new Uint8Array(bytes)
 }
 
 export function optionalOf<T>(value: unknown, field: (value: unknown) => T): T | undefined {

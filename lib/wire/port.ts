@@ -39,6 +39,7 @@ import { decodePart } from './txn.js'
 
 const SNAPSHOT_NODES = 3
 const TXNS = 5
+const SNAPSHOT_TXNS = 14
 const REQUESTS = 1
 const CREDIT = 3
 
@@ -105,7 +106,9 @@ const STATUS = record<ReplicaStatus>({
   counters: COUNTERS,
 })
 
-const OTHER_INPUT = union<Exclude<ViewInput, { readonly kind: 'snapshotNodes' | 'txns' }>>({
+const OTHER_INPUT = union<
+  Exclude<ViewInput, { readonly kind: 'snapshotNodes' | 'snapshotTxns' | 'txns' }>
+>({
   attached: [1, { replica: uint32Of, incarnationKey: uint32Of, view: countOf }],
   snapshotBegin: [2, {}],
   snapshotEnd: [4, { tail: SNAPSHOT_TAIL, entries: list(ENTRY) }],
@@ -127,10 +130,18 @@ const INPUTS: BatchFormat<ViewInput> = {
     } else if (input.kind === 'snapshotNodes') {
       to.variant(SNAPSHOT_NODES, 2)
       to.encoded(packZnodes(input.nodes))
+    } else if (input.kind === 'snapshotTxns') {
+      to.variant(SNAPSHOT_TXNS, 3)
+      to.value(input.tail && SNAPSHOT_TAIL.encode(input.tail))
+      writeEntries(to, input.entries)
     } else to.value(OTHER_INPUT.encode(input))
   },
   read(from) {
     if (from.takesVariant(TXNS, 2)) return { kind: 'txns', entries: readEntries(from, decodePart) }
+    if (from.takesVariant(SNAPSHOT_TXNS, 3)) {
+      const tail = from.takesNil() ? undefined : SNAPSHOT_TAIL.decode(from.value())
+      return { kind: 'snapshotTxns', tail, entries: readEntries(from, decodePart) }
+    }
     if (!from.takesVariant(SNAPSHOT_NODES, 2)) return OTHER_INPUT.decode(from.value())
     return { kind: 'snapshotNodes', nodes: readZnodes(from) }
   },

@@ -2,7 +2,7 @@
  * Copies byte strings so that they cause little garbage collection.
  *
  * Small ones share a buffer, their slab: a separate buffer for each takes three times as long. But as long as one string is
- * in use, its whole slab stays in memory.
+ * in use, its whole slab stays in memory. So a tree moves its data out of slabs that it hardly uses (tree/data-buffers.ts).
  *
  * V8 starts a full collection each time that its `ArrayBuffer`s have grown by about 8 MB, and a library cannot raise that
  * limit. It does not count a `SharedArrayBuffer`. So most buffers here are of that class, although only one thread uses

@@ -49,6 +49,11 @@ export function unpackZnodes(bytes: Uint8Array): readonly ZnodeRecord[] {
   return nodes
 }
 
+/** Must be called before the bytes that `unpackZnodes` has read are freed. */
+export function forgetBytesOf(nodes: readonly ZnodeRecord[]): void {
+  known.delete(nodes)
+}
+
 /** Reads a batch that will be encoded again, and keeps a copy of its bytes for that. */
 export function readKnownZnodes(reader: Reader): readonly ZnodeRecord[] {
   const begin = reader.at

@@ -8,7 +8,7 @@
 import type { Digest, Txn, TxnBody, TxnOrigin } from '../tree/txn.js'
 import { readBodyCode, readTxn, writeTxn } from './common-txn.js'
 import { Reader } from './reader.js'
-import { SLAB_BYTES, Slabs, copyOf, viewOf } from './slab.js'
+import { Slabs, copyOf, viewOf } from './slab.js'
 import type { Part } from './slab.js'
 import { RECONFIGURE, REGISTER } from './txn-fields.js'
 import { Writer } from './writer.js'
@@ -117,10 +117,8 @@ export class StoredTxn implements Txn {
   }
 
   static #decode(txn: StoredTxn): Txn {
-    // Znode data that points into the buffer keeps the whole buffer in memory. So copy the data if the buffer is much
-    // larger than this txn.
-    const otherBytes = txn.#run.length - (txn.#end - txn.#begin)
-    decoded = decodePart(txn.#run, txn.#begin, txn.#end, otherBytes < SLAB_BYTES ? viewOf : copyOf)
+    // Znode data points into the buffer. The tree copies it if it uses little of that buffer (tree/data-buffers.ts).
+    decoded = decodePart(txn.#run, txn.#begin, txn.#end, viewOf)
     newest = txn
     return decoded
   }

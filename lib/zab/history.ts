@@ -122,6 +122,11 @@ export class History<T> {
     return this.#needsSnapshot
   }
 
+  /** Called when the member has dropped the state that this log leads to, because a leader's snapshot is arriving. */
+  awaitSnapshot(): void {
+    this.#needsSnapshot = true
+  }
+
   setMeta(change: Partial<Meta>): Ticket {
     const ticket = this.#storeMeta(change)
     if (change.registry !== undefined) this.registry.replace(change.registry)

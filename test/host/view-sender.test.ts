@@ -3,7 +3,7 @@
  * (limits.ts).
  */
 import test from 'ava'
-import { VIEW_BATCHES_MAX } from '../../lib/base/limits.js'
+import { PRELOADED_BATCHES_MAX, VIEW_BATCHES_MAX } from '../../lib/base/limits.js'
 import { Random } from '../../lib/base/random.js'
 import { countBatch, makeBatchCounter } from '../../lib/host/thread-options.js'
 import { ViewSender } from '../../lib/host/view-sender.js'
@@ -80,4 +80,30 @@ test('a blocked thread gets the status that reports the loss of the leader', (t)
     way.send([{ kind: 'status', status: { ...STATUS.status, leader, established } }])
   }
   t.deepEqual(kinds, ['status', 'status'])
+})
+
+test('a loading replica waits for a View that lags, but only once for one that is blocked', (t) => {
+  const { taken, lane: way } = lane()
+  const { wait } = Atomics
+  let waits = 0
+  let isBlocked = false
+  Atomics.wait = () => {
+    waits += 1
+    if (!isBlocked) countBatch(taken)
+    return 'timed-out'
+  }
+  t.teardown(() => void (Atomics.wait = wait))
+  const preload = (batches: number): number => {
+    waits = 0
+    for (let batch = 0; batch < batches; batch += 1) {
+      way.awaitRoom()
+      way.send([LEASE])
+    }
+    return waits
+  }
+  t.is(preload(PRELOADED_BATCHES_MAX), 0)
+  t.is(preload(5), 5)
+  isBlocked = true
+  t.true(preload(1) > 0)
+  t.is(preload(100), 0)
 })

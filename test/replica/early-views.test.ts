@@ -1,5 +1,6 @@
 /** Views that load the state from the disk of their replica while it does so too. */
 import test from 'ava'
+import { DATA_BYTES_MAX, REPLACED_BYTES_MAX } from '../../lib/base/limits.js'
 import { loadTree } from '../../lib/replica/load.js'
 import type { ViewInput } from '../../lib/replica/view-message.js'
 import { LocalState } from '../../lib/session/local-state.js'
@@ -8,6 +9,7 @@ import { Story } from './story.js'
 function give(state: LocalState, input: ViewInput): void {
   if (input.kind === 'snapshotBegin') state.beginSnapshot()
   if (input.kind === 'snapshotNodes') state.loadSnapshot(input.nodes)
+  if (input.kind === 'snapshotTxns') state.replaySnapshot(input.tail, input.entries)
   if (input.kind === 'snapshotEnd') state.endSnapshot(input.tail, input.entries)
   if (input.kind === 'txns') for (const entry of input.entries) state.apply(entry)
 }
@@ -115,4 +117,64 @@ test('a waiting View gets the whole state if the leader’s snapshot is interrup
   const own = await story.open(id)
   t.is(own.getChildrenSync('/').children.length, 101)
   t.is(own.getDataSync('/0', { encoding: 'utf8' }).data, 'changed during the snapshot')
+})
+
+/** Restarts a follower with a large state that needs the leader's snapshot. Returns while that snapshot is arriving. */
+async function restartLargeAndBehind(): Promise<{ story: Story; id: number }> {
+  const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0 }
+  const story = await Story.begin(3, { bounds, areViewsWaiting: true })
+  const session = await story.open(story.theLeader)
+  const [id = 0] = story.followers
+  const data = Buffer.alloc(DATA_BYTES_MAX)
+  const count = REPLACED_BYTES_MAX / DATA_BYTES_MAX + 1
+  for (let name = 0; name < count; name++) await story.settled(session.create(`/${name}`, data))
+  await story.run(1000)
+  story.kill(id)
+  for (let name = 0; name < count; name++) await story.settled(session.setData(`/${name}`, data))
+  await story.run(1000)
+  story.start(id)
+  const isReceiving = (): boolean =>
+    story.process(id).replica.loaded?.zab.role.waitingFor()?.endsWith('(snap)') === true
+  await story.until(isReceiving, 'snapshot')
+  await story.run(1)
+  return { story, id }
+}
+
+test('a starting process does not keep its old state beside the leader’s snapshot', async (t) => {
+  const { story, id } = await restartLargeAndBehind()
+  t.is(story.tree(id).get('/0'), undefined)
+  t.is(story.process(id).views[0]?.view.localState.tree.get('/0'), undefined)
+  const own = await story.open(id)
+  t.is(own.existsSync('/0')?.version, 1)
+})
+
+test('a starting replica has its old state again if the leader’s snapshot breaks off', async (t) => {
+  const { story, id } = await restartLargeAndBehind()
+  story.world.listener.failed = (what) => void t.is(what, 'reload')
+  const [other = 0] = story.followers.filter((each) => each !== id)
+  story.isolate(other)
+  story.kill(story.theLeader)
+  await story.run(1000)
+  t.is(story.tree(id).get('/0')?.version, 0)
+  story.heal()
+  const own = await story.open(id)
+  t.is(own.existsSync('/0')?.version, 1)
+})
+
+test('a View gets the long log of a fuzzy snapshot in parts', async (t) => {
+  const story = await Story.begin(1)
+  const session = await story.open(1)
+  const { replica, machine } = story.process(1)
+  const { tree, history } = replica.loaded!
+  const start = tree.lastZxid
+  const nodes = [tree.walk(start).next(Infinity)]
+  for (const name of 'abc') await story.settled(session.create(`/${name}`, name.repeat(600_000)))
+  const entries = history.between(history.base, history.lastZxid)
+  const snapshot = { tail: tree.tail(start), nodes, batches: 1 }
+  const view = new LocalState()
+  loadTree({ ...machine.disk.reload(1), entries, snapshot, decided: tree.lastZxid }, (input) => {
+    if ('entries' in input) t.is(input.entries.length, 1)
+    give(view, input)
+  })
+  t.is(view.tree.digest, tree.digest)
 })

@@ -18,7 +18,13 @@ const STEPS_SAMPLED = 32
 /** The minimum credit that a message to a View costs. */
 const VIEW_MESSAGE_BYTES = 64
 /** Inputs of a View that cost credit. */
-const FED: ReadonlySet<string> = new Set(['txns', 'snapshotBegin', 'snapshotNodes', 'snapshotEnd'])
+const FED: ReadonlySet<string> = new Set([
+  'txns',
+  'snapshotBegin',
+  'snapshotNodes',
+  'snapshotTxns',
+  'snapshotEnd',
+])
 
 interface Gauge {
   steps: number

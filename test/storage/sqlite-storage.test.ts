@@ -6,6 +6,7 @@ import test from 'ava'
 import { makeZxid } from '../../lib/protocol/zxid.js'
 import { FORMAT_VERSION } from '../../lib/storage/database-file.js'
 import { StorageError } from '../../lib/storage/storage-error.js'
+import { encodeTxn } from '../../lib/wire/txn.js'
 import { testConformance } from './conformance.js'
 import {
   entriesOf,
@@ -288,6 +289,21 @@ test('without housekeeping, too, the size of the write-ahead log is limited', (t
 })
 
 /** A database with a log 1:1 … 1:9 and a complete snapshot of two batches, cleanly closed. */
+test('a long txn is read into a buffer of its own, so that the log and the tree can share it', (t) => {
+  const directory = temporaryDirectory(t)
+  const storage = sqliteIn(directory)
+  storage.open()
+  storage.write([append(1, 1, 2), append(1, 3, 4, 100_000), append(1, 5, 6)])
+  storage.close()
+  const again = sqliteIn(directory)
+  t.teardown(() => again.close())
+  const sizes = again.open().entries.map(({ txn }) => encodeTxn(txn).buffer.byteLength)
+  t.deepEqual(
+    sizes.map((bytes) => Math.round(bytes / 100_000)),
+    [0, 0, 1, 1, 0, 0],
+  )
+})
+
 function fill(directory: string): void {
   const storage = sqliteIn(directory)
   const recovered = storage.open()

@@ -186,6 +186,11 @@ export const VIEW_INPUTS: Makers<ViewInput> = {
     kind: 'snapshotNodes',
     nodes: times(random.integer(9), () => znode(random)),
   }),
+  snapshotTxns: (random) => ({
+    kind: 'snapshotTxns',
+    tail: random.chance(0.5) ? tail(random) : undefined,
+    entries: entries(random, random.integer(4)),
+  }),
   snapshotEnd: (random) => ({
     kind: 'snapshotEnd',
     tail: tail(random),
