@@ -83,6 +83,7 @@ test('a process with an open gateway is ready without a session', async (t) => {
   t.teardown(() => handler.close())
   await world.expire(first)
   const gateway = await serve(first.replica, { port: 0 })
+  t.teardown(() => gateway.close())
   await t.throwsAsync(serve(first.replica, { port: gateway.port }), { code: 'EADDRINUSE' })
   t.is((await ask(handler, '/readyz')).status, 200)
   await gateway.close()
