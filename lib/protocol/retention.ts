@@ -13,6 +13,12 @@ export const CONTAINER: Retention = -1
 /** Longest time to live, ZooKeeper's: 40 bits of ms. */
 export const TTL_MS_MAX: number = 2 ** 40 - 1
 
+/**
+ * Marks a parent that a recipe has created only to hold its znodes. The leader deletes it like a container, unless its
+ * data or its ACL was ever set. The mark is a time to live of 34 years, so members of older releases can store it.
+ */
+export const SCAFFOLD: Retention = TTL_MS_MAX - 4095
+
 export function isRetention(value: number): boolean {
   if (value === KEPT || value === CONTAINER) return true
   return Number.isSafeInteger(value) && value > 0 && value <= TTL_MS_MAX

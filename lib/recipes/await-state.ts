@@ -51,6 +51,8 @@ export function awaitState<T>(
     }
     check()
     if (finish === undefined) return
+    const end = endOf(session)
+    if (end !== undefined) throw end
     const onEnd = (error: Error): void => settle(() => reject(error))
     const stop = observe(session, path, mode, { onEvent: check, onState: check, onEnd })
     const stopListening = signal && onAbort(signal, () => settle(() => reject(signal.reason)))

@@ -4,13 +4,14 @@
  * @see org.apache.curator.framework.recipes.barriers.DistributedBarrier
  */
 import { codeOf } from '../base/kind.js'
+import { parentOf } from '../protocol/path.js'
 import { checkOptions, checkPath } from '../session/arguments.js'
 import { op } from '../session/op.js'
 import type { RequestOptions } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
-import { createParents } from './requests.js'
+import { withParent } from './parents.js'
 import { awaitState } from './await-state.js'
-import { quietAtEnd } from './life.js'
+import { quiet } from './endings.js'
 
 export interface BarrierCloseOptions extends RequestOptions {
   /** Open the barrier when this session ends. Has no effect if the barrier was already closed without this option. */
@@ -36,26 +37,35 @@ export class Barrier {
   }
 
   /** Closes the barrier. An already closed barrier is no error. Creates missing ancestors. */
-  async close(options?: BarrierCloseOptions): Promise<void> {
+  close(options?: BarrierCloseOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#close(options))
+  }
+
+  async #close(options?: BarrierCloseOptions): Promise<void> {
     checkOptions(options, ['ephemeral', 'signal'])
     const { ephemeral, signal } = options ?? {}
     for (;;) {
       try {
-        await this.#session.create(this.path, '', { ephemeral, signal })
+        await withParent(this.#session, parentOf(this.path), () =>
+          this.#session.patient.create(this.path, '', { ephemeral, signal }),
+        )
         return
       } catch (error) {
-        if (codeOf(error) === 'NO_NODE') await createParents(this.#session, this.path, signal)
-        else if (codeOf(error) !== 'NODE_EXISTS') throw error
-        else if (await this.#keepClosed(ephemeral, signal)) return
+        if (codeOf(error) !== 'NODE_EXISTS') throw error
+        if (await this.#keepClosed(ephemeral, signal)) return
       }
     }
   }
 
   /** Opens the barrier. An already open barrier is no error. */
-  async open(options?: RequestOptions): Promise<void> {
+  open(options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#open(options))
+  }
+
+  async #open(options?: RequestOptions): Promise<void> {
     checkOptions(options, ['signal'])
     try {
-      await this.#session.delete(this.path, -1, options)
+      await this.#session.patient.delete(this.path, -1, options)
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error
     }
@@ -63,13 +73,13 @@ export class Barrier {
 
   /** Resolves once the barrier is open. An aborted call removes its watch. */
   wait(options?: RequestOptions): Promise<void> {
-    return quietAtEnd(this.#session, this.#wait(options))
+    return quiet(this.#session, options?.signal, this.#wait(options))
   }
 
   async #wait(options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
     // Without a sync, this process might not know yet that the barrier was closed.
-    await this.#session.sync(this.path, options)
+    await this.#session.patient.sync(this.path, options)
     const place = { session: this.#session, path: this.path }
     await awaitState(place, () => this.#isOpen() || undefined, options?.signal)
   }
@@ -89,7 +99,7 @@ export class Barrier {
     if (stat === null) return false
     if (ephemeral === true || stat.ephemeralOwner === 0) return true
     try {
-      await this.#session.multi([op.delete(this.path), op.create(this.path)], { signal })
+      await this.#session.patient.multi([op.delete(this.path), op.create(this.path)], { signal })
       return true
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error

@@ -10,6 +10,7 @@
  *
  * @see org.apache.curator.framework.recipes.cache.CuratorCache; khepri's projections
  */
+import { Fifo } from '../base/fifo.js'
 import { codeOf } from '../base/kind.js'
 import { joinPath, parentOf } from '../protocol/path.js'
 import { checkOptions } from '../session/arguments.js'
@@ -18,6 +19,7 @@ import type { Decoded, Encoding } from '../session/data.js'
 import { Listeners } from '../session/listeners.js'
 import type { RequestOptions } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
+import { quiet } from './endings.js'
 import { ResumingWatch } from './resuming-watch.js'
 import type { Stat, WatchEvent } from './observe.js'
 
@@ -76,7 +78,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   readonly #children = new Map<string, number>()
   readonly #listeners = new Listeners<CacheEvents<Decoded[E]>>(['change', 'end', 'resume'])
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
-  readonly #pendingChanges: CacheChange<Decoded[E]>[] = []
+  readonly #pendingChanges = new Fifo<CacheChange<Decoded[E]>>()
   readonly #watch: ResumingWatch
   #isLive = true
 
@@ -103,7 +105,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       close: () => this.close(),
     })
     this.#catchUp()
-    this.#pendingChanges.length = 0
+    this.#pendingChanges.clear()
   }
 
   /** True while the cache is updated. False after `close`, and between the end of a session and `resume`. */
@@ -156,9 +158,13 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   }
 
   /** Resolves when the cache shows everything that any process had committed before this call. */
-  async ready(options?: RequestOptions): Promise<this> {
-    await this.#session.sync(this.path, options)
-    return this
+  ready(options?: RequestOptions): Promise<this> {
+    const syncing = this.#session.patient.sync(this.path, options)
+    return quiet(
+      this.#session,
+      options?.signal,
+      syncing.then(() => this),
+    )
   }
 
   /**
@@ -216,7 +222,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   #onResume(session: Session): void {
     this.#session = session
     this.#isLive = true
-    this.#listeners.emit('resume', session)
+    this.#listeners.emit('resume', session.current)
     this.#onState()
   }
 

@@ -17,12 +17,14 @@ import type { Op } from '../session/op.js'
 import type { RequestOptions } from '../session/arguments.js'
 import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
+import { warn } from '../session/warning.js'
 import { abortable, toJson } from './requests.js'
 import { awaitState } from './await-state.js'
 import { leave } from './entry.js'
 import { Latest } from './latest.js'
 import { ResumingWatch } from './resuming-watch.js'
-import { endOf, quietAtEnd } from './life.js'
+import { quiet } from './endings.js'
+import { endOf, inSessions } from './life.js'
 import type { WatchEvent } from './observe.js'
 
 /** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
@@ -40,7 +42,7 @@ export type ConfigValues = Readonly<Record<string, unknown>>
 export interface ConfigSetOptions {
   /** If true, readers see new values only while `<path>/ready` exists, and `replace` is allowed. Default: false. */
   readonly ready?: boolean | undefined
-  /** Iterators continue when the session expires. Default: false; then they throw `SESSION_EXPIRED`. */
+  /** Iterators continue when the session expires. Default: false; then they throw, unless the session resumes. */
   readonly resume?: boolean | undefined
 }
 
@@ -126,12 +128,12 @@ export class ConfigSet {
    * the values are incomplete and no `replace` is in progress.
    */
   ready(options?: RequestOptions): Promise<ConfigValues> {
-    return quietAtEnd(this.#session, this.#ready(options))
+    return quiet(this.#session, options?.signal, this.#ready(options))
   }
 
   async #ready(options: RequestOptions | undefined): Promise<ConfigValues> {
     checkOptions(options, ['signal'])
-    await this.#session.sync(this.path, options)
+    await this.#session.patient.sync(this.path, options)
     const place = { session: this.#session, path: this.path, mode: 'persistentRecursive' } as const
     let isFirst = true
     const read = (): Shown | undefined => {
@@ -149,7 +151,7 @@ export class ConfigSet {
   #warnIfAbandoned(): void {
     if (this.#names().length === 0 || this.#isThere(this.#at(WRITING))) return
     const message = `the values at ${this.path} are incomplete: waiting for ${this.#at(READY)}; if the writing process has died, call replace()`
-    process.emitWarning(message, { type: 'VivariumWarning' })
+    warn(message)
   }
 
   /**
@@ -162,13 +164,17 @@ export class ConfigSet {
    * @throws ZooKeeperError `NO_NODE` if the option `ready` is set and the present values are incomplete, for example
    *   after a process died during `replace`. Call `replace` then.
    */
-  async change(values: ConfigValues, options?: RequestOptions): Promise<void> {
+  change(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#change(values, options))
+  }
+
+  async #change(values: ConfigValues, options?: RequestOptions): Promise<void> {
     checkOptions(options, ['signal'])
     const changes = this.#encode(values)
     // The sync is needed because another process may have written values that this change removes or replaces, and this
     // process may not know them yet.
-    await this.#session.sync(this.path, options)
-    await this.#attempt(options?.signal, () => {
+    await this.#session.patient.sync(this.path, options)
+    await this.#attempt(this.#session, options?.signal, () => {
       const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
       if (!this.#hasReady) return ops
       // The txn creates and deletes the znode `writing` only as a check: the create fails if another process is in the
@@ -186,11 +192,27 @@ export class ConfigSet {
    * No reader sees an incomplete state. Until the new values are complete, and also if the call fails, readers keep the
    * former values. A process that starts meanwhile waits. The call waits for other writers.
    */
-  async replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
+  replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#replace(values, options))
+  }
+
+  async #replace(values: ConfigValues, options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
     if (!this.#hasReady)
       throw badArguments("replace() needs a ConfigSet created with the option 'ready'")
-    const changes = new Map(this.#encode(values))
+    const encoded = this.#encode(values)
+    const signal = options?.signal
+    // The znode `writing` ends with its session. So after an expiry the writes must not go on, but begin again.
+    await inSessions(this.#session, { signal }, (session) =>
+      this.#replaceIn(session, new Map(encoded), signal),
+    )
+  }
+
+  async #replaceIn(
+    session: Session,
+    changes: Map<string, string | undefined>,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     const end = [op.delete(this.#at(WRITING)), op.create(this.#at(READY))]
     let wasReady = false
     const plan = (): Op[] => {
@@ -199,18 +221,18 @@ export class ConfigSet {
     }
     // Restores `ready` only if it existed, because an earlier writer may have left incomplete values.
     const undo = (): void =>
-      void this.#session.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
+      void session.patient.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
     // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
-    const beginning = this.#attempt(undefined, plan, options?.signal)
-    await abortable(beginning, options?.signal, undo)
+    const beginning = this.#attempt(session, undefined, plan, signal)
+    await abortable(beginning, signal, undo)
     try {
       for (const name of this.#names()) {
         if (!changes.has(this.#at(name))) changes.set(this.#at(name), undefined)
       }
-      await this.#write([...changes], options?.signal)
-      await this.#session.multi(end)
+      await this.#write(session, [...changes], signal)
+      await session.patient.multi(end)
     } catch (error) {
-      leave(this.#session, this.#at(WRITING)).catch(() => undefined)
+      leave(session, this.#at(WRITING)).catch(() => undefined)
       throw error
     }
   }
@@ -252,11 +274,11 @@ export class ConfigSet {
 
   /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
   async #attempt(
+    session: Session,
     signal: AbortSignal | undefined,
     plan: () => readonly Op[],
     waitSignal: AbortSignal | undefined = signal,
   ): Promise<void> {
-    const session = this.#session
     const isFree = (): true | undefined => !this.#isThere(this.#at(WRITING)) || undefined
     for (;;) {
       waitSignal?.throwIfAborted()
@@ -264,7 +286,7 @@ export class ConfigSet {
       const ops = plan()
       if (ops.length === 0) return
       try {
-        await session.multi(ops, { signal })
+        await session.patient.multi(ops, { signal })
         return
       } catch (error) {
         // These codes mean that another process wrote first. Its txn is applied locally by now, so the next plan sees
@@ -273,7 +295,7 @@ export class ConfigSet {
         if (code === 'NODE_EXISTS' || code === 'BAD_VERSION') continue
         if (code !== 'NO_NODE') throw error
       }
-      await session.createPath(this.path, '', { signal })
+      await session.patient.createPath(this.path, '', { signal })
     }
   }
 
@@ -314,6 +336,7 @@ export class ConfigSet {
 
   /** Sends the writes in order, `IN_FLIGHT_MAX` at a time. */
   async #write(
+    session: Session,
     changes: readonly (readonly [path: string, data: string | undefined])[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
@@ -321,7 +344,7 @@ export class ConfigSet {
       signal?.throwIfAborted()
       const writes = changes.slice(begin, begin + IN_FLIGHT_MAX).flatMap(([path, data]) => {
         const operation = this.#operation(path, data)
-        return operation === undefined ? [] : [this.#session.multi([operation])]
+        return operation === undefined ? [] : [session.patient.multi([operation])]
       })
       await abortable(Promise.all(writes), signal, () => undefined)
     }
@@ -419,7 +442,7 @@ export class ConfigSet {
   #onResume(session: Session): void {
     this.#session = session
     this.#isLive = true
-    this.#listeners.emit('resume', session)
+    this.#listeners.emit('resume', session.current)
     this.#notify()
   }
 }

@@ -20,8 +20,10 @@ import type { Session } from '../session/session.js'
 import { createParents, toJson } from './requests.js'
 import { awaitState } from './await-state.js'
 import { Latest } from './latest.js'
+import { inTurn } from './per-path.js'
 import { ResumingWatch } from './resuming-watch.js'
-import { endOf, quietAtEnd } from './life.js'
+import { quiet } from './endings.js'
+import { endOf } from './life.js'
 import type { Stat } from './observe.js'
 
 /** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
@@ -31,7 +33,7 @@ export interface ConfigOptions<T> {
   readonly validate: Validate<T>
   /** The value until a valid one is read from the znode. `ready()` creates a missing znode with this value. */
   readonly initial?: T
-  /** Iterators continue when the session expires. Default: false; then they throw `SESSION_EXPIRED`. */
+  /** Iterators continue when the session expires. Default: false; then they throw, unless the session resumes. */
   readonly resume?: boolean | undefined
 }
 
@@ -152,27 +154,28 @@ export class Config<T> {
   }
 
   /**
-   * Resolves with a value that includes all changes committed before the call. If there is no znode, writes `initial`;
-   * without `initial`, waits until a valid value is written.
+   * Resolves with a value that includes all changes committed before the call. If the znode is missing or empty, writes
+   * `initial`; without `initial`, waits until a valid value is written.
    *
    * @throws ZooKeeperError `BAD_DATA` if the value at the time of the call is invalid and has not changed since.
    */
   ready(options?: RequestOptions): Promise<T> {
-    return quietAtEnd(this.#session, this.#ready(options))
+    return quiet(this.#session, options?.signal, this.#ready(options))
   }
 
   async #ready(options: RequestOptions | undefined): Promise<T> {
     checkOptions(options, ['signal'])
     const session = this.#session
     const there = await this.#statAtCall(options)
-    if (there === null && this.#initial !== undefined) {
-      await this.#create(toJson(this.#initial.value), options?.signal)
+    const hasNoValue = this.#hasNoValue(there)
+    if (hasNoValue && this.#initial !== undefined) {
+      await this.#write(toJson(this.#initial.value), there?.version ?? -1, options?.signal)
     }
     const read = (): Shown<T> | undefined => {
       const shown = this.#shownNow()
       // Reject if the invalid value was already stored when `ready` was called, because it may stay forever. Keep
       // waiting if it was written later, because its writer may still correct it.
-      const isOld = there !== null && this.#seen?.mzxid === there.mzxid
+      const isOld = !hasNoValue && this.#seen?.mzxid === there?.mzxid
       if (shown === undefined && isOld) throw invalid(this.path, this.#fault)
       return shown
     }
@@ -182,9 +185,9 @@ export class Config<T> {
   /** Syncs, and returns the znode's stat as of that sync. The znode may have changed again when this resolves. */
   async #statAtCall(options: RequestOptions | undefined): Promise<Stat | null> {
     for (;;) {
-      const syncing = this.#session.sync(this.path, options)
+      const syncing = this.#session.patient.sync(this.path, options)
       // This read waits for the sync, and is evaluated before any later change is applied.
-      const reading = this.#session.exists(this.path, options)
+      const reading = this.#session.patient.exists(this.path, options)
       reading.catch(() => undefined)
       await syncing
       try {
@@ -202,13 +205,17 @@ export class Config<T> {
    * @throws ZooKeeperError `BAD_VERSION` if `version` is given and the znode has another version.
    * @throws ZooKeeperError `NO_NODE` if `version` is given and there is no znode.
    */
-  async set(value: T, options?: SetOptions): Promise<number> {
+  set(value: T, options?: SetOptions): Promise<number> {
+    return quiet(this.#session, options?.signal, this.#set(value, options))
+  }
+
+  async #set(value: T, options?: SetOptions): Promise<number> {
     checkOptions(options, ['version', 'signal'])
     const { version = -1, signal } = options ?? {}
     const data = toJson(this.#validate(value))
     for (;;) {
       try {
-        return (await this.#session.setData(this.path, data, version, { signal })).version
+        return (await this.#session.patient.setData(this.path, data, version, { signal })).version
       } catch (error) {
         if (codeOf(error) !== 'NO_NODE' || version !== -1) throw error
       }
@@ -227,28 +234,51 @@ export class Config<T> {
    * @throws ZooKeeperError `BAD_DATA` if the stored value is not JSON.
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
-  async update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
+  update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
+    return quiet(this.#session, options?.signal, this.#update(change, options))
+  }
+
+  async #update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
     checkOptions(options, ['signal'])
     if (typeof change !== 'function')
       throw badArguments('the first argument of Config.update() must be a function')
     const signal = options?.signal
     // The sync is needed because this process may not know a recent change yet.
-    await this.#session.sync(this.path, options)
-    for (;;) {
-      signal?.throwIfAborted()
-      const { value, version } = this.#current()
-      const next = this.#validate(await change(value))
-      const data = toJson(next)
-      if (version === -1) {
-        if (await this.#create(data, signal)) return next
-        continue
+    await this.#session.patient.sync(this.path, options)
+    const first = await this.#tryUpdate(change, signal)
+    if (first !== undefined) return first.value
+    // Calls that have met a conflict take turns, so that they do not make each other fail again and again.
+    return inTurn(this.#session, this.path, signal, async () => {
+      for (;;) {
+        const updated = await this.#tryUpdate(change, signal)
+        if (updated !== undefined) return updated.value
       }
-      try {
-        await this.#session.setData(this.path, data, version, { signal })
-        return next
-      } catch (error) {
-        if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
-      }
+    })
+  }
+
+  /** @returns `undefined` if another write came first. */
+  async #tryUpdate(
+    change: (value: T) => T | Promise<T>,
+    signal: AbortSignal | undefined,
+  ): Promise<{ readonly value: T } | undefined> {
+    signal?.throwIfAborted()
+    const { value, version } = this.#current()
+    const next = this.#validate(await change(value))
+    return (await this.#write(toJson(next), version, signal)) ? { value: next } : undefined
+  }
+
+  /**
+   * @param version The version that the znode must have; −1 if it must not exist.
+   * @returns false if another write came first.
+   */
+  async #write(data: string, version: number, signal: AbortSignal | undefined): Promise<boolean> {
+    if (version === -1) return this.#create(data, signal)
+    try {
+      await this.#session.patient.setData(this.path, data, version, { signal })
+      return true
+    } catch (error) {
+      if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
+      return false
     }
   }
 
@@ -287,12 +317,24 @@ export class Config<T> {
 
   /** Returns the stored value and its znode version, for a compare-and-set. */
   #current(): Shown<T> {
-    if (this.#session.existsSync(this.path) === null) {
-      if (this.#initial !== undefined) return { value: this.#initial.value, version: -1 }
-      throw noNode(this.path)
-    }
+    const there = this.#session.existsSync(this.path)
+    if (this.#initial !== undefined && this.#hasNoValue(there))
+      return { value: this.#initial.value, version: there?.version ?? -1 }
+    if (there === null) throw noNode(this.path)
     const { data, stat } = this.#session.getDataSync(this.path, { encoding: 'json' })
     return { value: this.#validate(data), version: stat.version }
+  }
+
+  /** An empty znode has no value yet, unless `validate` makes one of it. */
+  #hasNoValue(stat: Stat | null): boolean {
+    if (stat === null) return true
+    if (stat.dataLength > 0) return false
+    try {
+      this.#validate(null)
+      return false
+    } catch {
+      return true
+    }
   }
 
   /** @returns `undefined` while the stored value is invalid or missing (`#fault` is set). */
@@ -332,13 +374,11 @@ export class Config<T> {
 
   /** The znode has new data or was deleted: validates the data and stores the result. */
   #loadValue(stat: Stat | null): void {
-    if (stat === null) {
-      if (this.#shown?.version === -1) {
-        this.#fault = undefined
-        return
-      }
-      return this.#refuse(noNode(this.path))
+    if (this.#shown?.version === -1 && this.#hasNoValue(stat)) {
+      this.#fault = undefined
+      return
     }
+    if (stat === null) return this.#refuse(noNode(this.path))
     const { version } = stat
     try {
       const { data } = this.#session.getDataSync(this.path, { encoding: 'json' })
@@ -361,7 +401,7 @@ export class Config<T> {
   async #create(data: string, signal: AbortSignal | undefined): Promise<boolean> {
     for (;;) {
       try {
-        await this.#session.create(this.path, data, { signal })
+        await this.#session.patient.create(this.path, data, { signal })
         return true
       } catch (error) {
         if (codeOf(error) === 'NODE_EXISTS') return false
@@ -380,7 +420,7 @@ export class Config<T> {
   #onResume(session: Session): void {
     this.#session = session
     this.#isLive = true
-    this.#listeners.emit('resume', session)
+    this.#listeners.emit('resume', session.current)
     this.#notify()
   }
 }

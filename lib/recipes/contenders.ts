@@ -25,6 +25,10 @@ export function parseContender(parent: string, name: string): Contender | undefi
   return { path: joinPath(parent, name), name, label, sequence: Number(digits) }
 }
 
+export function isLabelled({ label }: Contender, labels: readonly string[]): boolean {
+  return labels.some((ending) => label.endsWith(ending))
+}
+
 /**
  * Returns the contenders that this process sees now, in the order in which they came. If a process sees its own znode,
  * it also sees every contender before it that still exists.
@@ -43,9 +47,7 @@ export function contendersOf(
   const contenders: Contender[] = []
   for (const name of session.getChildrenSync(parent).children) {
     const contender = parseContender(parent, name)
-    if (contender !== undefined && labels.some((label) => contender.label.endsWith(label))) {
-      contenders.push(contender)
-    }
+    if (contender !== undefined && isLabelled(contender, labels)) contenders.push(contender)
   }
   return contenders.sort((left, right) => left.sequence - right.sequence)
 }

@@ -9,8 +9,9 @@ import { badArguments, checkOptions, checkPath, describe } from '../session/argu
 import type { RequestOptions } from '../session/arguments.js'
 import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
-import { abortable, createParents } from './requests.js'
-import { quietAtEnd } from './life.js'
+import { inTurn } from './per-path.js'
+import { createParents } from './requests.js'
+import { quiet } from './endings.js'
 import type { Stat } from './observe.js'
 import { addThroughQueue, isShared, unsafe } from './shared-number.js'
 import type { Count } from './shared-number.js'
@@ -26,14 +27,12 @@ const DECIMAL = /^(-?\d+)?$/
  *
  * Processes that add at the same time use a queue below `/counters` and take turns.
  *
- * Not guaranteed: that `value` includes the latest writes of other processes; call `await session.sync()` first. If the
+ * Not guaranteed: that `value` includes the latest writes of other processes; call `await session.patient.sync()` first. If the
  * znode is deleted, the count starts at 0 again.
  */
 export class Counter {
   readonly path: string
   readonly #session: Session
-  /** Resolves when all calls of `add` and `set` so far have settled. */
-  #last: Promise<unknown> = Promise.resolve()
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Session, path: string) {
@@ -57,42 +56,32 @@ export class Counter {
    * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is not a safe integer; then the count is unchanged.
    */
   add(n: number, options?: RequestOptions): Promise<number> {
-    return quietAtEnd(this.#session, this.#add(n, options))
+    return quiet(this.#session, options?.signal, this.#add(n, options))
   }
 
   async #add(n: number, options: RequestOptions | undefined): Promise<number> {
     checkOptions(options, ['signal'])
     checkCount('the number to add', n)
-    return this.#inTurn(() => this.#count(n, options?.signal), options?.signal)
+    return inTurn(this.#session, this.path, options?.signal, () => this.#count(n, options?.signal))
   }
 
   /** Replaces the value. */
   set(value: number, options?: RequestOptions): Promise<void> {
-    return quietAtEnd(this.#session, this.#set(value, options))
+    return quiet(this.#session, options?.signal, this.#set(value, options))
   }
 
   async #set(value: number, options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
     checkCount('a count', value)
-    await this.#inTurn(() => this.#overwrite(value, options?.signal), options?.signal)
-  }
-
-  /**
-   * Runs the calls of this object one after the other. Concurrent ones would make each other fail, and take effect out
-   * of order.
-   */
-  #inTurn<T>(run: () => Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-    const before = this.#last
-    const running = abortable(before, signal, () => undefined).then(run)
-    // `then` drops the results. Otherwise each promise would keep the results of all earlier ones in memory.
-    this.#last = Promise.allSettled([before, running]).then(() => undefined)
-    return running
+    await inTurn(this.#session, this.path, options?.signal, () =>
+      this.#overwrite(value, options?.signal),
+    )
   }
 
   async #overwrite(value: number, signal: AbortSignal | undefined): Promise<void> {
     for (;;) {
       try {
-        await this.#session.setData(this.path, String(value), -1, { signal })
+        await this.#session.patient.setData(this.path, String(value), -1, { signal })
         return
       } catch (error) {
         if (codeOf(error) !== 'NO_NODE') throw error
@@ -126,7 +115,7 @@ export class Counter {
     signal: AbortSignal | undefined,
   ): Promise<boolean> {
     try {
-      await this.#session.setData(this.path, String(value), version, { signal })
+      await this.#session.patient.setData(this.path, String(value), version, { signal })
       return true
     } catch (error) {
       if (codeOf(error) === 'BAD_VERSION' || codeOf(error) === 'NO_NODE') return false
@@ -136,7 +125,7 @@ export class Counter {
 
   async #create(value: number, signal: AbortSignal | undefined): Promise<boolean> {
     try {
-      await this.#session.create(this.path, String(value), { signal })
+      await this.#session.patient.create(this.path, String(value), { signal })
       return true
     } catch (error) {
       if (codeOf(error) === 'NODE_EXISTS') return false

@@ -12,7 +12,13 @@
  */
 import { codeOf } from '../base/kind.js'
 import { joinPath } from '../protocol/path.js'
-import { badArguments, checkOptions, checkPath, describe } from '../session/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkOptions,
+  checkPath,
+  describe,
+} from '../session/arguments.js'
 import { op } from '../session/op.js'
 import type { RequestOptions } from '../session/arguments.js'
 import { refusalError } from '../session/refusal.js'
@@ -22,12 +28,21 @@ import { awaitState } from './await-state.js'
 import { contendersOf } from './contenders.js'
 import { enter, leave } from './entry.js'
 import type { Entry } from './entry.js'
-import { endOf, quietAtEnd } from './life.js'
+import { quiet } from './endings.js'
+import { endOf, inSessions } from './life.js'
 import { LABEL } from './znode-names.js'
 
 /** Limits on the members of a round. A round begins with a multi (at most 1,000 operations) that checks each member. */
 const SIZE_MAX = 500
 const ROUND_MAX = 990
+
+/** Counts the entries of this thread into temporary barriers. */
+let entries = 0
+
+export interface DoubleBarrierOptions {
+  /** The last member that leaves deletes the barrier's znodes. All members must use the same value. Default: false. */
+  readonly temporary?: boolean | undefined
+}
 
 /** The latest round. Its members may have left since. */
 interface Round {
@@ -59,14 +74,18 @@ export class DoubleBarrier {
   readonly size: number
   readonly #session: Session
   readonly #ready: string
+  readonly #isTemporary: boolean
   #entry: Entry | undefined
   /** Settles when the request that creates the znode of the latest `enter` was answered. */
   #lastCreate: Promise<unknown> = Promise.resolve()
   #isEnteringOrInside = false
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
-  constructor(session: Session, path: string, size: number) {
+  constructor(session: Session, path: string, size: number, options?: DoubleBarrierOptions) {
     checkPath(path)
+    checkOptions(options, ['temporary'])
+    checkBoolean('temporary', options?.temporary)
+    this.#isTemporary = options?.temporary === true
     if (!Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
       throw badArguments(
         `the size of a double barrier must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`,
@@ -86,7 +105,7 @@ export class DoubleBarrier {
    * @throws ZooKeeperError `NO_NODE` if this member's znode is deleted while it waits.
    */
   enter(options?: RequestOptions): Promise<void> {
-    return quietAtEnd(this.#session, this.#enter(options))
+    return quiet(this.#session, options?.signal, this.#enter(options))
   }
 
   async #enter(options: RequestOptions | undefined): Promise<void> {
@@ -95,8 +114,11 @@ export class DoubleBarrier {
       throw badArguments(`cannot enter the double barrier ${this.path} again: await leave() first`)
     this.#isEnteringOrInside = true
     try {
-      this.#entry = await this.#createEntry(options?.signal)
-      await this.#awaitRound(this.#entry, options?.signal)
+      const signal = options?.signal
+      await inSessions(this.#session, { signal }, async (session) => {
+        this.#entry = await this.#createEntry(session, signal)
+        await this.#awaitRound(this.#entry, signal)
+      })
     } catch (error) {
       this.#deleteEntry().catch(() => undefined)
       // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
@@ -111,7 +133,7 @@ export class DoubleBarrier {
    * @throws TypeError (`BAD_ARGUMENTS`) if this member has not entered.
    */
   leave(options?: RequestOptions): Promise<void> {
-    return quietAtEnd(this.#session, this.#leave(options))
+    return quiet(this.#session, options?.signal, this.#leave(options))
   }
 
   async #leave(options: RequestOptions | undefined): Promise<void> {
@@ -138,10 +160,11 @@ export class DoubleBarrier {
    * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that this member is not
    * counted twice.
    */
-  async #createEntry(signal: AbortSignal | undefined): Promise<Entry> {
-    const session = this.#session
+  async #createEntry(session: Session, signal: AbortSignal | undefined): Promise<Entry> {
     await abortable(this.#lastCreate, signal, () => undefined)
-    const coming = enter({ session, path: this.path, label: LABEL.member }, undefined)
+    // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
+    const label = this.#isTemporary ? `${(entries += 1)}-${LABEL.member}` : LABEL.member
+    const coming = enter({ session, path: this.path, label }, undefined)
     const come = abortable(coming, signal, ({ path }) => {
       leave(session, path).catch(() => undefined)
     })
@@ -187,7 +210,7 @@ export class DoubleBarrier {
     const begin =
       version === undefined ? op.create(this.#ready, data) : op.setData(this.#ready, data, version)
     try {
-      await this.#session.multi([...members.map((name) => op.check(this.#at(name))), begin])
+      await this.#session.patient.multi([...members.map((name) => op.check(this.#at(name))), begin])
     } catch (error) {
       const code = codeOf(error)
       if (code !== 'NO_NODE' && code !== 'BAD_VERSION' && code !== 'NODE_EXISTS') throw error
@@ -243,7 +266,18 @@ export class DoubleBarrier {
     const entry = this.#entry
     this.#entry = undefined
     this.#isEnteringOrInside = false
-    if (entry !== undefined) await leave(this.#session, entry.path)
+    if (entry === undefined) return
+    await leave(this.#session, entry.path)
+    if (this.#isTemporary) await this.#removeIfUnused()
+  }
+
+  async #removeIfUnused(): Promise<void> {
+    try {
+      if (this.#session.existsSync(this.path)?.numChildren !== 1) return
+      await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
+    } catch {
+      // A member has come for the next round, the application has written to the path, or the session has ended.
+    }
   }
 }
 

@@ -7,8 +7,11 @@
  * needs no such search.
  */
 import { codeOf } from '../base/kind.js'
+import { joinPath, nameOf } from '../protocol/path.js'
+import type { Created } from '../session/outcome.js'
 import type { Data, Session } from '../session/session.js'
-import { abortable, retryWhileOverloaded } from './requests.js'
+import { withParent } from './parents.js'
+import { abortable } from './requests.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { endOf } from './life.js'
@@ -53,21 +56,21 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
   const label = `${session.id}-${options.label}`
-  for (;;) {
-    try {
-      const stem = path === '/' ? `/${label}` : `${path}/${label}`
-      const options = { ephemeral: true, sequential: true, stat: true } as const
-      const made = await session.create(stem, data, options)
-      const contender = parseContender(path, made.path.slice(stem.length - label.length))
-      if (contender === undefined)
-        throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
-      if (queueData !== undefined) await initQueueData(session, path, queueData)
-      return { ...contender, czxid: made.stat.czxid }
-    } catch (error) {
-      if (codeOf(error) !== 'NO_NODE') throw endOf(session) ?? error
-    }
-    signal?.throwIfAborted()
-    await session.createPath(path, queueData, { container: true })
+  const stem = joinPath(path, label)
+  const flags = { ephemeral: true, sequential: true, stat: true } as const
+  try {
+    const request = (): Promise<Created> => session.patient.create(stem, data, flags)
+    const made = await withParent(session, path, request, {
+      signal,
+      container: { data: queueData },
+    })
+    const contender = parseContender(path, nameOf(made.path))
+    if (contender === undefined)
+      throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
+    if (queueData !== undefined) await initQueueData(session, path, queueData)
+    return { ...contender, czxid: made.stat.czxid }
+  } catch (error) {
+    throw endOf(session) ?? error
   }
 }
 
@@ -79,7 +82,7 @@ async function initQueueData(session: Session, path: string, data: Data): Promis
   try {
     const stat = session.existsSync(path)
     if (stat === null || stat.dataLength > 0) return
-    await retryWhileOverloaded(session, () => session.setData(path, data, stat.version))
+    await session.patient.setData(path, data, stat.version)
   } catch {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
     // `Queue.check` (waiting.ts) validates the znode's data later.
@@ -93,7 +96,7 @@ async function initQueueData(session: Session, path: string, data: Data): Promis
  */
 export async function leave(session: Session, path: string): Promise<void> {
   try {
-    await retryWhileOverloaded(session, () => session.delete(path))
+    await session.patient.delete(path)
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE' && endOf(session) === undefined) throw error
   }

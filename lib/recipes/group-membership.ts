@@ -9,7 +9,10 @@ import { badArguments, checkOptions, checkPath, describe } from '../session/argu
 import { Listeners } from '../session/listeners.js'
 import type { RequestOptions } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
-import { abortable, createParents, toJson } from './requests.js'
+import { quiet } from './endings.js'
+import { inSessions } from './life.js'
+import { withParent } from './parents.js'
+import { abortable, toJson } from './requests.js'
 import { awaitState } from './await-state.js'
 import { Cache } from './cache.js'
 import type { CacheChange, CacheEntry } from './cache.js'
@@ -93,7 +96,7 @@ export class GroupMembership {
     this.#cache = new Cache(session, path, { encoding: 'json' }, 'group')
     this.#cache.on('change', (change) => this.#onChange(change))
     this.#cache.on('resume', (next) => {
-      this.#session = next
+      if (!session.resumes) this.#session = next
       this.#listeners.emit('resume', next)
     })
   }
@@ -111,9 +114,12 @@ export class GroupMembership {
   }
 
   /** Resolves when `members` includes every join and leave that any process made before this call. */
-  async ready(options?: RequestOptions): Promise<this> {
-    await this.#cache.ready(options)
-    return this
+  ready(options?: RequestOptions): Promise<this> {
+    return quiet(
+      this.#session,
+      options?.signal,
+      this.#cache.ready(options).then(() => this),
+    )
   }
 
   /**
@@ -126,19 +132,23 @@ export class GroupMembership {
    *
    * @param metadata Any value that JSON can express.
    */
-  async join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
+  join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
+    return quiet(this.#session, options?.signal, this.#join(metadata, options))
+  }
+
+  async #join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
     checkOptions(options, ['name', 'signal'])
     const { name, signal } = options ?? {}
     if (name !== undefined) checkName(name)
     const data = toJson(metadata)
     signal?.throwIfAborted()
-    const session = this.#session
     const kind = name === undefined ? 'member' : `member ${name}`
     const place = { ...this.#place, kind, text: name ?? data }
-    const undo = ({ path }: OwnZnode): void => void leave(session, path).catch(() => undefined)
-    const entering = this.#enter(session, place, name, data)
-    const own = await abortable(entering, signal, undo)
-    return this.#keepMember(place, name, data).adopt(session, own)
+    return inSessions(this.#session, { signal }, async (session) => {
+      const undo = ({ path }: OwnZnode): void => void leave(session, path).catch(() => undefined)
+      const own = await abortable(this.#enter(session, place, name, data), signal, undo)
+      return this.#keepMember(place, name, data).adopt(session, own)
+    })
   }
 
   /** Adds a listener. If a listener throws, the others are not affected. */
@@ -218,15 +228,10 @@ export class GroupMembership {
   async #create(session: Session, name: string | undefined, data: string): Promise<OwnZnode> {
     const path = joinPath(this.path, name ?? LABEL.member)
     const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
-    for (;;) {
-      try {
-        const made = await session.create(path, data, options)
-        return { path: made.path, czxid: made.stat.czxid }
-      } catch (error) {
-        if (codeOf(error) !== 'NO_NODE') throw error
-      }
-      await createParents(session, path, undefined)
-    }
+    const made = await withParent(session, this.path, () =>
+      session.patient.create(path, data, options),
+    )
+    return { path: made.path, czxid: made.stat.czxid }
   }
 
   #onChange({ path, before, after }: CacheChange<unknown>): void {

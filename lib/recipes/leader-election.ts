@@ -1,17 +1,19 @@
 /** Elects one leader at a time: the first candidate in a queue. */
-import { codeOf } from '../base/kind.js'
+import { joinPath } from '../protocol/path.js'
 import { checkBoolean, checkOptions, checkSignal } from '../session/arguments.js'
 import type { Data, Session } from '../session/session.js'
-import { contendersOf } from './contenders.js'
+import { quiet, untilDrain } from './endings.js'
 import type { Entry } from './entry.js'
-import { inSessions, quietAtEnd } from './life.js'
+import { inSessions } from './life.js'
 import { checkPlace } from './lock-base.js'
-import { predecessor } from './lock.js'
+import { Line, oneAtATime } from './line.js'
 import { Observation } from './observation.js'
 import type { Watch } from './observation.js'
 import { Ownership } from './ownership.js'
 import { contend } from './waiting.js'
 import { LABEL } from './znode-names.js'
+
+const RULE = oneAtATime(LABEL.candidate)
 
 export interface CampaignOptions {
   /** Aborts the campaign. Has no effect once this candidate leads. */
@@ -20,7 +22,7 @@ export interface CampaignOptions {
   readonly data?: Data | undefined
   /**
    * If the session expires, continue the campaign in the next one. Default: false; then it rejects with
-   * `SESSION_EXPIRED`.
+   * `SESSION_EXPIRED`, unless the session itself resumes.
    */
   readonly resume?: boolean | undefined
 }
@@ -47,7 +49,8 @@ export interface Leadership extends AsyncDisposable {
   /** True while no other process can be leader. Each read checks the lease again, like `held` of a lock. */
   readonly isLeader: boolean
   /**
-   * The session of the leader: the one given to the election, or a later one if the campaign continued after an expiry.
+   * The session in which this candidate was elected. It does not resume, so a write through it never takes effect after
+   * the expiry that has ended the leadership.
    */
   readonly session: Session
   /**
@@ -69,7 +72,7 @@ export interface Leadership extends AsyncDisposable {
  *
  * Not guaranteed: that work which a former leader began has ended. Use `signal` and `term` for that.
  *
- * Each candidate watches only the one before it.
+ * The end of a leadership wakes only the next candidate.
  *
  * @see Curator: LeaderLatch, LeaderSelector
  */
@@ -91,22 +94,20 @@ export class LeaderElection {
    * @throws The error that ended the session, if it ends first. With `resume`, an expiry does not end the campaign.
    */
   campaign(options?: CampaignOptions): Promise<Leadership> {
-    return quietAtEnd(this.#session, this.#campaign(options))
+    const name = `the campaign at ${this.path}`
+    const signal = options?.signal
+    const campaigning = untilDrain(this.#session, name, signal, (stop) =>
+      this.#campaign(options, stop),
+    )
+    return quiet(this.#session, signal, campaigning)
   }
 
-  async #campaign(options: CampaignOptions | undefined): Promise<Leadership> {
+  async #campaign(options: CampaignOptions | undefined, signal: AbortSignal): Promise<Leadership> {
     checkOptions(options, ['signal', 'data', 'resume'])
-    checkSignal(options?.signal)
     checkBoolean('resume', options?.resume)
-    const { signal, data, resume = false } = options ?? {}
+    const { data, resume } = options ?? {}
     return inSessions(this.#session, { signal, resume }, (session) => {
-      const queue = {
-        session,
-        path: this.path,
-        label: LABEL.candidate,
-        data,
-        blockers: predecessor,
-      }
+      const queue = { session, path: this.path, label: LABEL.candidate, data, rule: RULE }
       return contend(queue, signal, (entry) => leadership(session, entry))
     })
   }
@@ -120,14 +121,15 @@ export class LeaderElection {
    */
   leader(): Leader | undefined {
     const session = this.#session
+    const line = this.#line()
     try {
-      const [first] = contendersOf(session, this.path, [LABEL.candidate])
-      if (first === undefined) return undefined
-      const { data, stat } = session.getDataSync(first.path)
-      return { data, term: stat.czxid, session: stat.ephemeralOwner, path: first.path }
-    } catch (error) {
-      if (codeOf(error) === 'NO_NODE') return undefined
-      throw error
+      const name = line.first()
+      if (name === undefined) return undefined
+      const path = joinPath(this.path, name)
+      const { data, stat } = session.getDataSync(path)
+      return { data, term: stat.czxid, session: stat.ephemeralOwner, path }
+    } finally {
+      line.release()
     }
   }
 
@@ -140,7 +142,13 @@ export class LeaderElection {
     checkOptions(options, ['signal'])
     checkSignal(options?.signal)
     const read = (watch: Watch): Leader | undefined => this.#readAndWatch(watch)
-    return new Observation(this.#session, read, isSame, options?.signal)
+    // While the line is in use, a change of the leader does not read all candidates again.
+    const line = this.#line()
+    return new Observation(this.#session, read, isSame, options?.signal, () => line.release())
+  }
+
+  #line(): Line {
+    return Line.use(this.#session, this.path, RULE)
   }
 
   #readAndWatch(watch: Watch): Leader | undefined {

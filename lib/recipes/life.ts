@@ -1,5 +1,6 @@
 /** The life of a session as recipes see it: whether it is alive, why it has ended, and which session comes next. */
 import { codeOf, isError } from '../base/kind.js'
+import { onAbort } from '../session/abort.js'
 import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 
@@ -19,37 +20,62 @@ export function onAliveChange(session: Session, callback: () => void): () => voi
   }
 }
 
+/**
+ * Resolves as soon as the session's lease is valid.
+ *
+ * @throws `signal.reason`, or the error that ended the session.
+ */
+export function whenAlive(session: Session, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const check = (): void => {
+      const end: unknown = signal.aborted ? signal.reason : endOf(session)
+      if (end === undefined && !session.alive) return
+      for (const stop of stops) stop()
+      if (end === undefined) resolve()
+      else reject(end)
+    }
+    const stops = [onAliveChange(session, check), onAbort(signal, check)]
+    check()
+  })
+}
+
 interface SessionsOptions {
   readonly signal: AbortSignal | undefined
-  /** Continue in the next session when one has expired. */
-  readonly resume: boolean
+  /** Continue in the next session even if the given session does not resume. */
+  readonly resume?: boolean | undefined
 }
 
 const EXPIRED = {
   code: 'SESSION_EXPIRED',
-  message: "the session has expired; with the option 'resume' this continues in the next one",
+  message: 'the session has expired; with join({ resume: true }) this continues in the next one',
 } as const
 
 /**
- * Runs `wait` with the session `first`. If the session expires and `resume` is set, runs it again in the next session.
+ * The one way in which recipes outlive a session. Runs `attempt` with the present session, as an object that does not
+ * resume. If that session expires, and `given` resumes or `resume` is set, runs it again with the next one.
  *
- * @param wait Called with each session until it resolves. It must reject when its session ends.
- * @throws The rejection of `wait`, unless its session has expired and `resume` is set.
+ * @param attempt Must reject when its session ends. What it has written must be gone then, or be safe to write again.
+ * @throws The rejection of `attempt`, unless it runs again.
  */
 export async function inSessions<T>(
-  first: Session,
+  given: Session,
   { signal, resume }: SessionsOptions,
-  wait: (session: Session) => Promise<T>,
+  attempt: (session: Session) => Promise<T>,
 ): Promise<T> {
-  for (let session = first; ;) {
+  const continues = given.resumes || resume === true
+  for (let session = given.current; ; session = await session.nextSession({ signal })) {
+    if (continues && isExpired(session)) continue
     try {
-      return await wait(session)
+      return await attempt(session)
     } catch (error) {
-      if (session.state !== 'expired' || signal?.aborted === true) throw error
-      if (!resume) throw codeOf(error) === EXPIRED.code ? refusalError(EXPIRED) : error
+      if (!isExpired(session) || signal?.aborted === true) throw error
+      if (!continues) throw codeOf(error) === EXPIRED.code ? refusalError(EXPIRED) : error
     }
-    session = await session.nextSession({ signal })
   }
+}
+
+function isExpired({ state }: Session): boolean {
+  return state === 'expired'
 }
 
 /** Returns the error with which the session refuses every call; `undefined` while it is open. */

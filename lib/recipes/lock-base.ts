@@ -2,6 +2,7 @@
  * The common part of all locks: it checks arguments, has the method `with`, and releases all its handles when the lock
  * object is disposed of. A `Contest` decides who gets the lock.
  */
+import { codeOf, reasonOf } from '../base/kind.js'
 import { onAbort } from '../session/abort.js'
 import {
   badArguments,
@@ -10,20 +11,30 @@ import {
   checkSignal,
   describe,
 } from '../session/arguments.js'
-import { Session } from '../session/session.js'
+import { attempt, handled } from '../session/deferred.js'
+import type { Session } from '../session/session.js'
+import { warn } from '../session/warning.js'
+import { checkSession, isExpected, quiet } from './endings.js'
 import type { Entry } from './entry.js'
-import { quietAtEnd } from './life.js'
+import { inSessions } from './life.js'
 import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
 import { Ownership } from './ownership.js'
 import { contend, contendNow } from './waiting.js'
 import type { Queue } from './waiting.js'
 
-type Own = Pick<Entry, 'path' | 'czxid'>
+/** An acquired znode, and the session that owns it. */
+export interface Own extends Pick<Entry, 'path' | 'czxid'> {
+  readonly session: Session
+}
 
-/** A lock's algorithm. Its methods acquire the lock, and call `take` when this session certainly owns it. */
+/** A lock's algorithm. Its methods acquire the lock, and call `take` when the session certainly owns it. */
 export interface Contest {
-  contend<T>(signal: AbortSignal, take: (own: Own) => T): Promise<T>
-  contendNow<T>(signal: AbortSignal, take: (own: Own) => T): Promise<T | undefined>
+  contend<T>(session: Session, signal: AbortSignal, take: (own: Own) => T): Promise<T>
+  contendNow<T>(
+    session: Session,
+    signal: AbortSignal,
+    take: (own: Own) => T,
+  ): Promise<T | undefined>
 }
 
 /**
@@ -34,6 +45,8 @@ export type Adopt = (own: Own, token?: number) => Ownership
 
 /** Makes the handle that `acquire` returns. */
 type Shape<Handle> = (ownership: Ownership, adopt: Adopt) => Handle
+
+type Acquiring<T> = (session: Session, signal: AbortSignal) => Promise<T>
 
 export class LockBase<Handle extends LockHandle = LockHandle> implements Lockable<Handle> {
   readonly path: string
@@ -52,29 +65,56 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
   }
 
   acquire(options?: AcquireOptions): Promise<Handle> {
-    const acquiring = this.#until(options, (signal) => this.#contest.contend(signal, this.#take))
-    return quietAtEnd(this.#session, acquiring)
+    return this.#until(options, (session, signal) =>
+      this.#contest.contend(session, signal, this.#take),
+    )
   }
 
   tryAcquire(options?: AcquireOptions): Promise<Handle | undefined> {
-    const trying = this.#until(options, (signal) => this.#contest.contendNow(signal, this.#take))
-    return quietAtEnd(this.#session, trying)
+    return this.#until(options, (session, signal) =>
+      this.#contest.contendNow(session, signal, this.#take),
+    )
   }
 
-  async with<T>(run: (handle: Handle) => T | Promise<T>, options?: AcquireOptions): Promise<T> {
-    if (typeof run !== 'function')
-      throw badArguments(`'with' expects a function, not ${describe(run)}`)
-    const handle = await this.acquire(options)
+  with<T>(run: (handle: Handle) => T | Promise<T>, options?: AcquireOptions): Promise<T> {
+    // Errors of `run` stay unhandled after an abort, because the signal only ends the wait for the lock.
+    const result: Promise<T> = attempt(() => {
+      if (typeof run !== 'function')
+        throw badArguments(`'with' expects a function, not ${describe(run)}`)
+      return this.acquire(options).then(
+        (handle) => this.#runWith(handle, run),
+        (error: unknown) => {
+          if (isExpected(this.#session, options?.signal, error)) void handled(result)
+          throw error
+        },
+      )
+    })
+    return result
+  }
+
+  async #runWith<T>(handle: Handle, run: (handle: Handle) => T | Promise<T>): Promise<T> {
+    // A drain waits for the function even after the lock is lost.
+    const endJob = this.#session.jobs.begin({ name: `the lock ${this.path}` })
     let result: T
     try {
       result = await run(handle)
     } catch (error) {
       // An error of the release is ignored, because the caller needs the error of `run`.
-      await handle.release().catch(() => undefined)
+      await this.#releaseAfterRun(handle).catch(() => undefined)
       throw error
+    } finally {
+      endJob()
     }
-    await handle.release()
+    await this.#releaseAfterRun(handle)
     return result
+  }
+
+  #releaseAfterRun(handle: Handle): Promise<void> {
+    // Reading `held` detects a loss that no event has reported yet.
+    const reason: unknown = handle.held ? undefined : handle.lost.reason
+    if (reason !== undefined && codeOf(reason) !== 'SESSION_CLOSED')
+      warn(`the lock ${this.path} was lost while its function ran: ${reasonOf(reason)}`)
+    return handle.release()
   }
 
   /** Releases everything that was acquired through this object. Its waiting and later calls of `acquire` reject. */
@@ -84,12 +124,12 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
   }
 
   readonly #adopt: Adopt = (own, token) => {
-    const ownership: Ownership = new Ownership(
-      this.#session,
-      own,
-      () => this.#held.delete(ownership),
-      token,
-    )
+    const endJob = own.session.jobs.begin({ name: `the lock ${this.path}` })
+    const onEnd = (): void => {
+      this.#held.delete(ownership)
+      endJob()
+    }
+    const ownership: Ownership = new Ownership(own.session, own, onEnd, token)
     this.#held.add(ownership)
     // The lock object may have been disposed of while the request that created the znode was in flight.
     if (this.#disposal.signal.aborted) ownership.release().catch(() => undefined)
@@ -99,10 +139,11 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
 
   readonly #take = (own: Own): Handle => this.#shape(this.#adopt(own), this.#adopt)
 
-  async #until<T>(
-    options: AcquireOptions | undefined,
-    run: (signal: AbortSignal) => Promise<T>,
-  ): Promise<T> {
+  #until<T>(options: AcquireOptions | undefined, run: Acquiring<T>): Promise<T> {
+    return quiet(this.#session, options?.signal, this.#acquire(options, run))
+  }
+
+  async #acquire<T>(options: AcquireOptions | undefined, run: Acquiring<T>): Promise<T> {
     checkOptions(options, ['signal'])
     checkSignal(options?.signal)
     // `AbortSignal.any` is not used, because the memory that it attaches to a long-lived signal is freed late or never.
@@ -111,7 +152,8 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
     for (const signal of signals) signal.throwIfAborted()
     const stops = signals.map((signal) => onAbort(signal, () => either.abort(signal.reason)))
     try {
-      return await run(either.signal)
+      const { signal } = either
+      return await inSessions(this.#session, { signal }, (session) => run(session, signal))
     } finally {
       for (const stop of stops) stop()
     }
@@ -120,16 +162,16 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if `session` is not a session or `path` is invalid. */
 export function checkPlace(session: unknown, path: unknown): void {
-  if (!(session instanceof Session)) {
-    throw badArguments(`the first argument of a recipe must be a session, not ${describe(session)}`)
-  }
+  checkSession(session)
   checkPath(path)
 }
 
-export function queued(queue: Queue): Contest {
+export function queued(queue: Omit<Queue, 'session'>): Contest {
   return {
-    contend: (signal, take) => contend(queue, signal, take),
-    contendNow: (signal, take) => contendNow(queue, signal, take),
+    contend: (session, signal, take) =>
+      contend({ ...queue, session }, signal, (entry) => take({ ...entry, session })),
+    contendNow: (session, signal, take) =>
+      contendNow({ ...queue, session }, signal, (entry) => take({ ...entry, session })),
   }
 }
 

@@ -1,4 +1,5 @@
 /** The handle of a lock, or of a permit of a semaphore, that was acquired. */
+import type { Session } from '../session/session.js'
 
 export interface LockHandle extends AsyncDisposable {
   /**
@@ -15,6 +16,11 @@ export interface LockHandle extends AsyncDisposable {
    * the greatest token that it has seen, and refuse all requests with a smaller one.
    */
   readonly token: number
+  /**
+   * The session in which the lock was acquired. It does not resume, so a write through it never takes effect after the
+   * expiry that has ended the lock.
+   */
+  readonly session: Session
   /** Aborted with a `ZooKeeperError` as soon as the lock is known to be lost. A release does not abort it. */
   readonly lost: AbortSignal
   /**
@@ -35,6 +41,7 @@ export interface Lockable<Handle extends LockHandle = LockHandle> extends AsyncD
    *
    * @throws `signal.reason` as soon as the signal is aborted. The znode of the call is then deleted.
    * @throws ZooKeeperError `SESSION_EXPIRED`, `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first.
+   *   With the option `resume` of `join`, the call continues after an expiry.
    */
   acquire(options?: AcquireOptions): Promise<Handle>
   /**
@@ -45,8 +52,8 @@ export interface Lockable<Handle extends LockHandle = LockHandle> extends AsyncD
   /**
    * Acquires the lock, calls `run`, and releases the lock also if `run` throws.
    *
-   * @returns The result of `run`, also if the lock was lost meanwhile. `run` can see a loss by `handle.lost` and
-   *   `handle.held`.
+   * @returns The result of `run`, also if the lock was lost meanwhile. A warning reports that. `run` can see a loss by
+   *   `handle.lost` and `handle.held`.
    */
   with<T>(run: (handle: Handle) => T | Promise<T>, options?: AcquireOptions): Promise<T>
 }

@@ -1,14 +1,16 @@
-/** The lock without the herd effect: each contender watches only the one before it. */
+/** The lock without the herd effect: a release wakes only the next contender. */
 import type { Session } from '../session/session.js'
-import type { Contender } from './contenders.js'
+import { oneAtATime } from './line.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import { LABEL } from './znode-names.js'
+
+const RULE = oneAtATime(LABEL.lock)
 
 /**
  * A lock with one holder at a time, in the order of the calls.
  *
- * `path` is the queue. Each `acquire` creates an ephemeral sequential znode there and watches only the one before it.
- * So a release wakes exactly one contender. Two calls of one session are two contenders: the lock is not re-entrant.
+ * `path` is the queue. Each `acquire` creates an ephemeral sequential znode there, and waits until it is the first.
+ * A release wakes exactly one contender. Two calls of one session are two contenders: the lock is not re-entrant.
  *
  * Guaranteed: two handles are never `held` at one instant, also when processes crash, are suspended or lose their
  * connection. Tokens grow from holder to holder. When a holder dies, the next one follows as soon as the ensemble knows
@@ -24,16 +26,6 @@ export class Lock extends LockBase {
   /** Sends no request. */
   constructor(session: Session, path: string) {
     checkPlace(session, path)
-    super(
-      session,
-      path,
-      queued({ session, path, label: LABEL.lock, blockers: predecessor }),
-      plainHandle,
-    )
+    super(session, path, queued({ path, label: LABEL.lock, rule: RULE }), plainHandle)
   }
-}
-
-/** Returns the contender right before `index`; an empty list for the first. */
-export function predecessor(contenders: readonly Contender[], index: number): readonly Contender[] {
-  return contenders.slice(Math.max(0, index - 1), index)
 }

@@ -1,6 +1,8 @@
 /** This process's own membership of a group. */
 import { nameOf } from '../protocol/path.js'
 import type { RequestOptions } from '../session/arguments.js'
+import type { Session } from '../session/session.js'
+import { quiet } from './endings.js'
 import { toJson } from './requests.js'
 import type { Ownership } from './ownership.js'
 import type { PersistentMembership } from './persistent-membership.js'
@@ -19,6 +21,11 @@ export class Membership {
     this.path = ownership.path
     this.#ownership = ownership
     this.#persistent = persistent
+  }
+
+  /** The session that owns the member's znode. It does not resume. */
+  get session(): Session {
+    return this.#ownership.session
   }
 
   /** The czxid of the member's znode. Later members have greater tokens. */
@@ -52,11 +59,15 @@ export class Membership {
    * @throws ZooKeeperError if `held` is false. The code gives the reason, such as `NO_NODE` after `leave` or after the
    *   znode was deleted.
    */
-  async update(metadata: unknown, options?: RequestOptions): Promise<void> {
+  update(metadata: unknown, options?: RequestOptions): Promise<void> {
+    return quiet(this.session, options?.signal, this.#update(metadata, options))
+  }
+
+  async #update(metadata: unknown, options?: RequestOptions): Promise<void> {
     const data = toJson(metadata)
     // Do not write after a loss, because the path may belong to another member by now.
     if (!this.held) throw this.#ownership.whyNotHeld()
-    await this.#ownership.session.setData(this.path, data, -1, options)
+    await this.session.patient.setData(this.path, data, -1, options)
     this.#persistent.data = data
   }
 

@@ -29,13 +29,18 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
   #isOver = false
   #error: { readonly reason: unknown } | undefined
 
-  /** @param read Returns the value, and sets a watch on everything that the value depends on. */
+  /**
+   * @param read Returns the value, and sets a watch on everything that the value depends on.
+   * @param onEnd Called once when the iterator ends.
+   */
   constructor(
     session: Session,
     read: (watch: Watch) => T,
     isSame: (left: T, right: T) => boolean,
     signal: AbortSignal | undefined,
+    onEnd: () => void,
   ) {
+    this.#stops.push(onEnd)
     this.#session = session
     this.#read = read
     this.#isSame = isSame

@@ -35,7 +35,7 @@ export interface WatchCallbacks {
 export function observe(
   session: Session,
   path: string,
-  mode: WatchMode,
+  mode: WatchMode | readonly WatchMode[],
   { onEvent, onState, onEnd }: WatchCallbacks,
 ): () => void {
   let isOpen = true
@@ -45,7 +45,9 @@ export function observe(
     else onEvent(event)
   }
   // A rejection is ignored: `addWatch` fails only if the session has ended, and `stateListener` reports the end.
-  const add = (): void => void session.addWatch(path, mode, listener).catch(() => undefined)
+  const add = (): void => {
+    for (const each of [mode].flat()) session.addWatch(path, each, listener).catch(() => undefined)
+  }
   const stateListener = (state: Session['state'], error?: Error): void => {
     if (!isOpen) return
     if (state === 'connected' || state === 'suspended') return onState?.()
@@ -56,7 +58,7 @@ export function observe(
     if (!isOpen) return
     isOpen = false
     session.off('state', stateListener)
-    void session.removeWatches(path, listener, { type: mode }).catch(() => undefined)
+    void session.removeWatches(path, listener).catch(() => undefined)
   }
   session.on('state', stateListener)
   add()

@@ -3,7 +3,8 @@
  *
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
-import { codeOf } from '../base/kind.js'
+import { codeOf, reasonOf } from '../base/kind.js'
+import { parentOf } from '../protocol/path.js'
 import { onAbort } from '../session/abort.js'
 import { checkOptions, checkPath, copyData } from '../session/arguments.js'
 import type { ReplicaHandle, SessionOptions } from '../session/handle.js'
@@ -11,9 +12,11 @@ import { Listeners } from '../session/listeners.js'
 import type { RequestOptions } from '../session/arguments.js'
 import { refusalError } from '../session/refusal.js'
 import type { Data, Session } from '../session/session.js'
-import { createParents, retryWhileOverloaded } from './requests.js'
+import { warn } from '../session/warning.js'
+import { withParent } from './parents.js'
 import { awaitState } from './await-state.js'
-import { endOf, quietAtEnd } from './life.js'
+import { quiet } from './endings.js'
+import { endOf, inSessions } from './life.js'
 
 export interface PersistentEphemeralOptions {
   /** Timeout in ms of the sessions that this object opens. Default: 10,000. */
@@ -96,7 +99,7 @@ export class PersistentEphemeral {
 
   /** Resolves with the token as soon as the znode exists. */
   ready(options?: RequestOptions): Promise<number> {
-    return quietAtEnd(undefined, this.#ready(options))
+    return quiet(undefined, options?.signal, this.#ready(options))
   }
 
   async #ready(options: RequestOptions | undefined): Promise<number> {
@@ -138,7 +141,7 @@ export class PersistentEphemeral {
 
   async #write(session: Session): Promise<void> {
     try {
-      await retryWhileOverloaded(session, () => session.setData(this.path, this.#data))
+      await session.patient.setData(this.path, this.#data)
     } catch (error) {
       // After NO_NODE or the end of the session, the znode is created again with the new data.
       if (codeOf(error) !== 'NO_NODE' && endOf(session) === undefined) throw error
@@ -181,22 +184,22 @@ export class PersistentEphemeral {
     const { signal } = this.#closing
     try {
       const timeout = this.#timeout
-      let session = await this.#replica.openSession({ timeout, signal })
-      for (;;) {
-        this.#session = session
-        await this.#live(session)
-        session = await session.nextSession({ signal })
-      }
+      this.#session = await this.#replica.openSession({ timeout, signal })
+      await inSessions(this.#session, { signal, resume: true }, (session) => this.#live(session))
     } catch (error) {
       this.#failure = { reason: error }
+      const isAwaited = this.#waiting.size > 0
       for (const waiter of this.#waiting) waiter.reject(error)
-      if (!signal.aborted) this.#listeners.emit('failed', error)
+      const isTold = signal.aborted || this.#listeners.emit('failed', error) || isAwaited
+      if (!isTold && codeOf(error) !== 'SESSION_CLOSED')
+        warn(`the PersistentEphemeral ${this.path} has ended: ${reasonOf(error)}`)
       await this.#session?.close()
     }
   }
 
-  /** Keeps the znode in existence until the session ends. Throws only if a retry in a new session would be useless. */
-  async #live(session: Session): Promise<void> {
+  /** Keeps the znode in existence until the session ends. */
+  async #live(session: Session): Promise<never> {
+    this.#session = session
     const { signal } = this.#closing
     try {
       for (;;) {
@@ -216,10 +219,7 @@ export class PersistentEphemeral {
       }
     } catch (error) {
       this.#czxid = undefined
-      // Return normally only after an expiry, so that `#run` continues in the next session. There is no next session if
-      // this session was closed or its replica has stopped.
-      const end = endOf(session)
-      if (codeOf(end) !== 'SESSION_EXPIRED' || signal.aborted) throw end ?? error
+      throw endOf(session) ?? error
     }
   }
 
@@ -244,16 +244,13 @@ export class PersistentEphemeral {
       signal.throwIfAborted()
       try {
         const options = { ephemeral: true, stat: true } as const
-        const made = await retryWhileOverloaded(session, () =>
-          session.create(this.path, data, options),
+        const made = await withParent(session, parentOf(this.path), () =>
+          session.patient.create(this.path, data, options),
         )
         return made.stat.czxid
       } catch (error) {
-        const code = codeOf(error)
-        if (code !== 'NODE_EXISTS' && code !== 'NO_NODE') throw error
-        if (code === 'NO_NODE')
-          await retryWhileOverloaded(session, () => createParents(session, this.path, signal))
-        else await this.#vacancy(session, error, signal)
+        if (codeOf(error) !== 'NODE_EXISTS') throw error
+        await this.#vacancy(session, error, signal)
       }
     }
   }

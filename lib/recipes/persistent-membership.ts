@@ -3,13 +3,15 @@
  * the same session if its lease is confirmed again, otherwise in the next session. The lost `Membership` object stays
  * lost.
  */
-import { reasonOf } from '../base/kind.js'
+import { codeOf, reasonOf } from '../base/kind.js'
 import type { Session } from '../session/session.js'
+import { warn } from '../session/warning.js'
+import { isExpected } from './endings.js'
 import { leave } from './entry.js'
-import { endOf, onAliveChange } from './life.js'
+import { inSessions, whenAlive } from './life.js'
 import { Membership } from './membership.js'
 import { Ownership } from './ownership.js'
-import { sessionAfter, ResumableObject } from './resumable-object.js'
+import { ResumableObject } from './resumable-object.js'
 import type { Place } from './resumable-object.js'
 
 /** The znode of a member. */
@@ -40,6 +42,7 @@ export class PersistentMembership {
   readonly #ending = new AbortController()
   #ownership: Ownership | undefined
   #object: ResumableObject | undefined
+  #renewing: Promise<void> | undefined
   #isLossKnown = false
 
   constructor(data: string, options: PersistentMembershipOptions) {
@@ -75,7 +78,8 @@ export class PersistentMembership {
   /** Ends the membership and its renewal. Resolves when the process is not a member any more. */
   async end(): Promise<void> {
     this.#endRenewal()
-    await this.#ownership?.release()
+    // A renewal whose create is on its way deletes that znode again. Only then is the name free.
+    await Promise.all([this.#ownership?.release(), this.#renewing])
   }
 
   /** Ends the renewal: the process does not join again. */
@@ -92,66 +96,28 @@ export class PersistentMembership {
     this.#object?.forget()
     this.#object = new ResumableObject(session, this.#options.place, () => this.end())
     if (this.#isLossKnown) this.#object.markLossKnown()
-    void this.#renew(session, own)
+    this.#renewing = this.#renew(session, own)
   }
 
   /** Joins the group again after the membership was lost. Never rejects. */
   async #renew(lost: Session, before: OwnZnode): Promise<void> {
-    let session = lost
+    const { signal } = this.#ending
     try {
-      while (!this.#ending.signal.aborted) {
-        session = await reliable(session)
-        const membership = await this.#renewIn(session, before)
-        if (membership === undefined) continue
+      await inSessions(lost, { signal, resume: true }, async (session) => {
+        // The sync adds a delay, in which an application that handles the expiry itself can join again.
+        if (session !== lost) await session.patient.sync('/', { signal })
+        await whenAlive(session, signal)
+        const own = await this.#options.create(session, this.data, before, signal)
+        if (signal.aborted) return leave(session, own.path)
+        const membership = this.adopt(session, own)
         // If the new membership is lost already, `#onLost` has handled that loss, so this call has nothing to do.
         if (this.#ownership?.held !== true) return
         this.#object?.markResumed()
         this.#options.onRenewal(membership, session)
-        return
-      }
+      })
     } catch (error) {
-      if (this.#ending.signal.aborted || endOf(session) !== undefined) return
-      const reason = reasonOf(error)
-      const message = `this process has not become a member again, at ${before.path}: ${reason}`
-      process.emitWarning(message, { type: 'VivariumWarning' })
+      if (isExpected(undefined, signal, error) || codeOf(error) === 'OUTCOME_UNKNOWN') return
+      warn(`this process has not become a member again, at ${before.path}: ${reasonOf(error)}`)
     }
   }
-
-  /** @returns `undefined` if the session has expired or the renewal has ended. */
-  async #renewIn(session: Session, before: OwnZnode): Promise<Membership | undefined> {
-    const { signal } = this.#ending
-    try {
-      const own = await this.#options.create(session, this.data, before, signal)
-      if (!signal.aborted) return this.adopt(session, own)
-      await leave(session, own.path)
-    } catch (error) {
-      if (session.state !== 'expired') throw error
-    }
-    return undefined
-  }
-}
-
-/**
- * Waits for a usable session: the given session if its lease is renewed, or the next session if it expires.
- *
- * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
- */
-async function reliable(lost: Session): Promise<Session> {
-  for (let session = lost; ;) {
-    if (session.alive) return session
-    const end = endOf(session)
-    if (end === undefined) await changeOf(session)
-    else if (session.state === 'expired') session = await sessionAfter(session)
-    else throw end
-  }
-}
-
-/** Resolves when the session may be alive again, or has ended. */
-function changeOf(session: Session): Promise<void> {
-  return new Promise((resolve) => {
-    const stop = onAliveChange(session, () => {
-      stop()
-      resolve()
-    })
-  })
 }

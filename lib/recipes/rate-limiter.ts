@@ -17,7 +17,7 @@ import type { RequestOptions } from '../session/arguments.js'
 import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 import { awaitState } from './await-state.js'
-import { abortable, retryWhileOverloaded } from './requests.js'
+import { abortable } from './requests.js'
 import { endOf, inSessions, onAliveChange, quietAtEnd } from './life.js'
 import { sleep } from './time.js'
 
@@ -260,9 +260,7 @@ export class RateLimiter {
       ? { end: clock.wall() + this.#intervalMs, taken: count }
       : { end: interval.end, taken: interval.taken + count }
     try {
-      await retryWhileOverloaded(session, () =>
-        session.setData(this.path, JSON.stringify(next), version),
-      )
+      await session.patient.setData(this.path, JSON.stringify(next), version)
     } catch (error) {
       if (codeOf(error) === 'BAD_VERSION') return undefined
       throw error

@@ -7,10 +7,16 @@ import { leave } from './entry.js'
 import { endOf } from './life.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { Adopt } from './lock-base.js'
-import { predecessor } from './lock.js'
+import type { Rule } from './line.js'
 import type { Lockable, LockHandle } from './lock-handle.js'
 import type { Ownership } from './ownership.js'
 import { LABEL } from './znode-names.js'
+
+const RULE: Rule = {
+  name: 'read-write',
+  labels: [LABEL.reader, LABEL.writer],
+  admits: (next, _count, latest) => isReader(next) && isReader(latest),
+}
 
 /** The handle of a writer. */
 export interface WriteHandle extends LockHandle {
@@ -30,8 +36,7 @@ export interface WriteHandle extends LockHandle {
  * `read` is held by any number of readers at a time, or `write` by one writer.
  *
  * The order is that of the calls: a reader waits for the writers before it, and a writer for all before it. So neither
- * kind starves. A reader watches the nearest writer before it. A writer watches the contender right before it. When a
- * writer releases the lock, the readers right behind it wake and all proceed. Any other release wakes one contender.
+ * kind starves. A release wakes only the contenders that then get the lock.
  *
  * The lock is not re-entrant. A holder of `write` that acquires `read` waits for itself: use `downgrade()`. A reader
  * cannot become a writer, because two readers that tried this would wait for each other: release `read`, then acquire
@@ -51,12 +56,11 @@ export class ReadWriteLock implements AsyncDisposable {
   constructor(session: Session, path: string) {
     checkPlace(session, path)
     this.path = path
-    const labels = [LABEL.reader, LABEL.writer]
-    const reading = { session, path, label: LABEL.reader, labels, blockers: nearestWriter }
-    const writing = { session, path, label: LABEL.writer, labels, blockers: predecessor }
-    this.read = new LockBase(session, path, queued(reading), plainHandle)
-    this.write = new LockBase(session, path, queued(writing), (ownership, adopt) =>
-      writeHandle(ownership, () => downgrade(session, path, ownership, adopt)),
+    const reading = queued({ path, label: LABEL.reader, rule: RULE })
+    const writing = queued({ path, label: LABEL.writer, rule: RULE })
+    this.read = new LockBase(session, path, reading, plainHandle)
+    this.write = new LockBase(session, path, writing, (ownership, adopt) =>
+      writeHandle(ownership, () => downgrade(path, ownership, adopt)),
     )
   }
 
@@ -66,9 +70,8 @@ export class ReadWriteLock implements AsyncDisposable {
   }
 }
 
-function nearestWriter(contenders: readonly Contender[], index: number): readonly Contender[] {
-  const writer = contenders.slice(0, index).findLast(({ label }) => !label.endsWith(LABEL.reader))
-  return writer === undefined ? [] : [writer]
+function isReader({ label }: Contender): boolean {
+  return label.endsWith(LABEL.reader)
 }
 
 function writeHandle(ownership: Ownership, onDowngrade: () => Promise<LockHandle>): WriteHandle {
@@ -77,6 +80,7 @@ function writeHandle(ownership: Ownership, onDowngrade: () => Promise<LockHandle
       return ownership.held
     },
     token: ownership.token,
+    session: ownership.session,
     lost: ownership.lost,
     release: () => ownership.release(),
     [Symbol.asyncDispose]: () => ownership[Symbol.asyncDispose](),
@@ -88,23 +92,19 @@ function writeHandle(ownership: Ownership, onDowngrade: () => Promise<LockHandle
  * Replaces the writer's znode by a reader's in one multi. The new znode gets the writer's sequence number, and so its
  * place in the queue. Therefore it is not created as sequential.
  */
-async function downgrade(
-  session: Session,
-  path: string,
-  writer: Ownership,
-  adopt: Adopt,
-): Promise<LockHandle> {
+async function downgrade(path: string, writer: Ownership, adopt: Adopt): Promise<LockHandle> {
+  const { session } = writer
   if (!writer.held) throw endOf(session) ?? writer.whyNotHeld()
   writer.surrender()
   const name = writer.path.slice(path === '/' ? 1 : path.length + 1)
   const reader = joinPath(path, name.replace(LABEL.writer, LABEL.reader))
   try {
     const create = op.create(reader, undefined, { ephemeral: true })
-    const results = await session.multi([op.delete(writer.path), create])
+    const results = await session.patient.multi([op.delete(writer.path), create])
     const [, created] = results
     if (created?.kind !== 'create')
       throw new Error('the second result of the multi in downgrade() must be a create')
-    return adopt({ path: reader, czxid: created.stat.czxid }, writer.token)
+    return adopt({ session, path: reader, czxid: created.stat.czxid }, writer.token)
   } catch (error) {
     leave(session, writer.path).catch(() => undefined)
     throw endOf(session) ?? error

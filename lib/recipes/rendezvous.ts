@@ -5,12 +5,13 @@
  * @see ZooKeeper paper §2.4, "Rendezvous"
  */
 import { codeOf } from '../base/kind.js'
+import { parentOf } from '../protocol/path.js'
 import { badArguments, checkOptions, checkPath, copyData } from '../session/arguments.js'
 import type { RequestOptions } from '../session/arguments.js'
 import type { Data, Session } from '../session/session.js'
-import { createParents } from './requests.js'
+import { withParent } from './parents.js'
 import { awaitState } from './await-state.js'
-import { quietAtEnd } from './life.js'
+import { quiet } from './endings.js'
 
 /** The accepted offer. It is the same for all processes. */
 export interface Meeting {
@@ -57,7 +58,7 @@ export class Rendezvous {
    * @returns The accepted offer.
    */
   offer(data: Data, options?: OfferOptions): Promise<Offer> {
-    return quietAtEnd(this.#session, this.#offer(data, options))
+    return quiet(this.#session, options?.signal, this.#offer(data, options))
   }
 
   async #offer(data: Data, options: OfferOptions | undefined): Promise<Offer> {
@@ -75,7 +76,7 @@ export class Rendezvous {
 
   /** Resolves with the accepted offer as soon as there is one. An aborted call removes its watch. */
   wait(options?: RequestOptions): Promise<Meeting> {
-    return quietAtEnd(this.#session, this.#wait(options))
+    return quiet(this.#session, options?.signal, this.#wait(options))
   }
 
   async #wait(options: RequestOptions | undefined): Promise<Meeting> {
@@ -87,8 +88,7 @@ export class Rendezvous {
   /**
    * Writes the offer.
    *
-   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the znode, or if the
-   *   ancestors had to be created first.
+   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the znode.
    */
   async #fill(
     data: Uint8Array,
@@ -97,23 +97,17 @@ export class Rendezvous {
   ): Promise<number | undefined> {
     const session = this.#session
     try {
-      const made = await session.create(this.path, data, { ephemeral, stat: true, signal })
+      const made = await withParent(session, parentOf(this.path), () =>
+        session.patient.create(this.path, data, { ephemeral, stat: true, signal }),
+      )
       return made.stat.czxid
     } catch (error) {
-      switch (codeOf(error)) {
-        case 'NODE_EXISTS':
-          break
-        case 'NO_NODE':
-          await createParents(session, this.path, signal)
-          return undefined
-        default:
-          throw error
-      }
+      if (codeOf(error) !== 'NODE_EXISTS') throw error
     }
     const there = session.existsSync(this.path)
     if (there === null || there.dataLength > 0) return undefined
     try {
-      return (await session.setData(this.path, data, there.version, { signal })).mzxid
+      return (await session.patient.setData(this.path, data, there.version, { signal })).mzxid
     } catch (error) {
       if (codeOf(error) === 'BAD_VERSION' || codeOf(error) === 'NO_NODE') return undefined
       throw error

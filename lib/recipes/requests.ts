@@ -41,49 +41,13 @@ export function abortable<T>(
   })
 }
 
-/**
- * Repeats a request while it is refused because too many requests are unsettled.
- *
- * @throws Any other error of the request.
- */
-export async function retryWhileOverloaded<T>(
-  session: Session,
-  request: () => Promise<T>,
-): Promise<T> {
-  for (;;) {
-    try {
-      return await request()
-    } catch (error) {
-      if (codeOf(error) !== 'OVERLOADED') throw error
-    }
-    await roomForRequest(session)
-  }
-}
-
-/** Resolves when one of the unsettled requests has settled. */
-async function roomForRequest(session: Session): Promise<void> {
-  try {
-    // A sync settles after the earlier requests. If too many requests are pending, the sync is refused too. The `catch`
-    // then uses a read instead, which waits for the newest pending request.
-    await session.sync()
-  } catch {
-    await session.exists('/').catch(() => nextState(session))
-  }
-}
-
-function nextState(session: Session): Promise<void> {
-  return new Promise((resolve) => {
-    session.once('state', () => resolve())
-  })
-}
-
-/** Creates the missing ancestors of a znode. They are not containers, because other clients may use them later. */
+/** Creates the missing ancestors of a znode. They stay, like the znode, which has data of the application. */
 export async function createParents(
   session: Session,
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  await session.createPath(parentOf(path), '', { signal })
+  await session.patient.createPath(parentOf(path), '', { signal })
 }
 
 /**

@@ -6,8 +6,6 @@
  */
 import type { ReplicaHandle } from '../session/handle.js'
 import type { Session } from '../session/session.js'
-import { retryWhileOverloaded } from './requests.js'
-import { endOf } from './life.js'
 
 /** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
 export interface Place {
@@ -54,12 +52,11 @@ export class ResumableObject {
    *
    * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
-  static replacedBy(
-    wanted: Place,
-    { id, replica }: Session,
-    hasEndListener = false,
-  ): ResumableObject[] {
+  static replacedBy(wanted: Place, session: Session, hasEndListener = false): ResumableObject[] {
     const { kind, path, root, text } = wanted
+    const { replica } = session
+    // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
+    const id = session.resumes ? 1 : session.id
     return [...(resumable.get(replica) ?? [])].filter((object) => {
       const place = object.#place
       const isThere = place.kind === kind && place.path === path && place.root === root
@@ -95,23 +92,5 @@ export function placeOf(session: Session, kind: string, path: string): Place {
     return { kind, path, root: session.existsSync('/')?.czxid }
   } catch {
     return { kind, path, root: undefined }
-  }
-}
-
-/**
- * Resolves with the next session after a sync on it. The sync adds a delay, in which an application that handles the
- * expiry itself can open a session and create its recipe objects again.
- *
- * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
- */
-export async function sessionAfter(expired: Session): Promise<Session> {
-  for (let session = expired; ;) {
-    session = await session.nextSession()
-    try {
-      await retryWhileOverloaded(session, () => session.sync())
-      return session
-    } catch (error) {
-      if (session.state !== 'expired') throw endOf(session) ?? error
-    }
   }
 }

@@ -1,10 +1,14 @@
-/** A watch that continues in the next session when its session has expired. */
+/**
+ * The watch of a recipe object that continues after an expiry. A session that resumes keeps the watch by itself. For
+ * another session, the watch is set again in the next one.
+ */
 import { codeOf } from '../base/kind.js'
 import type { Session } from '../session/session.js'
 import type { WatchMode } from '../session/session-watches.js'
+import { inSessions } from './life.js'
 import { observe } from './observe.js'
 import type { WatchCallbacks } from './observe.js'
-import { placeOf, sessionAfter, ResumableObject } from './resumable-object.js'
+import { placeOf, ResumableObject } from './resumable-object.js'
 import type { Place } from './resumable-object.js'
 
 export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
@@ -16,7 +20,7 @@ export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
    * @returns true if the application has an `end` listener on the recipe object.
    */
   readonly onEnd: (error: Error) => boolean
-  /** Called with the new session after an expiry. Use that session for all further reads. */
+  /** Called after an expiry, with the session to use from now on. That is the first one if it resumes. */
   readonly onResume: (session: Session) => void
   /** Closes the recipe object that owns this watch. Called when the application has created a replacement. */
   readonly close: () => void
@@ -64,7 +68,13 @@ export class ResumingWatch {
       const isReported = this.#options.onEnd(error)
       if (codeOf(error) === 'SESSION_EXPIRED') void this.#resume(session, isReported)
     }
-    this.#stop = observe(session, this.#path, this.#mode, { ...this.#options, onEnd })
+    const stop = observe(session, this.#path, this.#mode, { ...this.#options, onEnd })
+    const onResume = (): void => this.#options.onResume(session)
+    session.on('resume', onResume)
+    this.#stop = () => {
+      stop()
+      session.off('resume', onResume)
+    }
   }
 
   /** Continues in the next session. Never rejects. */
@@ -74,7 +84,15 @@ export class ResumingWatch {
     this.#object = new ResumableObject(expired, this.#place, this.#options.close)
     this.#object.isEndReported = isReported
     try {
-      const next = await sessionAfter(expired)
+      // The sync adds a delay, in which an application that handles the expiry itself can create its objects again.
+      const next = await inSessions(
+        expired,
+        { signal: undefined, resume: true },
+        async (session) => {
+          await session.patient.sync()
+          return session
+        },
+      )
       if (this.#stop === undefined) return
       this.#object.markResumed()
       this.#watch(next)

@@ -8,15 +8,15 @@
  */
 import { explain } from '../base/explanation.js'
 import { codeOf } from '../base/kind.js'
-import { badArguments, checkOptions, checkSignal, describe } from '../session/arguments.js'
+import { onAbort } from '../session/abort.js'
+import { badArguments, checkOptions, describe } from '../session/arguments.js'
 import type { Stat } from '../protocol/stat.js'
 import type { Session } from '../session/session.js'
-import { retryWhileOverloaded } from './requests.js'
 import { Cron } from './cron.js'
 import { stepOf } from './due-time.js'
-import { quietAtEnd } from './life.js'
+import { endless } from './endings.js'
 import { checkJob, runInTurn } from './singleton.js'
-import type { SingletonRun } from './singleton.js'
+import type { SingletonRun, Turn } from './singleton.js'
 import { SettledTimes } from './settled-times.js'
 import { dateOf, sleep } from './time.js'
 
@@ -80,7 +80,9 @@ export function schedule(
   job: ScheduledJob,
   options?: ScheduleOptions,
 ): Promise<never> {
-  return quietAtEnd(session, start(session, name, expression, job, options))
+  return endless(session, `the schedule ${describe(name)}`, options?.signal, (stop) =>
+    start(session, name, expression, job, options, stop),
+  )
 }
 
 async function start(
@@ -89,10 +91,10 @@ async function start(
   expression: string,
   job: ScheduledJob,
   options: ScheduleOptions | undefined,
+  stop: AbortSignal,
 ): Promise<never> {
   checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
   const { signal, timeZone = 'UTC', missed = 'once', onError = warn } = options ?? {}
-  checkSignal(signal)
   checkJob("a schedule's name", name, job)
   if (missed !== 'once' && missed !== 'skip') {
     throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
@@ -102,9 +104,9 @@ async function start(
   }
   const cron = new Cron(expression, timeZone, session.clock.wall())
   const path = `/schedules/${name}`
-  const plan = { path, cron, job, missed, onError }
+  const plan = { path, cron, job, missed, onError, signal }
   return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
-    signal,
+    stop,
     resume: true,
   })
 }
@@ -115,13 +117,15 @@ interface Plan {
   readonly job: ScheduledJob
   readonly missed: MissedRuns
   readonly onError: (error: unknown, run: ScheduledRun) => void
+  /** The caller's signal. */
+  readonly signal: AbortSignal | undefined
 }
 
 /**
  * Runs the job at the scheduled times while this process is elected to do so. Never resolves. Rejects with
  * `signal.reason` if the process loses that role.
  */
-async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Promise<never> {
+async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<never> {
   const { path, cron, missed } = plan
   const { session } = turn
   /** The wall-clock time at which the latest run of this process ended. */
@@ -148,20 +152,26 @@ async function follow(plan: Plan, signal: AbortSignal, turn: SingletonRun): Prom
     // means that the clock was set back.
     const wasBusy = time <= busyUntil && busyUntil <= now
     if (missed === 'skip' && (wasBusy || now - time > LATE_MS_MAX)) continue
-    await run(plan, signal, turn, { time, token })
+    await run(plan, turn, { time, token })
     busyUntil = session.clock.wall()
   }
 }
 
+/**
+ * Runs the job for a time that is settled. So it also runs during a drain: no other process would make up for it. A
+ * drain lets the job finish, and does not abort its signal.
+ */
 async function run(
-  { job, onError }: Plan,
-  signal: AbortSignal,
-  turn: SingletonRun,
+  { job, onError, signal: given }: Plan,
+  turn: Turn,
   { time, token }: { readonly time: number; readonly token: number },
 ): Promise<void> {
-  signal.throwIfAborted()
+  given?.throwIfAborted()
   if (!turn.held) return
-  const given = {
+  const ending = new AbortController()
+  const { signal } = ending
+  const stops = [turn.lost, given].map((one) => one && onAbort(one, () => ending.abort(one.reason)))
+  const thisRun = {
     time: dateOf(time),
     token,
     session: turn.session,
@@ -170,10 +180,12 @@ async function run(
     },
   }
   try {
-    await job(signal, given)
+    await job(signal, thisRun)
   } catch (error) {
     // Ignore an error after an abort, because throwing is a normal way for an aborted job to stop.
-    if (!signal.aborted) onError(error, given)
+    if (!signal.aborted) onError(error, thisRun)
+  } finally {
+    for (const stop of stops) stop?.()
   }
 }
 
@@ -243,9 +255,7 @@ async function settle(
   version: number,
 ): Promise<number | undefined> {
   try {
-    const { mzxid } = await retryWhileOverloaded(session, () =>
-      session.setData(path, state, version),
-    )
+    const { mzxid } = await session.patient.setData(path, state, version)
     return mzxid
   } catch (error) {
     if (codeOf(error) !== 'BAD_VERSION') throw error

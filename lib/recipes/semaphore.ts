@@ -1,7 +1,7 @@
 /** A limited number of permits. Callers get them in the order of the calls. */
 import { badArguments, describe } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
-import type { Contender } from './contenders.js'
+import type { Rule } from './line.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import { LABEL } from './znode-names.js'
 
@@ -9,9 +9,7 @@ import { LABEL } from './znode-names.js'
  * A lock with up to `permits` holders at a time, in the order of the calls.
  *
  * Each `acquire` creates an ephemeral sequential znode below `path`. The call gets a permit when fewer than `permits`
- * znodes precede its own. Until then it watches the `permits` nearest predecessors, and checks again when one of them
- * is deleted. A single watch is not enough, because any holder may be the next to release. So a release wakes at most
- * `permits` contenders, however many wait, and only one if the oldest holder releases.
+ * znodes precede its own. A release wakes one contender, however many wait.
  *
  * All processes must use the same number of permits. The data of `path` stores that number, and a process with another
  * number gets a `TypeError` (`BAD_ARGUMENTS`). When nobody uses the semaphore any more, the ensemble deletes `path`.
@@ -30,19 +28,21 @@ export class Semaphore extends LockBase {
     if (!Number.isSafeInteger(permits) || permits < 1) {
       throw badArguments(`permits must be a positive integer, not ${describe(permits)}`)
     }
-    const blockers = nearest(permits)
     const data = String(permits)
-    const check = (): void => checkPermits(session, path, data)
-    const queue = { session, path, label: LABEL.permit, queueData: data, blockers, check }
-    super(session, path, queued(queue), plainHandle)
+    const rule: Rule = {
+      name: `${permits} permits`,
+      labels: [LABEL.permit],
+      admits: (_next, count) => count < permits,
+    }
+    const check = (current: Session): void => checkPermits(current, path, data)
+    super(
+      session,
+      path,
+      queued({ path, label: LABEL.permit, queueData: data, rule, check }),
+      plainHandle,
+    )
     this.permits = permits
   }
-}
-
-/** Makes a `blockers` function: it returns the `permits` contenders before `index`, or none if there are fewer. */
-function nearest(permits: number) {
-  return (contenders: readonly Contender[], index: number): readonly Contender[] =>
-    index < permits ? [] : contenders.slice(index - permits, index)
 }
 
 function checkPermits(session: Session, path: string, expected: string): void {

@@ -7,15 +7,17 @@
  * necessary.
  */
 import { codeOf } from '../base/kind.js'
+import { nameOf } from '../protocol/path.js'
 import { onAbort } from '../session/abort.js'
-import { badArguments, checkOptions, checkSignal, describe } from '../session/arguments.js'
+import { badArguments, checkOptions, describe } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
-import { createParents, retryWhileOverloaded } from './requests.js'
 import { Cache } from './cache.js'
 import { GroupMembership } from './group-membership.js'
-import { endOf, inSessions, quietAtEnd } from './life.js'
+import { endless } from './endings.js'
+import { endOf, inSessions } from './life.js'
 import type { Membership } from './membership.js'
 import { Ownership } from './ownership.js'
+import { withParent } from './parents.js'
 import { checkJob } from './singleton.js'
 import type { SingletonRun } from './singleton.js'
 
@@ -57,27 +59,29 @@ export function shards(
   job: ShardJob,
   options?: ShardsOptions,
 ): Promise<never> {
-  return quietAtEnd(session, start(session, name, count, job, options))
+  return endless(session, `the shards ${describe(name)}`, options?.signal, (stop) =>
+    start(session, name, count, job, options, stop),
+  )
 }
 
 async function start(
-  first: Session,
+  given: Session,
   name: string,
   count: number,
   job: ShardJob,
   options: ShardsOptions | undefined,
+  signal: AbortSignal,
 ): Promise<never> {
   checkOptions(options, ['signal'])
-  const { signal } = options ?? {}
-  checkSignal(signal)
   checkJob('the name of shards', name, job)
   if (!Number.isInteger(count) || count < 1 || count > SHARDS_MAX) {
     const expected = `an integer from 1 to ${SHARDS_MAX}`
     throw badArguments(`the number of shards must be ${expected}, not ${describe(count)}`)
   }
-  signal?.throwIfAborted()
+  signal.throwIfAborted()
   const path = `/shards/${name}`
-  const share = await inSessions(first, { signal, resume: true }, async (session) => {
+  const share = await inSessions(given, { signal, resume: true }, async (current) => {
+    const session = given.resumes ? given : current
     const group = new GroupMembership(session, `${path}/members`)
     try {
       const membership = await group.join({ shards: count }, { signal })
@@ -104,52 +108,69 @@ interface Parts {
 class Share {
   readonly #parts: Parts
   readonly #owners: Cache
-  #session: Session
   #membership: Membership
-  /** For each shard that this process owns or is about to take: aborting the controller ends its job. */
-  readonly #own = new Map<number, AbortController>()
+  /** The shards that this process owns or is about to take. */
+  readonly #own = new Set<number>()
+  /** Those of them that it has not begun to give up. Aborting the controller ends the shard's job. */
+  readonly #staying = new Map<number, AbortController>()
+  /** The shards that have no owner and that this process is not about to take. */
+  readonly #free = new Pool()
+  /** This process's position in the group, and the group's size; `undefined` after a change of the group. */
+  #position: { readonly rank: number; readonly members: number } | undefined
   readonly #jobs = new Set<Promise<void>>()
   readonly #ending = new AbortController()
   #isBalanceScheduled = false
 
   constructor(parts: Parts) {
     this.#parts = parts
-    this.#session = parts.session
     this.#membership = parts.membership
     this.#owners = new Cache(parts.session, parts.owners)
   }
 
-  async run(signal: AbortSignal | undefined): Promise<never> {
+  async run(signal: AbortSignal): Promise<never> {
     const { group, count } = this.#parts
-    const stop = signal && onAbort(signal, () => this.#ending.abort(signal.reason))
-    if (signal?.aborted === true) this.#ending.abort(signal.reason)
-    const balance = (): void => this.#balanceSoon()
-    group.on('join', balance).on('leave', balance)
-    group.on('resume', (session, membership) => {
-      if (membership === undefined) return
-      this.#session = session
-      this.#membership = membership
-      balance()
+    const stop = onAbort(signal, () => this.#ending.abort(signal.reason))
+    if (signal.aborted) this.#ending.abort(signal.reason)
+    const regroup = (): void => {
+      this.#position = undefined
+      this.#balanceSoon()
+    }
+    group.on('join', regroup).on('leave', regroup)
+    group.on('resume', (_session, membership) => {
+      this.#membership = membership ?? this.#membership
+      regroup()
     })
     group.on('end', (error) => {
       if (codeOf(error) !== 'SESSION_EXPIRED') this.#ending.abort(error)
     })
-    this.#owners.on('change', balance).on('resume', balance)
+    this.#owners.on('change', ({ path }) => {
+      if (path !== this.#parts.owners) this.#review(Number(nameOf(path)))
+    })
     const [oldest] = group.members.values()
     const others = (oldest?.metadata as { shards?: unknown } | undefined)?.shards
-    if (others !== count) {
+    if (oldest !== undefined && others !== count) {
       const message = `the number of shards must be ${describe(others)}, as in the other processes, not ${count}`
       this.#ending.abort(badArguments(message))
     }
-    balance()
+    for (let shard = 0; shard < count; shard += 1) this.#review(shard)
     await aborted(this.#ending.signal)
-    stop?.()
-    for (const job of this.#own.values()) job.abort(this.#ending.signal.reason)
+    stop()
+    // Leave the group first. The quotas of the others then grow, so they take each shard as soon as its job has ended.
+    this.#membership.leave().catch(() => undefined)
+    for (const job of this.#staying.values()) job.abort(this.#ending.signal.reason)
     await Promise.all(this.#jobs)
     this.#owners.close()
-    this.#membership.leave().catch(() => undefined)
     group.close()
     throw this.#ending.signal.reason
+  }
+
+  /** Updates whether the shard is free. */
+  #review(shard: number): void {
+    const { owners, count } = this.#parts
+    if (!Number.isInteger(shard) || shard < 0 || shard >= count) return
+    if (this.#own.has(shard) || this.#owners.has(`${owners}/${shard}`)) this.#free.delete(shard)
+    else this.#free.add(shard)
+    this.#balanceSoon()
   }
 
   /** Calls `#balance` in a microtask, once for all changes until then. */
@@ -164,35 +185,40 @@ class Share {
 
   #balance(): void {
     if (this.#ending.signal.aborted || !this.#membership.held) return
-    const { group, count, owners } = this.#parts
-    const members = [...group.members.values()]
-    const rank = members.findIndex(({ token }) => token === this.#membership.token)
+    this.#position ??= this.#findPosition()
+    const { rank, members } = this.#position
     if (rank < 0) return
-    const quota = Math.ceil((count - rank) / members.length)
-    const staying = [...this.#own.values()].filter(({ signal }) => !signal.aborted)
-    for (const job of staying.slice(Math.max(quota, 0))) {
-      job.abort(new DOMException('this shard is being reassigned to another process', 'AbortError'))
+    const quota = Math.max(Math.ceil((this.#parts.count - rank) / members), 0)
+    const missing = quota - this.#staying.size
+    if (missing < 0) {
+      const reason = new DOMException(
+        'this shard is being reassigned to another process',
+        'AbortError',
+      )
+      for (const job of [...this.#staying.values()].slice(quota)) job.abort(reason)
     }
-    let missing = quota - staying.length
-    // Each member begins its search at a different shard, so that two members seldom try to take the same one.
-    const begin = Math.floor((rank * count) / members.length)
-    for (let index = 0; index < count && missing > 0; index += 1) {
-      const shard = (begin + index) % count
-      if (this.#own.has(shard) || this.#owners.has(`${owners}/${shard}`)) continue
-      missing -= 1
-      this.#take(shard)
-    }
+    // Each member begins at a different place, so that two members seldom try to take the same shard.
+    for (const shard of this.#free.take(missing, rank / members)) this.#take(shard)
+  }
+
+  #findPosition(): { rank: number; members: number } {
+    const members = [...this.#parts.group.members.values()]
+    const rank = members.findIndex(({ token }) => token === this.#membership.token)
+    return { rank, members: members.length }
   }
 
   #take(shard: number): void {
     const ending = new AbortController()
-    this.#own.set(shard, ending)
-    const owning = this.#ownOne(this.#session, shard, ending)
+    this.#own.add(shard)
+    this.#staying.set(shard, ending)
+    ending.signal.addEventListener('abort', () => this.#staying.delete(shard))
+    const owning = this.#ownOne(this.#membership.session, shard, ending)
       .catch((error: unknown) => this.#ending.abort(error))
       .then(() => {
         this.#own.delete(shard)
+        this.#staying.delete(shard)
         this.#jobs.delete(owning)
-        this.#balanceSoon()
+        this.#review(shard)
       })
     this.#jobs.add(owning)
   }
@@ -228,25 +254,49 @@ class Share {
 
   /** @returns `undefined` if another process has the shard, or the session has ended. */
   async #tryOwn(session: Session, shard: number): Promise<Ownership | undefined> {
-    const path = `${this.#parts.owners}/${shard}`
-    const options = { ephemeral: true, stat: true } as const
-    for (;;) {
-      try {
-        const { stat } = await retryWhileOverloaded(session, () =>
-          session.create(path, '', options),
-        )
-        return new Ownership(session, { path, czxid: stat.czxid })
-      } catch (error) {
-        if (codeOf(error) === 'NODE_EXISTS' || endOf(session) !== undefined) return undefined
-        if (codeOf(error) !== 'NO_NODE') throw error
-      }
-      try {
-        await createParents(session, path, undefined)
-      } catch (error) {
-        if (endOf(session) !== undefined) return undefined
-        throw error
-      }
+    const { owners } = this.#parts
+    const path = `${owners}/${shard}`
+    try {
+      const { stat } = await withParent(session, owners, () =>
+        session.patient.create(path, '', { ephemeral: true, stat: true }),
+      )
+      return new Ownership(session, { path, czxid: stat.czxid })
+    } catch (error) {
+      if (codeOf(error) === 'NODE_EXISTS' || endOf(session) !== undefined) return undefined
+      throw error
     }
+  }
+}
+
+/** A set of numbers from which some can be taken at any place, in constant time for each. */
+class Pool {
+  readonly #numbers: number[] = []
+  readonly #indexes = new Map<number, number>()
+
+  add(number: number): void {
+    if (!this.#indexes.has(number)) this.#indexes.set(number, this.#numbers.push(number) - 1)
+  }
+
+  delete(number: number): void {
+    const index = this.#indexes.get(number)
+    if (index === undefined) return
+    const last = this.#numbers.pop() ?? number
+    this.#indexes.delete(number)
+    if (last === number) return
+    this.#numbers[index] = last
+    this.#indexes.set(last, index)
+  }
+
+  /** Removes and returns up to `count` numbers. `fraction`, from 0 to 1, says where to begin. */
+  take(count: number, fraction: number): number[] {
+    const { length } = this.#numbers
+    const begin = Math.floor(fraction * length)
+    const taken = Array.from(
+      { length: Math.min(count, length) },
+      (_, index) => this.#numbers[(begin + index) % length] ?? 0,
+    )
+    for (const number of taken) this.delete(number)
+    return taken
   }
 }
 

@@ -14,8 +14,9 @@ import type { Session } from '../session/session.js'
 import { abortable } from './requests.js'
 import { contendersOf } from './contenders.js'
 import { enter, leave } from './entry.js'
-import { endOf } from './life.js'
-import type { Stat } from './observe.js'
+import { endOf, inSessions } from './life.js'
+import { observe } from './observe.js'
+import type { Stat, WatchEvent } from './observe.js'
 import { LABEL } from './znode-names.js'
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
@@ -28,6 +29,8 @@ const ADDITIONS_MAX = 500
  */
 const SUM = '='
 const REFUSED = '!'
+/** Stands for an answer that could not be read. */
+const UNREAD = '?'
 
 /** The counter's value in this process's copy of the tree. */
 export interface Count {
@@ -56,21 +59,32 @@ export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czx
  * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or the session may not write
  *   to the queue.
  * @throws TypeError (`BAD_ARGUMENTS`) if the sum is not a safe integer.
- * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session ends, or the addition's znode is
- *   deleted. Another process may have applied the addition.
+ * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session is closed or its end is learned from a
+ *   snapshot, or the addition's znode is deleted. Another process may have applied the addition.
  */
 export async function addThroughQueue(
   tally: SharedNumber,
   n: number,
   signal: AbortSignal | undefined,
 ): Promise<number | undefined> {
-  if (signal === undefined) return add(tally, n)
+  const adding = async (): Promise<number | undefined> => {
+    // An addition is tried in the next session only if it certainly was not applied.
+    const outcome = await inSessions(tally.session, { signal }, (session) =>
+      add({ ...tally, session }, n).catch((error: unknown) => {
+        if (codeOf(error) === 'SESSION_EXPIRED') throw error
+        return { error }
+      }),
+    )
+    if (typeof outcome === 'object') throw outcome.error
+    return outcome
+  }
+  if (signal === undefined) return adding()
   const abort = new AbortController()
   const stop = onAbort(signal, () => {
     abort.abort(outcomeUnknown('aborted, but the queued addition may be applied', signal.reason))
   })
   try {
-    return await abortable(add(tally, n), abort.signal, () => undefined)
+    return await abortable(adding(), abort.signal, () => undefined)
   } finally {
     stop()
   }
@@ -83,33 +97,62 @@ export function unsafe(value: number, n: number): Error {
 }
 
 async function add(tally: SharedNumber, n: number): Promise<number | undefined> {
-  const { session, czxid, read } = tally
+  const { session, czxid } = tally
   const queue = queueOf(czxid)
-  const own = await writeAddition(session, queue, n)
-  if (own === undefined) return undefined
-  try {
-    for (let round = 0; ; round += 1) {
-      const answer = answerTo(session, own)
-      if (answer.startsWith(SUM)) return Number(answer.slice(SUM.length))
-      if (answer.startsWith(REFUSED)) throw unsafe(Number(answer.slice(REFUSED.length)), n)
-      const { value, stat } = read()
-      if (stat === null) return undefined
-      const before = additionsIn(session, queue).findIndex(({ path }) => path === own)
-      // Normally the first process in the queue applies all additions. That process may be blocked, so this process
-      // applies them itself after `PATIENCE_ROUNDS` round trips per addition ahead of its own.
-      if (before * PATIENCE_ROUNDS <= round) await addAll(tally, value, stat.version)
-      else await session.sync()
+  // The answer is deleted with the session. This watch keeps it, in case the session ends before the answer is read.
+  const answers = new Map<string, string>()
+  const onEvent = ({ type, path }: WatchEvent): void => {
+    if (type !== 'NodeDataChanged' || !path.startsWith(`${queue}/${session.id}-`)) return
+    try {
+      answers.set(path, answerTo(session, path))
+    } catch {
+      answers.set(path, UNREAD)
     }
+  }
+  const stop = observe(session, queue, 'persistentRecursive', { onEvent, onEnd: () => undefined })
+  let own: string | undefined
+  try {
+    own = await writeAddition(session, queue, n)
+    return own === undefined ? undefined : await awaitSum(tally, own, n)
   } catch (error) {
     const end = endOf(session)
     if (end === undefined || codeOf(error) === 'BAD_ARGUMENTS') throw error
+    const answer = own === undefined ? undefined : answers.get(own)
+    const sum = sumIn(answer ?? '', n)
+    if (sum !== undefined) return sum
+    // After a snapshot the error has a cause. The watch may then have missed the answer.
+    const isCertain = codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined
+    if (isCertain && answer === undefined) throw end
     throw outcomeUnknown(
       'the session ended, but the addition to the counter may have been applied',
       end,
     )
   } finally {
-    leave(session, own).catch(() => undefined)
+    stop()
+    if (own !== undefined) leave(session, own).catch(() => undefined)
   }
+}
+
+/** Waits until a process has applied the queued addition `own`. Returns `undefined` if the number's znode is gone. */
+async function awaitSum(tally: SharedNumber, own: string, n: number): Promise<number | undefined> {
+  const { session, czxid, read } = tally
+  for (let round = 0; ; round += 1) {
+    const sum = sumIn(answerTo(session, own), n)
+    if (sum !== undefined) return sum
+    const { value, stat } = read()
+    if (stat === null) return undefined
+    const before = additionsIn(session, queueOf(czxid)).findIndex(({ path }) => path === own)
+    // Normally the first process in the queue applies all additions. That process may be blocked, so this process
+    // applies them itself after `PATIENCE_ROUNDS` round trips per addition ahead of its own.
+    if (before * PATIENCE_ROUNDS <= round) await addAll(tally, value, stat.version)
+    else await session.patient.sync()
+  }
+}
+
+/** @returns `undefined` if the addition of `n` has no answer yet. */
+function sumIn(answer: string, n: number): number | undefined {
+  if (answer.startsWith(REFUSED)) throw unsafe(Number(answer.slice(REFUSED.length)), n)
+  return answer.startsWith(SUM) ? Number(answer.slice(SUM.length)) : undefined
 }
 
 function queueOf(czxid: number): string {
@@ -165,7 +208,7 @@ async function addAll(
     return op.setData(addition, `${isSafe ? SUM : REFUSED}${value}`, 0)
   })
   try {
-    await session.multi([op.setData(path, String(value), version), ...answers])
+    await session.patient.multi([op.setData(path, String(value), version), ...answers])
   } catch (error) {
     if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
   }

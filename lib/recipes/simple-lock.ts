@@ -1,17 +1,15 @@
 /** The first lock of the ZooKeeper paper: one znode that all contenders try to create and watch. */
 import { codeOf } from '../base/kind.js'
+import { parentOf } from '../protocol/path.js'
 import { onAbort } from '../session/abort.js'
 import type { Session } from '../session/session.js'
 import { abortable, isThere } from './requests.js'
 import { leave } from './entry.js'
 import { endOf, onAliveChange } from './life.js'
 import { plainHandle, checkPlace, LockBase } from './lock-base.js'
-import type { Contest } from './lock-base.js'
-
-interface Made {
-  readonly path: string
-  readonly czxid: number
-}
+import type { Contest, Own } from './lock-base.js'
+import { withParent } from './parents.js'
+import { inTurn } from './per-path.js'
 
 /**
  * A lock that consists of one ephemeral znode. The process that creates `path` holds the lock. All others watch the
@@ -30,39 +28,53 @@ export class SimpleLock extends LockBase {
   /** Sends no request. `path` is the znode itself. Missing ancestors are created later. */
   constructor(session: Session, path: string) {
     checkPlace(session, path)
-    super(session, path, contest(session, path), plainHandle)
+    super(session, path, contest(path), plainHandle)
   }
 }
 
-function contest(session: Session, path: string): Contest {
-  const tries = async <T>(
-    signal: AbortSignal,
-    take: (made: Made) => T,
-    mayWait: boolean,
-  ): Promise<T | undefined> => {
-    for (;;) {
-      signal.throwIfAborted()
-      const made = await tryCreate(session, path, signal)
-      if (made !== undefined) {
-        // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
-        if (!isThere(session, path, made.czxid)) continue
-        if (session.alive) return take(made)
-        await abortable(leave(session, path), signal, () => undefined)
-      } else if (!mayWait) {
-        return undefined
-      } else {
-        await goneOrAborted(session, path, signal)
-      }
-    }
-  }
+function contest(path: string): Contest {
   return {
-    contend: async (signal, take) => {
-      const taken = await tries(signal, (made) => ({ value: take(made) }), true)
-      if (taken === undefined)
-        throw endOf(session) ?? new Error('acquire() must get the lock or throw')
-      return taken.value
+    contend: async (session, signal, take) => {
+      const first = await tryTake(session, path, signal, take)
+      // The waiting calls of one session take turns. Otherwise each release would cost one create for each of them.
+      return (
+        first ?? (await inTurn(session, path, signal, () => wait(session, path, signal, take)))
+      ).value
     },
-    contendNow: (signal, take) => tries(signal, take, false),
+    contendNow: async (session, signal, take) =>
+      (await tryTake(session, path, signal, take))?.value,
+  }
+}
+
+async function wait<T>(
+  session: Session,
+  path: string,
+  signal: AbortSignal,
+  take: (own: Own) => T,
+): Promise<{ readonly value: T }> {
+  for (;;) {
+    signal.throwIfAborted()
+    await goneOrAborted(session, path, signal)
+    const taken = await tryTake(session, path, signal, take)
+    if (taken !== undefined) return taken
+  }
+}
+
+/** @returns `undefined` if another contender holds the lock. */
+async function tryTake<T>(
+  session: Session,
+  path: string,
+  signal: AbortSignal,
+  take: (own: Own) => T,
+): Promise<{ readonly value: T } | undefined> {
+  for (;;) {
+    signal.throwIfAborted()
+    const made = await tryCreate(session, path, signal)
+    if (made === undefined) return undefined
+    // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
+    if (!isThere(session, path, made.czxid)) continue
+    if (session.alive) return { value: take(made) }
+    await abortable(leave(session, path), signal, () => undefined)
   }
 }
 
@@ -74,22 +86,21 @@ async function tryCreate(
   session: Session,
   path: string,
   signal: AbortSignal,
-): Promise<Made | undefined> {
+): Promise<Own | undefined> {
   return abortable(createOwn(session, path), signal, (made) => {
     if (made !== undefined) leave(session, path).catch(() => undefined)
   })
 }
 
-async function createOwn(session: Session, path: string): Promise<Made | undefined> {
-  for (;;) {
-    try {
-      const { stat } = await session.create(path, undefined, { ephemeral: true, stat: true })
-      return { path, czxid: stat.czxid }
-    } catch (error) {
-      if (codeOf(error) === 'NODE_EXISTS') return undefined
-      if (codeOf(error) !== 'NO_NODE') throw endOf(session) ?? error
-    }
-    await session.createPath(path.slice(0, path.lastIndexOf('/')))
+async function createOwn(session: Session, path: string): Promise<Own | undefined> {
+  try {
+    const { stat } = await withParent(session, parentOf(path), () =>
+      session.patient.create(path, undefined, { ephemeral: true, stat: true }),
+    )
+    return { session, path, czxid: stat.czxid }
+  } catch (error) {
+    if (codeOf(error) === 'NODE_EXISTS') return undefined
+    throw endOf(session) ?? error
   }
 }
 

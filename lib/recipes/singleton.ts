@@ -1,16 +1,10 @@
 /** A job that runs in one process at a time. */
-import {
-  badArguments,
-  checkBoolean,
-  checkOptions,
-  checkSignal,
-  describe,
-} from '../session/arguments.js'
+import { badArguments, checkBoolean, checkOptions, describe } from '../session/arguments.js'
 import { onAbort } from '../session/abort.js'
 import type { Session } from '../session/session.js'
 import { LeaderElection } from './leader-election.js'
 import type { Leadership } from './leader-election.js'
-import { quietAtEnd } from './life.js'
+import { endless } from './endings.js'
 
 export interface SingletonOptions {
   /**
@@ -20,7 +14,7 @@ export interface SingletonOptions {
   readonly signal?: AbortSignal | undefined
   /**
    * When the session expires, compete for the job again in the next session. Default: false; then the singleton rejects
-   * with `SESSION_EXPIRED`. The job must use `run.session`, because an expired session refuses every call.
+   * with `SESSION_EXPIRED`, unless the session itself resumes. With a session that does not, the job must use `run.session`, because an expired session refuses every call.
    */
   readonly resume?: boolean | undefined
 }
@@ -33,7 +27,7 @@ export interface SingletonRun {
    * blocked for too long, `held` is false as soon as the thread continues, also before the signal is aborted.
    */
   readonly held: boolean
-  /** The session of this run. */
+  /** The session of this run. It does not resume, so a write through it never takes effect after its expiry. */
   readonly session: Session
 }
 
@@ -54,7 +48,7 @@ export type SingletonJob<T> = (signal: AbortSignal, run: SingletonRun) => T | Pr
  * - The process loses its turn: the job's signal is aborted. Once the job has ended, with any result, this process
  *   waits for its turn again. So two runs of one process never overlap. If a job ignores its signal, it may overlap
  *   with that of another process. Then only `token` distinguishes them.
- * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless `resume` is set),
+ * - The session ends: when the job has ended, the singleton rejects with `SESSION_EXPIRED` (unless it resumes),
  *   `SESSION_CLOSED` or `REPLICA_FAILED`.
  *
  * @param name One component of a path: the queue is `/singletons/<name>`.
@@ -65,20 +59,12 @@ export function singleton<T>(
   job: SingletonJob<T>,
   options?: SingletonOptions,
 ): Promise<T> {
-  return quietAtEnd(session, start(session, name, job, options))
-}
-
-async function start<T>(
-  session: Session,
-  name: string,
-  job: SingletonJob<T>,
-  options: SingletonOptions | undefined,
-): Promise<T> {
-  checkOptions(options, ['signal', 'resume'])
-  checkSignal(options?.signal)
-  checkBoolean('resume', options?.resume)
-  checkJob("a singleton's name", name, job)
-  return runInTurn(session, `/singletons/${name}`, job, options)
+  return endless(session, `the singleton ${describe(name)}`, options?.signal, async (stop) => {
+    checkOptions(options, ['signal', 'resume'])
+    checkBoolean('resume', options?.resume)
+    checkJob("a singleton's name", name, job)
+    return runInTurn(session, `/singletons/${name}`, job, { stop, resume: options?.resume })
+  })
 }
 
 /** @param what The subject of the error message for an invalid `name`, such as "a schedule's name". */
@@ -90,23 +76,37 @@ export function checkJob(what: string, name: unknown, job: unknown): void {
     throw badArguments(`a job must be a function, not ${describe(job)}`)
 }
 
+export interface Turn extends SingletonRun {
+  /** Aborted when the turn is lost, but not by `stop`. */
+  readonly lost: AbortSignal
+}
+
+type TurnJob<T> = (signal: AbortSignal, turn: Turn) => T | Promise<T>
+
+interface TurnOptions {
+  /** Aborts the job's signal, and ends the waiting for a turn. */
+  readonly stop: AbortSignal
+  readonly resume: boolean | undefined
+}
+
 /** @param path The path of the queue in which the processes wait for their turn. */
 export async function runInTurn<T>(
   session: Session,
   path: string,
-  job: SingletonJob<T>,
-  options: SingletonOptions | undefined,
+  job: TurnJob<T>,
+  { stop, resume }: TurnOptions,
 ): Promise<T> {
   const election = new LeaderElection(session, path)
-  const { signal, resume } = options ?? {}
   for (;;) {
-    const leadership = await election.campaign({ signal, resume })
-    const outcome = await run(leadership, job, signal)
+    const leadership = await election.campaign({ signal: stop, resume }).catch((error: unknown) => {
+      throw stop.aborted ? stop.reason : error
+    })
+    const outcome = stop.aborted ? undefined : await run(leadership, job, stop)
     // `resign` is not awaited, because without a quorum it stays pending. Its delete is still sent before all later
     // requests of the session.
     leadership.resign().catch(() => undefined)
-    signal?.throwIfAborted()
-    if (outcome.wasLeader) return outcome.result()
+    stop.throwIfAborted()
+    if (outcome?.wasLeader === true) return outcome.result()
   }
 }
 
@@ -118,18 +118,19 @@ interface Outcome<T> {
 
 async function run<T>(
   leadership: Leadership,
-  job: SingletonJob<T>,
-  signal: AbortSignal | undefined,
+  job: TurnJob<T>,
+  signal: AbortSignal,
 ): Promise<Outcome<T>> {
   const ending = new AbortController()
   const stops = [leadership.signal, signal].map((one) =>
-    one === undefined ? undefined : onAbort(one, () => ending.abort(one.reason)),
+    onAbort(one, () => ending.abort(one.reason)),
   )
   if (!leadership.isLeader) ending.abort(leadership.signal.reason)
   const { term: token, session } = leadership
   const given = {
     token,
     session,
+    lost: leadership.signal,
     get held() {
       return leadership.isLeader
     },
@@ -143,6 +144,6 @@ async function run<T>(
     }
     return { wasLeader: leadership.isLeader, result }
   } finally {
-    for (const stop of stops) stop?.()
+    for (const stop of stops) stop()
   }
 }

@@ -10,7 +10,7 @@ import { CONTAINER, KEPT } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Change } from '../tree/change.js'
-import { ExpiredZnodes } from '../tree/expired.js'
+import { ExpiredZnodes, retentionOf } from '../tree/expired.js'
 import type { Overlay } from '../tree/overlay.js'
 import { prepareDeleteExpired } from '../tree/prepare.js'
 import type { Txn } from '../tree/txn.js'
@@ -69,7 +69,8 @@ export class Cleaner {
   /** Makes the txn that deletes the znode; `undefined` if the znode is gone or no longer expired. */
   prepare(path: string, zxid: Zxid, wall: number): Txn | undefined {
     this.#waiting -= 1
-    const retention = this.#overlay.get(path)?.retention ?? KEPT
+    const znode = this.#overlay.get(path)
+    const retention = znode === undefined ? KEPT : retentionOf(znode)
     const txn = prepareDeleteExpired(this.#overlay, path, zxid, wall)
     if (txn === undefined) {
       this.#expired.note(path)

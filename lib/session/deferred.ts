@@ -2,8 +2,8 @@
  * A promise given to the application, and the signal with which the application can stop waiting for it.
  *
  * A promise settles when it resolves or rejects, which happens at most once. If it rejects because the session ended
- * (closed, expired, failed), it is marked as handled. The session's state reports that end too, so an application that
- * has dropped the promise gets no unhandled rejection. Code that awaits the promise still gets the error.
+ * (closed, expired, failed) or because its caller aborted it, it is marked as handled. The application knows of both,
+ * so it gets no unhandled rejection if it has dropped the promise. Code that awaits the promise still gets the error.
  */
 import { onAbort } from './abort.js'
 
@@ -47,7 +47,7 @@ export class Deferred<T> {
     this.#release()
   }
 
-  /** Rejects and marks the promise as handled. Use it for errors that the session's 'state' event reports too. */
+  /** Rejects and marks the promise as handled. Use it for the end of the session and for the caller's abort. */
   rejectQuietly(error: unknown): void {
     if (!this.isOpen) return
     this.promise.catch(() => undefined)
@@ -76,6 +76,25 @@ export function settled<T>(evaluate: () => T, settling?: Settling): Promise<T> {
 export function rejection(error: unknown, settling?: Settling): Promise<never> {
   settling?.rejected(error)
   return Promise.reject(error)
+}
+
+/** Marks the promise as handled, and returns it. */
+export function handled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => undefined)
+  return promise
+}
+
+/** Returns a promise like `promise`, which is marked as handled if it rejects after the signal was aborted. */
+export function handledOnAbort<T>(
+  promise: Promise<T>,
+  signal: AbortSignal | undefined,
+): Promise<T> {
+  if (signal === undefined) return promise
+  const result = promise.catch((error: unknown) => {
+    if (signal.aborted) void handled(result)
+    throw error
+  })
+  return result
 }
 
 /**

@@ -67,6 +67,8 @@ export interface SessionOptions {
    * actual value.
    */
   readonly timeout?: number | undefined
+  /** After an expiry, go on in the next session, as with the option `resume` of `join`. Default: false. */
+  readonly resume?: boolean | undefined
   /** Aborts the wait for the session. Has no effect once the session is open. */
   readonly signal?: AbortSignal | undefined
 }

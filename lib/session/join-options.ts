@@ -41,6 +41,11 @@ export interface JoinOptions {
   readonly observer?: boolean | undefined
   /** Session timeout in ms. Default: 10,000. */
   readonly sessionTimeout?: number | undefined
+  /**
+   * After an expiry, go on in the next session, with all namespaces, watches and recipes. Calls wait meanwhile. Locks
+   * and ephemerals of the expired session stay lost. Default: false; then every call rejects with `SESSION_EXPIRED`.
+   */
+  readonly resume?: boolean | undefined
   /** Resolve as soon as local state is recovered, and answer reads without a leader. */
   readonly readOnly?: boolean | undefined
   /**
@@ -68,6 +73,7 @@ const NAMES: readonly string[] = [
   'peers',
   'observer',
   'sessionTimeout',
+  'resume',
   'readOnly',
   'superDigest',
   'secret',
@@ -84,6 +90,7 @@ type Given = { readonly [Name in keyof JoinOptions]?: unknown }
 /** The options of the session and of this thread's copy of the state. They also apply in an attached thread. */
 export interface CheckedSession {
   readonly sessionTimeoutMs: number
+  readonly resume: boolean
   readonly readOnly: boolean
   readonly superDigest: string | undefined
   readonly signal: AbortSignal | undefined
@@ -125,12 +132,14 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
 }
 
 function checkSessionOptions(given: Given): CheckedSession {
+  checkBoolean('resume', given.resume)
   checkBoolean('readOnly', given.readOnly)
   checkSignal(given.signal)
   const sessionTimeoutMs = given.sessionTimeout ?? SESSION_TIMEOUT_MS_DEFAULT
   checkDuration('sessionTimeout', sessionTimeoutMs, 1, Number.MAX_SAFE_INTEGER)
   return {
     sessionTimeoutMs: Number(sessionTimeoutMs),
+    resume: given.resume === true,
     readOnly: given.readOnly === true,
     superDigest: checkSuperDigest(given.superDigest),
     signal: given.signal,
@@ -205,7 +214,7 @@ function checkSecret(secret: unknown): Uint8Array | undefined {
 /** The options of `join` in a thread that attaches to the replica of its process. */
 export interface AttachOptions extends Pick<
   JoinOptions,
-  'sessionTimeout' | 'readOnly' | 'superDigest' | 'signal'
+  'sessionTimeout' | 'resume' | 'readOnly' | 'superDigest' | 'signal'
 > {
   /**
    * A port from `replica.attach()` in another thread of this process. It can be used once, because `join` transfers it.
@@ -213,7 +222,7 @@ export interface AttachOptions extends Pick<
   readonly port: MessagePort
 }
 
-const ATTACH_NAMES = ['port', 'sessionTimeout', 'readOnly', 'superDigest', 'signal']
+const ATTACH_NAMES = ['port', 'sessionTimeout', 'resume', 'readOnly', 'superDigest', 'signal']
 
 /** The checked options. `port` is checked when it is used. */
 export interface CheckedAttach extends CheckedSession {

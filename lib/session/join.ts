@@ -197,12 +197,12 @@ function differenceOf(
 async function openFirstSession(
   replica: OpenReplica,
   name: string,
-  { sessionTimeoutMs, signal }: CheckedSession,
+  { sessionTimeoutMs, resume, signal }: CheckedSession,
   advise?: Advise,
 ): Promise<Session> {
   const stopWarning = warnWhileWaiting(replica, name, advise)
   try {
-    const session = await replica.openOwningSession({ timeout: sessionTimeoutMs, signal })
+    const session = await replica.openOwningSession({ timeout: sessionTimeoutMs, resume, signal })
     joined.publish({ replica, session } satisfies ReplicaMessage)
     return session
   } catch (error) {

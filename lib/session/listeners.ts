@@ -17,26 +17,42 @@ export function rethrowLater(error: unknown): void {
   })
 }
 
+interface Registration {
+  readonly listener: Listener
+  readonly once: boolean
+}
+
+/** The listeners of one event. Adding and removing take constant time, because each waiting call has a listener. */
+interface Registrations {
+  readonly inOrder: Set<Registration>
+  readonly byListener: Map<Listener, Registration[]>
+}
+
 export class Listeners<Events extends Record<keyof Events, Listener>> {
-  readonly #listeners = new Map<
-    keyof Events,
-    { readonly listener: Listener; readonly once: boolean }[]
-  >()
+  readonly #names: readonly (keyof Events & string)[]
+  readonly #events = new Map<keyof Events, Registrations>()
 
   constructor(names: readonly (keyof Events & string)[]) {
-    for (const name of names) this.#listeners.set(name, [])
+    this.#names = names
   }
 
   add<Name extends keyof Events & string>(name: Name, listener: Events[Name], once: boolean): void {
     checkListener(listener)
-    this.#listeners.set(name, [...this.#of(name), { listener, once }])
+    const registrations: Registrations = this.#of(name) ?? {
+      inOrder: new Set(),
+      byListener: new Map(),
+    }
+    this.#events.set(name, registrations)
+    const { inOrder, byListener } = registrations
+    const registration = { listener, once }
+    inOrder.add(registration)
+    byListener.set(listener, [...(byListener.get(listener) ?? []), registration])
   }
 
   /** Removes the latest registration of the listener. Ignores an unknown listener. */
   remove<Name extends keyof Events & string>(name: Name, listener: Events[Name]): void {
-    const entries = this.#of(name)
-    const index = entries.findLastIndex((entry) => entry.listener === listener)
-    if (index >= 0) this.#listeners.set(name, entries.toSpliced(index, 1))
+    const latest = this.#of(name)?.byListener.get(listener)?.at(-1)
+    if (latest !== undefined) this.#drop(name, latest)
   }
 
   /**
@@ -45,33 +61,34 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
    * @returns true if the event had at least one listener.
    */
   emit<Name extends keyof Events & string>(name: Name, ...args: Parameters<Events[Name]>): boolean {
-    const entries = this.#of(name)
-    for (const entry of entries) {
-      if (entry.once) this.#drop(name, entry.listener)
+    const registered = [...(this.#of(name)?.inOrder ?? [])]
+    for (const registration of registered) {
+      if (registration.once) this.#drop(name, registration)
       try {
-        Reflect.apply(entry.listener, undefined, args)
+        Reflect.apply(registration.listener, undefined, args)
       } catch (error) {
         rethrowLater(error)
       }
     }
-    return entries.length > 0
+    return registered.length > 0
   }
 
   clear(): void {
-    for (const name of this.#listeners.keys()) this.#listeners.set(name, [])
+    this.#events.clear()
   }
 
-  #drop(name: keyof Events & string, listener: Listener): void {
-    const entries = this.#of(name)
-    this.#listeners.set(
-      name,
-      entries.filter((entry) => !(entry.once && entry.listener === listener)),
-    )
+  #drop(name: keyof Events & string, registration: Registration): void {
+    const registrations = this.#events.get(name)
+    if (registrations?.inOrder.delete(registration) !== true) return
+    const { byListener } = registrations
+    const { listener } = registration
+    const others = byListener.get(listener)?.filter((other) => other !== registration) ?? []
+    if (others.length === 0) byListener.delete(listener)
+    else byListener.set(listener, others)
   }
 
-  #of(name: keyof Events & string): { readonly listener: Listener; readonly once: boolean }[] {
-    const entries = this.#listeners.get(name)
-    if (entries === undefined) throw badArguments(`no event is named ${describe(name)}`)
-    return entries
+  #of(name: keyof Events & string): Registrations | undefined {
+    if (!this.#names.includes(name)) throw badArguments(`no event is named ${describe(name)}`)
+    return this.#events.get(name)
   }
 }

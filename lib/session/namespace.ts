@@ -5,43 +5,57 @@
  * @see org.apache.zookeeper.client.Chroot
  */
 import type { Identity } from '../protocol/acl.js'
-import type { OutcomeResult, RequestBody } from '../protocol/request.js'
+import type { CreateOperation, OutcomeResult, RequestBody } from '../protocol/request.js'
+import { KEPT, SCAFFOLD } from '../protocol/retention.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
 import { payloadBytes } from '../tree/size.js'
 import { checkPath } from './arguments.js'
 import { Listeners } from './listeners.js'
 import { refusalError } from './refusal.js'
+import type { SessionTarget } from './session-chain.js'
 import type { SessionCore } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
 import type { SessionEvents } from './session-events.js'
 import type { WatchOwner, SessionWatches } from './session-watches.js'
+import type { Requester } from './submission.js'
 
 /** A request of the application. `closeSession` is excluded, because only `close` may request it. */
 export type SubmittedBody = Exclude<RequestBody, { readonly kind: 'closeSession' }>
 
-export class Namespace implements WatchOwner {
-  readonly core: SessionCore
+export class Namespace implements WatchOwner, Requester {
+  readonly target: SessionTarget
   /** The path of the namespace's root; empty for the whole tree. */
   readonly prefix: string
+  readonly resumes: boolean
+  readonly isPatient: boolean
   readonly watches: SessionWatches
   /**
-   * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the 'state' event belong to the
-   * session, in `core.listeners`.
+   * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the other events belong to the
+   * session, in `target.listeners`.
    */
   readonly listeners: Listeners<SessionEvents>
 
-  constructor(core: SessionCore, prefix = '') {
-    this.core = core
+  /** @param twin A namespace with the same target and prefix. The new one shares its watches and listeners. */
+  constructor(target: SessionTarget, prefix = '', isPatient = false, twin?: Namespace) {
+    this.target = target
     this.prefix = prefix
-    const isWhole = prefix === ''
-    this.listeners = isWhole ? core.listeners : new Listeners<SessionEvents>(SESSION_EVENTS)
-    this.watches = isWhole ? core.watches : core.watches.of(this)
+    this.resumes = target.resumes
+    this.isPatient = isPatient
+    const shared = prefix === '' ? target : twin
+    this.listeners = shared?.listeners ?? new Listeners<SessionEvents>(SESSION_EVENTS)
+    this.watches = shared?.watches ?? target.watches.of(this)
+  }
+
+  /** The session that takes requests now. If the namespace resumes, it can be another one after each `await`. */
+  get core(): SessionCore {
+    return this.target.core
   }
 
   /** Returns the namespace of a subtree of this one. */
   below(path: unknown): Namespace {
     const prefix = this.toTreePath(path)
-    return prefix === '/' || prefix === this.prefix ? this : new Namespace(this.core, prefix)
+    if (prefix === '/' || prefix === this.prefix) return this
+    return new Namespace(this.target, prefix, this.isPatient)
   }
 
   get auth(): readonly Identity[] {
@@ -87,5 +101,31 @@ export class Namespace implements WatchOwner {
   ): Promise<T> {
     const bytes = body.kind === 'sync' || body.kind === 'reconfigure' ? 0 : payloadBytes(body)
     return this.core.submit(body, bytes, signal, convert, this)
+  }
+
+  /** Evaluates a read after the session's earlier requests. `operation` and `path` are for tracing. */
+  read<T>(
+    operation: string,
+    path: string | undefined,
+    evaluate: () => T,
+    signal: AbortSignal | undefined,
+  ): Promise<T> {
+    return this.core.read(operation, path, evaluate, signal, this)
+  }
+
+  onExisting({ path, ephemeral, retention = KEPT }: CreateOperation): void {
+    if (!ephemeral && retention === KEPT) this.keep(path)
+  }
+
+  /**
+   * The application wanted a persistent znode at `path`, and relies on the one that exists. If that is a scaffold, this
+   * method keeps the leader from deleting it. It sets the same ACL again, which fires no watch.
+   */
+  keep(path: string): void {
+    const znode = this.core.localState.tree.get(path)
+    if (znode?.retention !== SCAFFOLD || znode.version !== 0 || znode.aversion !== 0) return
+    const body = { kind: 'setAcl', path, acl: znode.acl, version: 0 } as const
+    // The request fails if another session was faster, which has the same effect.
+    this.submit(body, undefined, () => undefined).catch(() => undefined)
   }
 }

@@ -13,6 +13,7 @@ import type {
   SessionOrigin,
 } from '../protocol/request.js'
 import type { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import type { Deferred } from './deferred.js'
 import type { Moment } from './lease.js'
 import type { ViewSession } from './view-session.js'
 
@@ -21,6 +22,17 @@ export interface Caller {
   readonly isOpen: boolean
   resolve(): void
   rejectQuietly(error: ZooKeeperError): void
+}
+
+/** Returns a caller that resolves `answer` with `value`. */
+export function callerFor<T>(answer: Deferred<T>, value: T): Caller {
+  return {
+    get isOpen() {
+      return answer.isOpen
+    },
+    resolve: () => answer.resolve(value),
+    rejectQuietly: (error) => answer.rejectQuietly(error),
+  }
 }
 
 export interface PendingSession {

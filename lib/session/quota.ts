@@ -92,13 +92,14 @@ export async function removeQuota(
  * @throws ZooKeeperError with the code of the failed operation, unless a concurrent change caused the failure.
  */
 async function commit(
-  { core }: Namespace,
+  { target, isPatient }: Namespace,
   path: string,
   signal: AbortSignal | undefined,
   plan: (tree: Tree) => Operation[],
 ): Promise<void> {
-  const whole = new Namespace(core)
+  const whole = new Namespace(target, '', isPatient)
   for (;;) {
+    const { core } = target
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const { tree } = core.localState
     const operations = [...plan(tree), guard(tree)]

@@ -3,17 +3,24 @@
  *
  * A request first waits here until the View's next flush, usually in a microtask. Then it is sent to the replica and
  * gets its cxid, the number of the request within its session. So a request that is withdrawn while unsent leaves no
- * gap in the cxids. Sent requests come first in the queue, and are settled in order.
+ * gap in the cxids. Sent requests come first in the queue, and are settled in order. If the limits for requests in
+ * flight are reached, further requests stay unsent until earlier ones are settled.
  */
 import { assert } from '../base/assert.js'
 import { Fifo } from '../base/fifo.js'
+import { REQUEST_BYTES_IN_FLIGHT_MAX } from '../base/limits.js'
 import type { Identity } from '../protocol/acl.js'
 import type { Outcome, RequestBody, SessionId, SessionRequest } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord } from '../tree/record.js'
 
+/** Patient requests leave the rest of the bytes to other requests, which are refused at the limit. */
+const PATIENT_BYTES_MAX = REQUEST_BYTES_IN_FLIGHT_MAX / 2
+
 /** An asynchronous read that waits for the session's earlier writes. */
 export interface WaitingRead {
+  /** True if the read keeps waiting without a leader, and in the next session. */
+  readonly resumes?: boolean
   /** Reads the state at the moment of the call and settles the promise with the result. */
   evaluate(): void
   fail(error: unknown): void
@@ -25,6 +32,10 @@ export interface PendingRequest {
   readonly bytes: number
   /** The identities for the permission checks. */
   readonly auth?: readonly Identity[] | undefined
+  /** True if the request moves to the next session when this one expires. */
+  readonly resumes?: boolean
+  /** True if the request waits for room instead of being refused. Its bytes count only once it is sent. */
+  readonly isPatient?: boolean
   settle(outcome: Outcome): void
   fail(error: unknown): void
 }
@@ -35,15 +46,24 @@ interface Budget {
   bytesInFlight: number
 }
 
-interface Entry {
+export interface Entry {
   readonly request: PendingRequest
   readonly reads: WaitingRead[]
+  isUnsent: boolean
+  /** The neighbours of an unsent entry. Any of thousands of requests can be withdrawn in constant time. */
+  previous: Entry | undefined
+  next: Entry | undefined
 }
 
 export class RequestQueue {
+  /** The number of waiting reads that count toward their limit. */
+  readsWaiting = 0
   readonly #budget: Budget
   readonly #sent = new Fifo<Entry>()
-  #unsent: Entry[] = []
+  #firstUnsent: Entry | undefined
+  #lastUnsent: Entry | undefined
+  #length = 0
+  #patient = 0
   #lastCxid = 0
 
   constructor(budget: Budget) {
@@ -51,11 +71,16 @@ export class RequestQueue {
   }
 
   get length(): number {
-    return this.#sent.length + this.#unsent.length
+    return this.#length
+  }
+
+  /** The number of requests that are not patient. Only they count toward the limit at which requests are refused. */
+  get impatient(): number {
+    return this.#length - this.#patient
   }
 
   get hasUnsent(): boolean {
-    return this.#unsent.length > 0
+    return this.#firstUnsent !== undefined
   }
 
   get #lastSettledCxid(): number {
@@ -67,14 +92,19 @@ export class RequestQueue {
     return this.#lastCxid - this.#sent.length + 1
   }
 
-  push(request: PendingRequest): void {
-    this.#unsent.push({ request, reads: [] })
-    this.#budget.bytesInFlight += request.bytes
+  push(request: PendingRequest): Entry {
+    return this.#append({
+      request,
+      reads: [],
+      isUnsent: true,
+      previous: undefined,
+      next: undefined,
+    })
   }
 
   /** Makes the read wait for the newest request in the queue. The queue must not be empty. */
   wait(read: WaitingRead): void {
-    const last = this.#unsent.at(-1) ?? this.#sent.last
+    const last = this.#lastUnsent ?? this.#sent.last
     assert(last !== undefined, 'a read must wait only if the queue has a request')
     last.reads.push(read)
   }
@@ -85,32 +115,34 @@ export class RequestQueue {
    * @returns `undefined` if it was sent. Otherwise the reads that need not wait any more. The caller must evaluate
    *   them.
    */
-  withdraw(request: PendingRequest): readonly WaitingRead[] | undefined {
-    const index = this.#unsent.findIndex((entry) => entry.request === request)
-    if (index < 0) return undefined
-    const [entry] = this.#unsent.splice(index, 1)
-    assert(entry !== undefined, 'a withdrawn request must be among the unsent requests')
-    this.#budget.bytesInFlight -= request.bytes
-    const earlier = this.#unsent[index - 1] ?? this.#sent.last
+  withdraw(entry: Entry): readonly WaitingRead[] | undefined {
+    if (!entry.isUnsent) return undefined
+    const earlier = entry.previous ?? this.#sent.last
+    this.#forget(entry)
     if (earlier === undefined) return entry.reads
-    earlier.reads.push(...entry.reads)
+    for (const read of entry.reads) earlier.reads.push(read)
     return []
   }
 
   /**
-   * Returns all unsent requests with their cxids, and marks them as sent.
+   * Returns the unsent requests that have room with their cxids, and marks them as sent.
    *
    * @param attached zxid of the txn that created the session in this View or attached it to this View.
+   * @param sentMax The greatest number of requests that are sent and not settled.
    */
-  take(session: SessionId, attached: Zxid): SessionRequest[] {
-    const taken = this.#unsent
+  take(session: SessionId, attached: Zxid, sentMax: number = Infinity): SessionRequest[] {
     const settled = this.#lastSettledCxid
-    this.#unsent = []
-    for (const entry of taken) this.#sent.push(entry)
     const owner = attached === session ? undefined : attached
     const requests: SessionRequest[] = []
-    for (const { request } of taken) {
-      const { body, auth } = request
+    for (let entry; (entry = this.#firstUnsent) !== undefined && this.#sent.length < sentMax;) {
+      const { body, auth, bytes, isPatient } = entry.request
+      if (isPatient === true) {
+        // With nothing in flight, no outcome would start another attempt. So the first request is always sent.
+        if (this.#sent.length > 0 && this.#budget.bytesInFlight + bytes > PATIENT_BYTES_MAX) break
+        this.#budget.bytesInFlight += bytes
+      }
+      this.#unlink(entry)
+      this.#sent.push(entry)
       this.#lastCxid += 1
       const cxid = this.#lastCxid
       requests.push({ kind: 'request', session, cxid, settled, body, auth, attached: owner })
@@ -127,7 +159,7 @@ export class RequestQueue {
     assert(cxid === this.#oldestCxid, 'requests must be settled in cxid order')
     const entry = this.#sent.shift()
     assert(entry !== undefined, 'a request must be sent before it is settled')
-    this.#budget.bytesInFlight -= entry.request.bytes
+    this.#forget(entry)
     entry.request.settle(outcome)
     for (const read of entry.reads) read.evaluate()
   }
@@ -141,16 +173,86 @@ export class RequestQueue {
     )
   }
 
-  /** Removes all waiting reads from the queue. */
+  /** Removes and returns the waiting reads that do not wait for a leader. */
   takeReads(): WaitingRead[] {
-    return [...this.#sent.toArray(), ...this.#unsent].flatMap((entry) => entry.reads.splice(0))
+    return this.#entries().flatMap(({ reads }) => {
+      const all = reads.splice(0)
+      for (const read of all) if (read.resumes === true) reads.push(read)
+      return all.filter(({ resumes }) => resumes !== true)
+    })
   }
 
+  /** Removes and returns all requests. */
   drain(): Entry[] {
-    const entries = [...this.#sent.toArray(), ...this.#unsent]
+    const entries = this.#entries()
     this.#sent.clear()
-    this.#unsent = []
-    for (const { request } of entries) this.#budget.bytesInFlight -= request.bytes
+    for (const entry of entries) this.#forget(entry)
     return entries
+  }
+
+  /**
+   * Makes this the queue of the next session, after an expiry. It keeps the requests and reads that resume, in their
+   * order. A write that may have been applied is not kept.
+   *
+   * @param isCertain True if no sent request was applied.
+   * @returns What was removed. The caller must settle it.
+   */
+  restart(isCertain: boolean): { requests: PendingRequest[]; reads: WaitingRead[] } {
+    const doubtful = isCertain ? 0 : this.#sent.length
+    const requests: PendingRequest[] = []
+    const reads: WaitingRead[] = []
+    this.#lastCxid = 0
+    for (const [index, entry] of this.drain().entries()) {
+      const { request } = entry
+      const waiting = entry.reads.splice(0)
+      const isRepeatable = index >= doubtful || request.body.kind === 'sync'
+      if (request.resumes === true && isRepeatable) this.#append(entry)
+      else requests.push(request)
+      for (const read of waiting) {
+        if (read.resumes === true && this.#length > 0) this.wait(read)
+        else reads.push(read)
+      }
+    }
+    return { requests, reads }
+  }
+
+  #entries(): Entry[] {
+    const entries = this.#sent.toArray()
+    for (let entry = this.#firstUnsent; entry !== undefined; entry = entry.next) entries.push(entry)
+    return entries
+  }
+
+  #append(entry: Entry): Entry {
+    const last = this.#lastUnsent
+    entry.isUnsent = true
+    entry.previous = last
+    if (last === undefined) this.#firstUnsent = entry
+    else last.next = entry
+    this.#lastUnsent = entry
+    this.#length += 1
+    if (entry.request.isPatient === true) this.#patient += 1
+    else this.#budget.bytesInFlight += entry.request.bytes
+    return entry
+  }
+
+  /** Removes the entry from the unsent ones. */
+  #unlink(entry: Entry): void {
+    const { previous, next } = entry
+    if (previous === undefined) this.#firstUnsent = next
+    else previous.next = next
+    if (next === undefined) this.#lastUnsent = previous
+    else next.previous = previous
+    entry.isUnsent = false
+    entry.previous = undefined
+    entry.next = undefined
+  }
+
+  /** Takes the entry out of all counts. The caller removes a sent entry from `#sent`. */
+  #forget(entry: Entry): void {
+    const { bytes, isPatient = false } = entry.request
+    this.#length -= 1
+    if (isPatient) this.#patient -= 1
+    if (!isPatient || !entry.isUnsent) this.#budget.bytesInFlight -= bytes
+    if (entry.isUnsent) this.#unlink(entry)
   }
 }

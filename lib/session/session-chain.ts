@@ -1,11 +1,28 @@
-/** Closes a session and the objects opened with it, and tracks the sessions that replace it after an expiry. */
+/**
+ * A session and the sessions that replace it, one after each expiry. Closing any of them closes the whole chain.
+ *
+ * A plain session object stands for one session of the chain, and refuses every call after its expiry. An object from
+ * `join({ resume: true })` always stands for the newest one. It has its own watches and listeners, which outlive the
+ * sessions, and its unapplied requests move to the next session.
+ */
 import { checkDuration, checkOptions } from './arguments.js'
+import { Deferred } from './deferred.js'
+import { Jobs } from './jobs.js'
+import { Listeners } from './listeners.js'
+import { callerFor } from './pending-sessions.js'
 import { CLOSED, refusalError } from './refusal.js'
-import type { SessionCore } from './session-core.js'
+import type { RequestQueue } from './request-queue.js'
+import { SessionCore } from './session-core.js'
+import type { Heir } from './session-core.js'
+import { SESSION_EVENTS } from './session-events.js'
+import type { SessionEvents, SessionState } from './session-events.js'
+import { SessionWatches } from './session-watches.js'
+import type { SessionHost } from './view-session.js'
 
 /** The time that `close` waits for the ensemble by default. */
 export const CLOSE_TIMEOUT_MS = 2000
-const CLOSE_TIMEOUT_MS_MAX = 2 ** 31 - 1
+/** The longest delay of a timer. */
+export const TIMEOUT_MS_MAX: number = 2 ** 31 - 1
 
 export interface CloseOptions {
   /** ms to wait for the ensemble. Default: 2000. */
@@ -15,48 +32,153 @@ export interface CloseOptions {
 export function closeTimeoutMs(options: CloseOptions | undefined): number {
   checkOptions(options, ['timeout'])
   const timeoutMs = options?.timeout ?? CLOSE_TIMEOUT_MS
-  checkDuration('timeout', timeoutMs, 0, CLOSE_TIMEOUT_MS_MAX)
+  checkDuration('timeout', timeoutMs, 0, TIMEOUT_MS_MAX)
   return timeoutMs
 }
 
 /** Ends the objects that were opened together with the session, such as the replica. Gets the timeout of `close`. */
 export type OnClose = (timeoutMs: number) => Promise<void>
 
-/**
- * A session and the sessions that replaced it after an expiry. An expired session refuses every call forever, so all
- * recipes that used it move to one shared new session. Closing any session of the chain closes the whole chain.
- */
+/** What a session object and its namespaces stand for. */
+export interface SessionTarget {
+  readonly chain: SessionChain
+  /** True if `core` is replaced by the next session at an expiry. */
+  readonly resumes: boolean
+  core: SessionCore
+  readonly watches: SessionWatches
+  readonly listeners: Listeners<SessionEvents>
+  /** The result of the first `close`. */
+  closing: Promise<void> | undefined
+}
+
+export interface ChainOptions {
+  readonly timeoutMs: number
+  readonly resumes: boolean
+  /** Called when a chain that resumes has opened its next session. */
+  readonly onResume: () => void
+  /** Called by the first `close`. A chain with this option owns the replica, so its jobs are those of all sessions. */
+  readonly onClose: OnClose | undefined
+}
+
 export class SessionChain {
-  #newest: SessionCore
-  readonly #onClose: OnClose | undefined
-  readonly #closing = new AbortController()
+  /** What `join` or `openSession` returns. */
+  readonly first: SessionTarget
+  readonly jobs: Jobs
+  /** The result of the first `drain`. */
+  draining: Promise<boolean> | undefined
+  readonly #host: SessionHost
+  readonly #options: ChainOptions
+  #newest: SessionTarget
+  /** In a resuming chain: the session before `#newest`, until `#newest` is open. */
+  #expired: SessionTarget | undefined
+  /** For each expired session: resolves when the next one is open. */
+  readonly #next = new WeakMap<SessionTarget, Promise<SessionTarget>>()
+  /** Resolves when `#newest` is open, unless it is the first session. */
+  #opening: Deferred<SessionTarget> | undefined
+  #reportedState: SessionState = 'suspended'
   #closed: Promise<unknown> | undefined
 
+  constructor(host: SessionHost, options: ChainOptions) {
+    this.#host = host
+    this.#options = options
+    this.jobs = options.onClose === undefined ? new Jobs(host.jobs) : host.jobs
+    this.#newest = this.#plain(undefined)
+    this.first = options.resumes ? this.#resuming() : this.#newest
+  }
+
+  /** The newest session that has been opened. Between two sessions it is the expired one. */
+  get current(): SessionTarget {
+    return this.#expired ?? this.#newest
+  }
+
+  get hasUnsettled(): boolean {
+    return this.#newest.core.pending > 0
+  }
+
   /**
-   * @param onClose Called by the first `close`, to end the objects that were opened together with the first session.
+   * Waits for the expiry of a session, and resolves with the next one when that is open.
+   *
+   * @throws ZooKeeperError `SESSION_CLOSED` if the chain was closed; `REPLICA_FAILED` if its replica has failed.
    */
-  constructor(first: SessionCore, onClose: OnClose | undefined) {
-    this.#newest = first
-    this.#onClose = onClose
-  }
-
-  /** Aborted when one of the sessions is closed. Then no next session is opened. */
-  get closing(): AbortSignal {
-    return this.#closing.signal
-  }
-
-  /** Adds the next session, and gives it the identities of the one before. */
-  add(next: SessionCore): void {
-    next.auth = this.#newest.auth
-    this.#newest = next
+  async after(target: SessionTarget): Promise<SessionTarget> {
+    if (this.#closed === undefined) await expiryOf(target.core)
+    if (this.#closed !== undefined) throw refusalError(CLOSED)
+    return this.#next.get(target) ?? this.#openNext(undefined)
   }
 
   /** Ends the newest session. All earlier sessions of the chain have already expired. Idempotent. */
-  async close(timeoutMs: number): Promise<void> {
-    this.#closing.abort(refusalError(CLOSED))
+  async close(target: SessionTarget, timeoutMs: number): Promise<void> {
+    this.jobs.close()
+    this.#opening?.rejectQuietly(refusalError(CLOSED))
     // The session's `close` and `onClose` run concurrently, so that each has the whole timeout.
-    this.#closed ??= Promise.all([this.#newest.close(timeoutMs), this.#onClose?.(timeoutMs)])
-    await this.#closed
+    const own = target.core.close(timeoutMs)
+    this.#closed ??= Promise.all([
+      this.#newest.core.close(timeoutMs),
+      this.#options.onClose?.(timeoutMs),
+    ])
+    await Promise.all([own, this.#closed])
+  }
+
+  /** Requests the next session, with the identities of the expired one. */
+  #openNext(queue: RequestQueue | undefined): Promise<SessionTarget> {
+    const expired = this.#newest
+    const next = this.#plain(queue)
+    next.core.auth = expired.core.auth
+    this.#newest = next
+    const opening = new Deferred<SessionTarget>()
+    this.#opening = opening
+    this.#next.set(expired, opening.promise)
+    if (this.first.resumes) {
+      this.#expired = expired
+      this.first.core = next.core
+    }
+    this.#host.request(next.core, callerFor(opening, next))
+    return opening.promise
+  }
+
+  #plain(queue: RequestQueue | undefined): SessionTarget {
+    const { timeoutMs, resumes } = this.#options
+    const core = new SessionCore(this.#host, timeoutMs, resumes ? this.#heir() : undefined, queue)
+    const { watches, listeners } = core
+    return { chain: this, resumes: false, core, watches, listeners, closing: undefined }
+  }
+
+  #resuming(): SessionTarget {
+    const listeners = new Listeners<SessionEvents>(SESSION_EVENTS)
+    const newest = (): SessionCore => this.#newest.core
+    const watches = new SessionWatches(this.#host.localState.watches, {
+      get auth() {
+        return newest().auth
+      },
+      toClientPath: (path) => path,
+      onEvent: (event) => listeners.emit('watch', event),
+    })
+    return { chain: this, resumes: true, core: newest(), watches, listeners, closing: undefined }
+  }
+
+  /** Passes the requests and the events of each session on to the resuming object. */
+  #heir(): Heir {
+    return {
+      onExpiry: (queue) => void this.#openNext(queue),
+      onOpening: () => {
+        const isNext = this.#expired !== undefined
+        this.#expired = undefined
+        return isNext ? this.#options.onResume : undefined
+      },
+      onLapse: () => this.first.listeners.emit('lapse'),
+      onState: (state, error) => {
+        if (state === 'expired') return this.#reportState('suspended', undefined)
+        if (state === 'closed' || state === 'failed') this.first.watches.end(error)
+        this.#reportState(state, error)
+      },
+    }
+  }
+
+  #reportState(...[state, error]: Parameters<Heir['onState']>): void {
+    if (state === this.#reportedState || this.#reportedState === 'closed') return
+    this.#reportedState = state
+    if (error === undefined) this.first.listeners.emit('state', state)
+    else this.first.listeners.emit('state', state, error)
   }
 }
 
@@ -65,7 +187,7 @@ export class SessionChain {
  *
  * @throws ZooKeeperError `SESSION_CLOSED` if the session was closed; `REPLICA_FAILED` if its replica has failed.
  */
-export function expiryOf(core: SessionCore): Promise<void> {
+function expiryOf(core: SessionCore): Promise<void> {
   return new Promise((resolve, reject) => {
     const check = (): void => {
       if (core.state === 'connected' || core.state === 'suspended') return

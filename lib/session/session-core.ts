@@ -17,7 +17,7 @@ import type { WatchEvent } from '../protocol/watch-event.js'
 import type { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord } from '../tree/record.js'
-import { Deferred, rejection, settled } from './deferred.js'
+import { Deferred, handled, rejection, settled } from './deferred.js'
 import { contextOf, isTracing, traced } from './diagnostics.js'
 import type { RequestTrace } from './diagnostics.js'
 import { Lease } from './lease.js'
@@ -28,6 +28,7 @@ import type { Clock, TimerHandle } from './port.js'
 import {
   CLOSED,
   DIVERGED,
+  EXPIRED,
   LEADERLESS,
   outcomeUnknown,
   overloaded,
@@ -35,16 +36,31 @@ import {
 } from './refusal.js'
 import type { Refusal } from './refusal.js'
 import { RequestQueue } from './request-queue.js'
-import type { PendingRequest } from './request-queue.js'
+import type { Entry } from './request-queue.js'
 import { SessionWatches } from './session-watches.js'
 import type { WatchOwner } from './session-watches.js'
 import { SESSION_EVENTS } from './session-events.js'
 import type { SessionEvents, SessionState } from './session-events.js'
 import { Submission } from './submission.js'
+import type { Requester } from './submission.js'
 import type { SessionEnd, SessionHost, ViewSession } from './view-session.js'
 
-interface Rejectable {
-  reject(error: unknown): void
+/** Follows the sessions of a chain that resumes (session-chain.ts). No method may throw. */
+export interface Heir {
+  /** The session has expired. `queue` has the requests for the next one. No listener has been called yet. */
+  onExpiry(queue: RequestQueue): void
+  /** The session has got its id. Returns what must run after the session has reported its state. */
+  onOpening(): (() => void) | undefined
+  onLapse(): void
+  onState(state: SessionState, error: ZooKeeperError | undefined): void
+}
+
+/** The maker of the requests that a session sends for itself. */
+const OWN: Requester = {
+  resumes: false,
+  isPatient: false,
+  toClientPath: (path) => path,
+  onExisting: () => undefined,
 }
 
 export class SessionCore implements ViewSession, WatchOwner {
@@ -64,21 +80,23 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   syncRefusal: Refusal | undefined
   readonly #host: SessionHost
-  readonly #queue: RequestQueue
+  readonly #heir: Heir | undefined
+  #queue: RequestQueue
   #id: SessionId = 0
   /** Why every call is refused: the session is closing or has ended. `undefined` while it is open. */
   #refusal: Refusal | undefined
   #ended: 'expired' | 'closed' | 'failed' | undefined
   #reportedState: SessionState = 'suspended'
   #wasAlive = false
-  #readsWaiting = 0
   #closing: Promise<void> | undefined
   #closed: (() => void) | undefined
   #closeTimer: TimerHandle
 
-  constructor(host: SessionHost, timeoutMs: number) {
+  /** @param queue The requests that an expired session has left to this one. */
+  constructor(host: SessionHost, timeoutMs: number, heir?: Heir, queue?: RequestQueue) {
     this.#host = host
-    this.#queue = new RequestQueue(host)
+    this.#heir = heir
+    this.#queue = queue ?? new RequestQueue(host)
     this.timeoutMs = timeoutMs
     this.localState = host.localState
     this.lease = new Lease(timeoutMs)
@@ -151,8 +169,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     // The leader counts the timeout from the moment when it applies the txn. That is later than `sent`, so a lease that
     // starts at `sent` ends before the session can expire.
     this.lease.confirm(sent)
-    if (this.#queue.hasUnsent) this.#host.flushLater(this)
+    this.#flushUnsent()
+    const afterwards = this.#heir?.onOpening()
     this.refresh()
+    afterwards?.()
   }
 
   get attached(): Zxid {
@@ -170,6 +190,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   confirm(sent: Moment): void {
     this.refresh()
     this.lease.confirm(sent)
+    this.#flushUnsent()
     this.refresh()
   }
 
@@ -196,7 +217,6 @@ export class SessionCore implements ViewSession, WatchOwner {
   /**
    * Queues a request. It is sent in a microtask, once the session has its id.
    *
-   * @param owner Converts paths for error messages.
    * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
    */
   submit<T>(
@@ -204,7 +224,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     bytes: number,
     signal: AbortSignal | undefined,
     convert: (result: OutcomeResult) => T,
-    owner: Pick<WatchOwner, 'toClientPath'> = this,
+    owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
     if (trace === undefined && isTracing())
@@ -212,11 +232,13 @@ export class SessionCore implements ViewSession, WatchOwner {
         this.submit(body, bytes, signal, convert, owner, started),
       )
     if (this.#refusal !== undefined) return rejection(refusalError(this.#refusal), trace)
-    if (signal?.aborted === true) return rejection(signal.reason, trace)
-    if (this.#queue.length >= REQUESTS_PER_SESSION_MAX)
-      return rejection(overloaded('requests'), trace)
-    if (this.#host.bytesInFlight + bytes > REQUEST_BYTES_IN_FLIGHT_MAX)
-      return rejection(overloaded('bytes'), trace)
+    if (signal?.aborted === true) return handled(rejection(signal.reason, trace))
+    if (!owner.isPatient) {
+      if (this.#queue.impatient >= REQUESTS_PER_SESSION_MAX)
+        return rejection(overloaded('requests'), trace)
+      if (this.#host.bytesInFlight + bytes > REQUEST_BYTES_IN_FLIGHT_MAX)
+        return rejection(overloaded('bytes'), trace)
+    }
     return this.#enqueue(body, bytes, signal, convert, owner, trace)
   }
 
@@ -231,17 +253,22 @@ export class SessionCore implements ViewSession, WatchOwner {
     path: string | undefined,
     evaluate: () => T,
     signal: AbortSignal | undefined,
+    owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
     if (trace === undefined && isTracing())
       return traced({ operation, path, session: this.#id }, (started) =>
-        this.read(operation, path, evaluate, signal, started),
+        this.read(operation, path, evaluate, signal, owner, started),
       )
     if (this.#refusal !== undefined) return rejection(refusalError(this.#refusal), trace)
-    if (signal?.aborted === true) return rejection(signal.reason, trace)
+    if (signal?.aborted === true) return handled(rejection(signal.reason, trace))
     const refusal = this.#readRefusal()
-    if (refusal !== undefined) return rejection(refusalError(refusal), trace)
-    if (this.#queue.length > 0) return this.#wait(evaluate, signal, trace)
+    if (refusal !== undefined && !owner.resumes) return rejection(refusalError(refusal), trace)
+    // A read that resumes waits for a leader and for the next session. It does so behind a sync, which keeps its place.
+    const isEarly = refusal !== undefined || (this.#id === 0 && !this.#host.isReadOnly)
+    if (isEarly && this.#queue.length === 0)
+      void this.#enqueue({ kind: 'sync' }, 0, undefined, () => undefined, owner)
+    if (this.#queue.length > 0) return this.#wait(evaluate, signal, owner, trace)
     trace?.at(this.localState.tree.lastZxid)
     return settled(evaluate, trace)
   }
@@ -251,25 +278,33 @@ export class SessionCore implements ViewSession, WatchOwner {
     return (
       this.syncRefusal === undefined &&
       this.#host.isEstablished &&
+      this.#id !== 0 &&
       this.#queue.length === 0 &&
       !isTracing()
     )
   }
 
-  /** Returns all unsent requests with their cxids, and marks them as sent. */
+  /**
+   * Returns the unsent requests with their cxids, and marks them as sent. A session that resumes sends nothing while its
+   * lease has lapsed. If it has expired, the requests can then move on even if a snapshot hides what was applied.
+   */
   takeRequests(): SessionRequest[] {
-    return this.#id === 0 ? [] : this.#queue.take(this.#id, this.#id)
+    const isInDoubt = this.#heir !== undefined && this.#refusal === undefined && !this.#hasLease
+    if (this.#id === 0 || isInDoubt) return []
+    return this.#queue.take(this.#id, this.#id, REQUESTS_PER_SESSION_MAX)
   }
 
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
   onOutcome(cxid: number, outcome: Outcome): void {
     this.#queue.settle(cxid, outcome)
+    this.#flushUnsent()
   }
 
   /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */
   onRecord(record: Pick<SessionRecord, 'id' | 'lastCxid' | 'outcomes'>): void {
     assert(record.id === this.#id, 'the session record must have the id of this session')
     this.#queue.settleAll(record)
+    this.#flushUnsent()
   }
 
   /** Rejects the waiting reads if there is no leader or the state may be wrong. */
@@ -291,6 +326,8 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
     this.syncRefusal = this.#refusal
+    if (this.#ended === 'expired' && this.#heir !== undefined)
+      this.#bequeath(this.#heir, pendingError)
     this.#reportLapse()
     const error = this.#ended === 'closed' ? undefined : refusalError(refusal)
     for (const entry of this.#queue.drain()) {
@@ -326,7 +363,7 @@ export class SessionCore implements ViewSession, WatchOwner {
         this.#endClosed()
         return
       }
-      void this.#enqueue({ kind: 'closeSession' }, 0, undefined, () => undefined)
+      void this.#enqueue({ kind: 'closeSession' }, 0, undefined, () => undefined, OWN)
       this.#closeTimer = this.#host.clock.setTimer(timeoutMs, () => this.#endClosed())
     })
   }
@@ -339,44 +376,61 @@ export class SessionCore implements ViewSession, WatchOwner {
     )
   }
 
+  /** Leaves the requests that resume to the next session, and rejects the others. */
+  #bequeath(heir: Heir, pendingError: ZooKeeperError): void {
+    const queue = this.#queue
+    this.#queue = new RequestQueue(this.#host)
+    const { requests, reads } = queue.restart(pendingError.code !== 'OUTCOME_UNKNOWN')
+    heir.onExpiry(queue)
+    for (const request of requests) request.fail(pendingError)
+    for (const read of reads) {
+      if (read.resumes === true) read.evaluate()
+      else read.fail(refusalError(EXPIRED))
+    }
+  }
+
+  #flushUnsent(): void {
+    if (this.#queue.hasUnsent) this.#host.flushLater(this)
+  }
+
   #enqueue<T>(
     body: RequestBody,
     bytes: number,
     signal: AbortSignal | undefined,
     convert: (result: OutcomeResult) => T,
-    owner: Pick<WatchOwner, 'toClientPath'> = this,
+    owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
-    const onAbort = signal && ((reason: unknown): void => this.#abort(request, answer, reason))
+    const queue = this.#queue
+    const onAbort = signal && ((reason: unknown): void => abort(queue, entry, answer, reason))
     const answer = new Deferred<T>(signal, onAbort, trace)
     const auth = this.auth.length === 0 ? undefined : this.auth
-    const request: PendingRequest = new Submission(body, bytes, auth, answer, convert, owner, trace)
-    this.#queue.push(request)
+    const entry: Entry = queue.push(
+      new Submission(body, bytes, auth, answer, convert, owner, trace),
+    )
     this.#host.flushLater(this)
     return answer.promise
   }
 
-  #abort(request: PendingRequest, answer: Rejectable, reason: unknown): void {
-    const freed = this.#queue.withdraw(request)
-    if (freed === undefined) {
-      // An aborted write may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes nothing, so it
-      // rejects with the reason of the abort.
-      const unknown = request.body.kind !== 'sync'
-      answer.reject(unknown ? outcomeUnknown('aborted after it was sent', reason) : reason)
-      return
-    }
-    answer.reject(reason)
-    for (const read of freed) read.evaluate()
-  }
-
-  #wait<T>(evaluate: () => T, signal: AbortSignal | undefined, trace?: RequestTrace): Promise<T> {
-    if (this.#readsWaiting >= REQUESTS_PER_SESSION_MAX) return rejection(overloaded('reads'), trace)
-    const answer = new Deferred<T>(signal, (reason) => answer.reject(reason), trace)
-    this.#readsWaiting += 1
-    this.#queue.wait({
+  #wait<T>(
+    evaluate: () => T,
+    signal: AbortSignal | undefined,
+    { resumes, isPatient }: Requester,
+    trace?: RequestTrace,
+  ): Promise<T> {
+    const queue = this.#queue
+    const counted = isPatient ? 0 : 1
+    if (queue.readsWaiting + counted > REQUESTS_PER_SESSION_MAX)
+      return rejection(overloaded('reads'), trace)
+    const answer = new Deferred<T>(signal, (reason) => answer.rejectQuietly(reason), trace)
+    queue.readsWaiting += counted
+    queue.wait({
+      resumes,
       evaluate: () => {
-        this.#readsWaiting -= 1
+        queue.readsWaiting -= counted
         if (!answer.isOpen) return
+        // This happens if the request before a read that resumes is withdrawn during a repair.
+        if (this.#host.isDiverged) return answer.reject(refusalError(DIVERGED))
         trace?.at(this.localState.tree.lastZxid)
         try {
           answer.resolve(evaluate())
@@ -385,7 +439,7 @@ export class SessionCore implements ViewSession, WatchOwner {
         }
       },
       fail: (error) => {
-        this.#readsWaiting -= 1
+        queue.readsWaiting -= counted
         answer.rejectQuietly(error)
       },
     })
@@ -400,7 +454,9 @@ export class SessionCore implements ViewSession, WatchOwner {
   #reportLapse(): void {
     const was = this.#wasAlive
     this.#wasAlive = this.alive
-    if (was && !this.#wasAlive) this.listeners.emit('lapse')
+    if (!was || this.#wasAlive) return
+    this.listeners.emit('lapse')
+    this.#heir?.onLapse()
   }
 
   #reportState(state: SessionState, error?: ZooKeeperError): void {
@@ -408,5 +464,16 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#reportedState = state
     if (error === undefined) this.listeners.emit('state', state)
     else this.listeners.emit('state', state, error)
+    // A listener may have closed the session, which has then reported its newer state.
+    if (state === this.#reportedState) this.#heir?.onState(state, error)
   }
+}
+
+function abort<T>(queue: RequestQueue, entry: Entry, answer: Deferred<T>, reason: unknown): void {
+  const freed = queue.withdraw(entry)
+  // A write that was sent may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes nothing, so it
+  // rejects with the reason of the abort.
+  const isUnknown = freed === undefined && entry.request.body.kind !== 'sync'
+  answer.rejectQuietly(isUnknown ? outcomeUnknown('aborted after it was sent', reason) : reason)
+  for (const read of freed ?? []) read.evaluate()
 }

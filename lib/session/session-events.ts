@@ -4,6 +4,7 @@
  */
 import type { WatchEvent } from '../protocol/watch-event.js'
 import type { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import type { Session } from './session.js'
 
 export type SessionState = 'connected' | 'suspended' | 'expired' | 'closed' | 'failed'
 
@@ -16,7 +17,17 @@ export type SessionEvents = {
    * every change of `alive` from `true` to `false`, even if the state stays `suspended` throughout.
    */
   lapse: () => void
+  /**
+   * Only with the option `resume`: the session has expired, and the next one is open. The ephemerals of the expired
+   * session are gone. The listener gets the new value of `current`.
+   */
+  resume: (session: Session) => void
   watch: (event: WatchEvent) => void
 }
 
-export const SESSION_EVENTS: readonly (keyof SessionEvents)[] = ['state', 'lapse', 'watch']
+export const SESSION_EVENTS: readonly (keyof SessionEvents)[] = [
+  'state',
+  'lapse',
+  'resume',
+  'watch',
+]

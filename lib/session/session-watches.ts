@@ -164,8 +164,8 @@ export class SessionWatches {
       }
     }
     notifyWatchers(firings)
-    for (const [watcher, iterator] of this.#iterators) {
-      if (!this.#table.isWatching(watcher)) iterator.end()
+    for (const [watcher] of firings) {
+      if (!this.#table.isWatching(watcher)) this.#iterators.get(watcher)?.end()
     }
     return firings.length > 0
   }

@@ -10,14 +10,16 @@ import type { Acl, Identity } from '../protocol/acl.js'
 import type { OperationResult, OutcomeResult, SessionId } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
-import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import { checkListener, checkOptions, checkRequestOptions, checkSignal } from './arguments.js'
+import { checkOptions, checkRequestOptions, checkSignal } from './arguments.js'
 import type { RequestOptions, WatchListener } from './arguments.js'
 import { shownIdentity, withProof } from './auth.js'
 import { decodeData } from './data.js'
 import type { Decoded, Encoding } from './data.js'
-import { Deferred, attempt } from './deferred.js'
+import { Deferred, attempt, handled, handledOnAbort, settled } from './deferred.js'
+import { drain, drainTimeoutMs } from './drain.js'
+import type { DrainOptions } from './drain.js'
 import type { ReplicaHandle } from './handle.js'
+import type { Jobs } from './jobs.js'
 import type { Listeners } from './listeners.js'
 import { Namespace } from './namespace.js'
 import type { SubmittedBody } from './namespace.js'
@@ -54,14 +56,13 @@ import {
   syncBody,
 } from './request-body.js'
 import type { CreateOptions, CreatePathOptions } from './request-body.js'
-import { CLOSE_TIMEOUT_MS, SessionChain, closeTimeoutMs, expiryOf } from './session-chain.js'
-import type { CloseOptions, OnClose } from './session-chain.js'
-import type { SessionCore } from './session-core.js'
+import { closeTimeoutMs } from './session-chain.js'
+import type { CloseOptions, SessionTarget } from './session-chain.js'
 import type { SessionEvents, SessionState } from './session-events.js'
-import { checkWatchMode, checkWatchType } from './session-watches.js'
 import type { RemoveWatchesOptions, WatchMode, WatchOptions } from './session-watches.js'
 import { createPath, deleteRecursive } from './subtrees.js'
 import { Transaction } from './transaction.js'
+import { addWatch, iterateEvents, removeWatches } from './watch-calls.js'
 
 /** A string is stored as UTF-8. */
 export type Data = string | Uint8Array
@@ -71,32 +72,27 @@ export type Data = string | Uint8Array
  */
 const MARK = Symbol.for('vivarium.Session')
 
+/** The object for the whole tree of each session, so that all callers get the same one. */
+const wholes = new WeakMap<SessionTarget, Session>()
+
 export class Session {
   readonly replica: ReplicaHandle
-  readonly #core: SessionCore
+  readonly #target: SessionTarget
   readonly #namespace: Namespace
   /** The prefix of the namespace, empty for the session itself. Cached here to speed up the Sync methods. */
   readonly #prefix: string
-  /** The session object for the whole tree: `this`, unless this object was made by `namespace()`. */
-  readonly #root: Session
-  /** The sessions that `nextSession` has opened one after the other, this one included. */
-  #chain: SessionChain
-  #next: Promise<Session> | undefined
-  #closing: Promise<void> | undefined
+  /** The latest results of `#like` and of `patient`. */
+  #alike: Session | undefined
+  #patient: Session | undefined
 
   /** Internal. Applications get sessions from `join` and `replica.openSession`. */
-  constructor(
-    core: SessionCore,
-    replica: ReplicaHandle,
-    onClose?: OnClose,
-    part?: { readonly namespace: Namespace; readonly root: Session },
-  ) {
-    this.#core = core
+  constructor(namespace: Namespace, replica: ReplicaHandle) {
+    const { target, prefix, isPatient } = namespace
     this.replica = replica
-    this.#namespace = part?.namespace ?? new Namespace(core)
-    this.#prefix = this.#namespace.prefix
-    this.#root = part?.root ?? this
-    this.#chain = part === undefined ? new SessionChain(core, onClose) : part.root.#chain
+    this.#target = target
+    this.#namespace = namespace
+    this.#prefix = prefix
+    if (prefix === '' && !isPatient && !wholes.has(target)) wholes.set(target, this)
   }
 
   static [Symbol.hasInstance](value: unknown): boolean {
@@ -106,30 +102,31 @@ export class Session {
   }
 
   /**
-   * The zxid of the txn that created the session; 0 until that txn is committed. Only with `readOnly` can the
-   * application get a session that early.
+   * The zxid of the txn that created the session; 0 until that txn is committed. The application sees that only with
+   * `readOnly`, and with `resume` between two sessions.
    */
   get id(): SessionId {
-    return this.#core.id
+    return this.#target.core.id
   }
 
   /** The session timeout in ms. */
   get timeout(): number {
-    return this.#core.timeoutMs
+    return this.#target.core.timeoutMs
   }
 
   get state(): SessionState {
-    return this.#core.state
+    return this.#target.core.state
   }
 
   /** True while this session certainly still has its locks and ephemeral znodes. */
   get alive(): boolean {
-    return this.#core.alive
+    return this.#target.core.alive
   }
 
   /**
    * Adds a listener. `state`: the state has changed; the listener also gets an error if the session expired or failed.
-   * `lapse`: `alive` has turned `false`. `watch`: a watch set with `watch: true` has fired; a namespace reports only
+   * `lapse`: `alive` has turned `false`. `resume`: the next session is open.
+   * `watch`: a watch set with `watch: true` has fired; a namespace reports only
    * watches that were set through it. If a listener throws, the other listeners still run.
    */
   on<Name extends keyof SessionEvents>(name: Name, listener: SessionEvents[Name]): this {
@@ -161,11 +158,10 @@ export class Session {
       checkOptions(options, ['signal'])
       const signal = options?.signal
       checkSignal(signal)
-      signal?.throwIfAborted()
-      const answer = new Deferred<Session>(signal, (reason) => answer.reject(reason))
-      const { prefix } = this.#namespace
-      this.#root.#follow().then(
-        (next) => answer.resolve(prefix === '' ? next : next.namespace(prefix)),
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      const answer = new Deferred<Session>(signal, (reason) => answer.rejectQuietly(reason))
+      this.#target.chain.after(this.current.#target).then(
+        (next) => answer.resolve(this.#like(next)),
         (error: unknown) => answer.rejectQuietly(error),
       )
       return answer.promise
@@ -178,12 +174,54 @@ export class Session {
    * options. Every call returns the same promise.
    */
   close(options?: CloseOptions): Promise<void> {
-    const root = this.#root
-    if (root.#closing !== undefined) return root.#closing
-    return attempt(() => {
-      root.#closing = root.#close(closeTimeoutMs(options))
-      return root.#closing
-    })
+    const target = this.#target
+    return attempt(() => (target.closing ??= target.chain.close(target, closeTimeoutMs(options))))
+  }
+
+  /**
+   * Ends the session in order, as after SIGTERM. Recipes take no new items, runs, turns or shards, and the signals of
+   * the jobs of `singleton` and `shards` are aborted. Running jobs and held locks get `timeout` ms to end; they can still
+   * use the session. Then it is closed. For the session from `join` this covers all sessions of the thread.
+   *
+   * @returns false, after a warning, if the time was not enough. Every call returns the same promise.
+   */
+  drain(options?: DrainOptions): Promise<boolean> {
+    const { chain } = this.#target
+    const whole = this.#like(chain.first)
+    return attempt(
+      () => (chain.draining ??= drain(whole, drainTimeoutMs(options), () => chain.hasUnsettled)),
+    )
+  }
+
+  /** True from the call of `drain` on. */
+  get draining(): boolean {
+    return this.jobs.drained !== undefined
+  }
+
+  /** Internal. Recipes register the work that `drain` waits for. */
+  get jobs(): Jobs {
+    return this.#target.chain.jobs
+  }
+
+  /** True if this object goes on in the next session after an expiry: it was opened with the option `resume`. */
+  get resumes(): boolean {
+    return this.#target.resumes
+  }
+
+  /**
+   * The present session as an object that does not resume. A write through it never takes effect after this session's
+   * locks and ephemerals are gone. Between two sessions it is the expired one. Without `resume` it is this object.
+   */
+  get current(): Session {
+    return this.resumes ? this.#like(this.#target.chain.current) : this
+  }
+
+  /** The same session, but its calls wait for room, in their order, instead of rejecting with `OVERLOADED`. */
+  get patient(): Session {
+    const own = this.#namespace
+    if (own.isPatient) return this
+    this.#patient ??= new Session(new Namespace(own.target, own.prefix, true, own), this.replica)
+    return this.#patient
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -192,7 +230,7 @@ export class Session {
 
   /** The clock that measures leases: the machine's, or the virtual time of `vivarium/testing`. */
   get clock(): Clock {
-    return this.#core.clock
+    return this.#target.core.clock
   }
 
   /**
@@ -201,8 +239,7 @@ export class Session {
    * and `removeWatches` of this object cover only watches that were set through it.
    */
   namespace(path: string): Session {
-    const namespace = this.#namespace.below(path)
-    return new Session(this.#core, this.replica, undefined, { namespace, root: this.#root })
+    return new Session(this.#namespace.below(path), this.replica)
   }
 
   /** @returns The actual path, with its sequence number if it is sequential. */
@@ -234,7 +271,8 @@ export class Session {
   createPath(path: string, data?: Data, options?: CreatePathOptions): Promise<string> {
     return attempt(() => {
       checkCreatePathOptions(options)
-      return createPath(this.#namespace, path, data, options, options?.signal)
+      const signal = options?.signal
+      return handledOnAbort(createPath(this.#namespace, path, data, options, signal), signal)
     })
   }
 
@@ -248,7 +286,7 @@ export class Session {
    * znodes that others create meanwhile are deleted too, and after a rejection a part of the subtree may be deleted.
    */
   deleteRecursive(path: string, options?: RequestOptions): Promise<void> {
-    return this.#request(options, (signal) => deleteRecursive(this.#namespace, path, signal))
+    return this.#inSteps(options, (signal) => deleteRecursive(this.#namespace, path, signal))
   }
 
   /** Version −1 matches any version. */
@@ -287,12 +325,12 @@ export class Session {
    * call then rejects with `BAD_ARGUMENTS` and names the other quota.
    */
   setQuota(path: string, limits: QuotaLimits, options?: RequestOptions): Promise<void> {
-    return this.#request(options, (signal) => setQuota(this.#namespace, path, limits, signal))
+    return this.#inSteps(options, (signal) => setQuota(this.#namespace, path, limits, signal))
   }
 
   /** Rejects with `NO_NODE` if the znode has no quota. */
   removeQuota(path: string, options?: RequestOptions): Promise<void> {
-    return this.#request(options, (signal) => removeQuota(this.#namespace, path, signal))
+    return this.#inSteps(options, (signal) => removeQuota(this.#namespace, path, signal))
   }
 
   /**
@@ -304,7 +342,12 @@ export class Session {
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
     return attempt(() => {
       this.#namespace.checkOpen()
-      this.#core.auth = withProof(this.#core.auth, scheme, auth, this.#core.superDigest)
+      this.#target.core.auth = withProof(
+        this.#target.core.auth,
+        scheme,
+        auth,
+        this.#target.core.superDigest,
+      )
       return Promise.resolve()
     })
   }
@@ -315,11 +358,11 @@ export class Session {
   whoAmI(): Promise<Identity[]> {
     return attempt(() => {
       this.#namespace.checkOpen()
-      return Promise.resolve(this.#core.auth.map(shownIdentity))
+      return Promise.resolve(this.#target.core.auth.map(shownIdentity))
     })
   }
 
-  /** Internal. The console takes the identities and the namespace for its own session from here. */
+  /** Internal. Tells the console and the recipes which session and which subtree this object stands for. */
   get scope(): Namespace {
     return this.#namespace
   }
@@ -366,7 +409,7 @@ export class Session {
   ): Promise<ReadResults<Reads>> {
     return this.#request(options, (signal) => {
       const evaluate = multiRead(this.#namespace, reads)
-      return this.#core.read('multiRead', undefined, evaluate, signal)
+      return this.#namespace.read('multiRead', undefined, evaluate, signal)
     })
   }
 
@@ -398,13 +441,13 @@ export class Session {
   getQuota(path: string, options?: RequestOptions): Promise<Quota | undefined> {
     return this.#request(options, (signal) => {
       const at = this.#namespace.toTreePath(path)
-      return this.#core.read('getQuota', at, getQuota(this.#namespace, path), signal)
+      return this.#namespace.read('getQuota', at, getQuota(this.#namespace, path), signal)
     })
   }
 
   /** Like `exists`, but reads the state in memory at once, without waiting for this session's unsettled writes. */
   existsSync(path: string, options?: ReadOptions): Stat | null {
-    const core = this.#core
+    const core = this.#target.core
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const at = this.#prefix === '' ? path : this.#namespace.toTreePath(path)
     const { tree } = core.localState
@@ -419,7 +462,7 @@ export class Session {
     path: string,
     options?: ReadOptions & { readonly encoding?: E | undefined },
   ): { data: Decoded[E]; stat: Stat } {
-    const core = this.#core
+    const core = this.#target.core
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const at = this.#prefix === '' ? path : this.#namespace.toTreePath(path)
     const { tree } = core.localState
@@ -433,7 +476,7 @@ export class Session {
 
   /** Like `getChildren`, but reads the state in memory at once, without waiting for this session's unsettled writes. */
   getChildrenSync(path: string, options?: ReadOptions): { children: string[]; stat: Stat } {
-    const core = this.#core
+    const core = this.#target.core
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
     const at = this.#prefix === '' ? path : this.#namespace.toTreePath(path)
     checkSyncRead(path, core.localState.tree.get(at), options)
@@ -446,27 +489,14 @@ export class Session {
    * the application is so slow that 10,000 events wait, the iterator returns them and then throws `OVERLOADED`.
    */
   watch(path: string, options?: WatchOptions): AsyncIterableIterator<WatchEvent, undefined> {
-    checkOptions(options, ['recursive', 'signal'])
-    checkSignal(options?.signal)
-    const at = this.#namespace.toTreePath(path)
-    this.#namespace.checkOpen()
-    options?.signal?.throwIfAborted()
-    const mode = options?.recursive === true ? 'persistentRecursive' : 'persistent'
-    return this.#namespace.watches.iterate(at, mode, options?.signal)
+    return iterateEvents(this.#namespace, path, options)
   }
 
   /**
    * The watch is registered before the call returns. Adding the same listener in the same mode again changes nothing.
    */
   addWatch(path: string, mode: WatchMode, listener: WatchListener): Promise<void> {
-    return attempt(() => {
-      const at = this.#namespace.toTreePath(path)
-      checkWatchMode(mode)
-      checkListener(listener)
-      this.#namespace.checkOpen()
-      this.#namespace.watches.add(at, mode, listener)
-      return Promise.resolve()
-    })
+    return settled(() => addWatch(this.#namespace, path, mode, listener))
   }
 
   /**
@@ -480,18 +510,7 @@ export class Session {
     listener?: WatchListener,
     options?: RemoveWatchesOptions,
   ): Promise<void> {
-    return attempt(() => {
-      const at = this.#namespace.toTreePath(path)
-      if (listener !== undefined) checkListener(listener)
-      checkOptions(options, ['type'])
-      checkWatchType(options?.type)
-      this.#namespace.checkOpen()
-      const { lastZxid } = this.#core.localState.tree
-      if (this.#namespace.watches.remove(at, listener, options?.type ?? 'any', lastZxid)) {
-        return Promise.resolve()
-      }
-      throw new ZooKeeperError('NO_WATCHER', `no such watch on ${path}`, { path })
-    })
+    return settled(() => removeWatches(this.#namespace, path, listener, options))
   }
 
   #submit<T>(
@@ -512,6 +531,14 @@ export class Session {
     })
   }
 
+  /** Like `#request`, for a call that sends several requests. */
+  #inSteps(
+    options: RequestOptions | undefined,
+    send: (signal: AbortSignal | undefined) => Promise<void>,
+  ): Promise<void> {
+    return this.#request(options, (signal) => handledOnAbort(send(signal), signal))
+  }
+
   #read<T>(
     operation: string,
     path: string,
@@ -522,40 +549,21 @@ export class Session {
     return attempt(() => {
       const place = placeOf(this.#namespace, path)
       check(options)
-      return this.#core.read(operation, place.at, () => evaluate(place), options?.signal)
+      return this.#namespace.read(operation, place.at, () => evaluate(place), options?.signal)
     })
   }
 
-  async #close(timeoutMs: number): Promise<void> {
-    await Promise.all([this.#core.close(timeoutMs), this.#chain.close(timeoutMs)])
-  }
-
-  /** Opens the next session. Several callers get the same one. */
-  async #follow(): Promise<Session> {
-    if (this.#chain.closing.aborted) throw this.#chain.closing.reason
-    this.#next ??= this.#openNext()
-    try {
-      return await this.#next
-    } catch (error) {
-      this.#next = undefined
-      throw error
-    }
-  }
-
-  async #openNext(): Promise<Session> {
-    await expiryOf(this.#core)
-    const { closing } = this.#chain
-    const next = await this.replica.openSession({ timeout: this.timeout, signal: closing })
-    next.#chain = this.#chain
-    this.#chain.add(next.#core)
-    if (!closing.aborted) return next
-    // `close` was called while the next session was being opened.
-    void next.#core.close(CLOSE_TIMEOUT_MS)
-    throw closing.reason
+  /** Returns the object with this one's namespace for another session of the chain. */
+  #like(target: SessionTarget): Session {
+    const { prefix, isPatient } = this.#namespace
+    const known = prefix === '' && !isPatient ? wholes.get(target) : this.#alike
+    if (known !== undefined && known.#target === target) return known
+    this.#alike = new Session(new Namespace(target, prefix, isPatient), this.replica)
+    return this.#alike
   }
 
   #listeners(name: keyof SessionEvents): Listeners<SessionEvents> {
-    return name === 'watch' ? this.#namespace.listeners : this.#core.listeners
+    return name === 'watch' ? this.#namespace.listeners : this.#target.listeners
   }
 }
 

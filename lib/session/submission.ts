@@ -1,11 +1,22 @@
 /** A request of the application that waits for its outcome, and the promise that the outcome settles. */
 import type { Identity } from '../protocol/acl.js'
-import type { Outcome, OutcomeResult, RequestBody } from '../protocol/request.js'
+import type { CreateOperation, Outcome, OutcomeResult, RequestBody } from '../protocol/request.js'
 import type { Deferred } from './deferred.js'
 import type { RequestTrace } from './diagnostics.js'
 import { requestError } from './outcome.js'
 import type { PendingRequest } from './request-queue.js'
-import type { WatchOwner } from './session-watches.js'
+
+/** The session object through which a request or a read was made. */
+export interface Requester {
+  /** True if its calls continue in the next session. */
+  readonly resumes: boolean
+  /** True if its calls wait for room instead of being refused. */
+  readonly isPatient: boolean
+  /** Converts paths for error messages. */
+  toClientPath(path: string): string
+  /** Called when a create is refused because the znode exists. */
+  onExisting(create: CreateOperation): void
+}
 
 export class Submission<T> implements PendingRequest {
   readonly body: RequestBody
@@ -13,17 +24,16 @@ export class Submission<T> implements PendingRequest {
   readonly auth: readonly Identity[] | undefined
   readonly #answer: Deferred<T>
   readonly #convert: (result: OutcomeResult) => T
-  readonly #owner: Pick<WatchOwner, 'toClientPath'>
+  readonly #owner: Requester
   readonly #trace: RequestTrace | undefined
 
-  /** @param owner Converts paths for error messages. */
   constructor(
     body: RequestBody,
     bytes: number,
     auth: readonly Identity[] | undefined,
     answer: Deferred<T>,
     convert: (result: OutcomeResult) => T,
-    owner: Pick<WatchOwner, 'toClientPath'>,
+    owner: Requester,
     trace: RequestTrace | undefined,
   ) {
     this.body = body
@@ -35,13 +45,20 @@ export class Submission<T> implements PendingRequest {
     this.#trace = trace
   }
 
+  get resumes(): boolean {
+    return this.#owner.resumes
+  }
+
+  get isPatient(): boolean {
+    return this.#owner.isPatient
+  }
+
   settle(outcome: Outcome): void {
     this.#trace?.at(outcome.zxid)
-    if (outcome.kind === 'ok') this.#answer.resolve(this.#convert(outcome.result))
-    else
-      this.#answer.reject(
-        requestError(this.body, outcome, (path) => this.#owner.toClientPath(path)),
-      )
+    if (outcome.kind === 'ok') return this.#answer.resolve(this.#convert(outcome.result))
+    const { body } = this
+    if (outcome.code === 'NODE_EXISTS' && body.kind === 'create') this.#owner.onExisting(body)
+    this.#answer.reject(requestError(body, outcome, (path) => this.#owner.toClientPath(path)))
   }
 
   fail(error: unknown): void {

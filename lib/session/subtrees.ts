@@ -30,6 +30,7 @@ export async function createPath(
   const mayExist = !body.ephemeral && !body.sequential
   for (;;) {
     const missing = missingAncestors(namespace, body.path)
+    namespace.keep(parentOf(missing[0] ?? body.path))
     const all = [...missing.map((ancestor) => ancestorBody(body, ancestor)), body]
     const settled = await Promise.allSettled(
       all.map((create) => namespace.submit(create, signal, created(namespace))),
@@ -83,11 +84,11 @@ export async function deleteRecursive(
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const { core } = namespace
   const root = namespace.toTreePath(path)
   if (isSystemPath(root)) throw badArguments(`${path} is a system znode and cannot be deleted`)
   let hasBegun = false
   for (;;) {
+    const { core } = namespace
     // The list of znodes comes from the state in memory, even without a leader. If that state is stale, a deletion
     // fails with NOT_EMPTY or NO_NODE.
     if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)

@@ -6,8 +6,10 @@ import type { Outcome, SessionId, SessionRequest } from '../protocol/request.js'
 import type { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord } from '../tree/record.js'
+import type { Jobs } from './jobs.js'
 import type { Moment } from './lease.js'
 import type { LocalState } from './local-state.js'
+import type { Caller } from './pending-sessions.js'
 import type { Clock } from './port.js'
 import type { Refusal } from './refusal.js'
 
@@ -82,6 +84,10 @@ export interface SessionHost {
   readonly isGone: boolean
   /** Bytes of the unsettled requests of all sessions. */
   bytesInFlight: number
+  /** The running jobs of all sessions. */
+  readonly jobs: Jobs
+  /** Asks the ensemble to create the session. */
+  request(core: ViewSession, caller: Caller): void
   /** Sends the session's requests in a microtask. */
   flushLater(core: ViewSession): void
   /** The session has ended: removes it from the View. */

@@ -90,7 +90,8 @@ export class ViewSessions {
         const unknown = outcomeUnknown(
           'the session expired before this replica learned the outcome',
         )
-        core.end('expired', EXPIRED, unknown)
+        // The cause tells recipes that their watches have not seen the last txns of the session one by one.
+        core.end('expired', { ...EXPIRED, cause: unknown }, unknown)
       } else if (record.attached === core.attached) {
         core.onRecord(record)
       } else {

@@ -16,14 +16,17 @@ import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
 import type { SnapshotTail } from '../tree/record.js'
 import type { Positioned } from '../tree/tree.js'
 import { Deferred } from './deferred.js'
-import { checkDuration, checkOptions, checkSignal } from './arguments.js'
+import { checkBoolean, checkDuration, checkOptions, checkSignal } from './arguments.js'
 import type { ReplicaHandle, DiskRetry, SessionOptions, Status } from './handle.js'
 import {
   SESSION_TIMEOUT_MS_DEFAULT,
   SESSION_TIMEOUT_MS_MAX,
   SESSION_TIMEOUT_MS_MIN,
 } from './lease.js'
+import { Jobs } from './jobs.js'
 import { LocalState } from './local-state.js'
+import { Namespace } from './namespace.js'
+import { callerFor } from './pending-sessions.js'
 import type { Caller } from './pending-sessions.js'
 import { Outbox } from './outbox.js'
 import type { Clock, ViewPort } from './port.js'
@@ -31,10 +34,10 @@ import { Heartbeats } from './heartbeats.js'
 import { CLOSED, LEADERLESS, outcomeUnknown, refusalError, replicaFailed } from './refusal.js'
 import type { Refusal } from './refusal.js'
 import type { RemoteCore } from './remote-core.js'
-import { SessionCore } from './session-core.js'
 import { notifyWatchers } from './session-watches.js'
 import { ReplicaTraces } from './replica-traces.js'
 import { Session } from './session.js'
+import { SessionChain } from './session-chain.js'
 import type { OnClose } from './session-chain.js'
 import { failureCause, statusOf } from './status.js'
 import type { SessionHost, ViewSession } from './view-session.js'
@@ -74,6 +77,7 @@ export class View implements SessionHost {
   readonly localState: LocalState = new LocalState()
   readonly isReadOnly: boolean
   readonly superDigest: string | undefined
+  readonly jobs: Jobs = new Jobs()
   bytesInFlight = 0
   readonly #options: ViewOptions
   readonly #sessions = new ViewSessions(
@@ -155,7 +159,8 @@ export class View implements SessionHost {
    */
   openSession(options: SessionOptions | undefined, owner: SessionOwner): Promise<Session> {
     try {
-      checkOptions(options, ['timeout', 'signal'])
+      checkOptions(options, ['timeout', 'resume', 'signal'])
+      checkBoolean('resume', options?.resume)
       checkSignal(options?.signal)
       const asked = options?.timeout ?? SESSION_TIMEOUT_MS_DEFAULT
       checkDuration('timeout', asked, 1, Number.MAX_SAFE_INTEGER)
@@ -166,7 +171,7 @@ export class View implements SessionHost {
       if (this.#refusal !== undefined) throw refusalError(this.#refusal)
       options?.signal?.throwIfAborted()
       this.#checkSessionLimit(SESSIONS_PER_VIEW_MAX)
-      return this.#open(timeoutMs, options?.signal, owner)
+      return this.#open(timeoutMs, options, owner)
     } catch (error) {
       return Promise.reject(error)
     }
@@ -174,6 +179,7 @@ export class View implements SessionHost {
 
   /** Closes every session. Resolves when all have ended, or when the timeout has passed. */
   async closeSessions(timeoutMs: number): Promise<void> {
+    this.jobs.close()
     const closing = [...this.#sessions.own.values()].map((core) => core.close(timeoutMs))
     await Promise.all(closing)
   }
@@ -229,16 +235,31 @@ export class View implements SessionHost {
     throw new ZooKeeperError('OVERLOADED', `too many sessions: the limit is ${max}`)
   }
 
-  #open(timeoutMs: number, signal: AbortSignal | undefined, owner: SessionOwner): Promise<Session> {
-    const core = new SessionCore(this, timeoutMs)
-    const session = new Session(core, owner.replica, owner.onClose)
-    const answer = new Deferred<Session>(signal, (reason) => {
-      this.#sessions.requested.abandon(core)
+  request(core: ViewSession, caller: Caller): void {
+    const refusal = this.#refusal
+    if (refusal !== undefined) return caller.rejectQuietly(refusalError(refusal))
+    this.#sessions.requested.add({ core, caller })
+    if (this.isReadOnly && this.localState.isLoaded) caller.resolve()
+    this.flushLater()
+  }
+
+  #open(
+    timeoutMs: number,
+    options: SessionOptions | undefined,
+    owner: SessionOwner,
+  ): Promise<Session> {
+    const { first }: SessionChain = new SessionChain(this, {
+      timeoutMs,
+      resumes: options?.resume === true,
+      onResume: () => first.listeners.emit('resume', session.current),
+      onClose: owner.onClose,
+    })
+    const session: Session = new Session(new Namespace(first), owner.replica)
+    const answer = new Deferred<Session>(options?.signal, (reason) => {
+      this.#sessions.requested.abandon(first.core)
       answer.reject(reason)
     })
-    this.#sessions.requested.add({ core, caller: callerFor(answer, session) })
-    if (this.isReadOnly && this.localState.isLoaded) answer.resolve(session)
-    this.flushLater()
+    this.request(first.core, callerFor(answer, session))
     return answer.promise
   }
 
@@ -406,15 +427,5 @@ export class View implements SessionHost {
     for (const core of [...this.#sessions.own.values(), ...waiting])
       core.end(state, refusal, pending)
     this.#options.port.close()
-  }
-}
-
-function callerFor<T>(answer: Deferred<T>, value: T): Caller {
-  return {
-    get isOpen() {
-      return answer.isOpen
-    },
-    resolve: () => answer.resolve(value),
-    rejectQuietly: (error) => answer.rejectQuietly(error),
   }
 }

@@ -2,6 +2,7 @@
 import { randomInt } from 'node:crypto'
 import {
   badArguments,
+  checkBoolean,
   checkDuration,
   checkOptions,
   checkSignal,
@@ -37,6 +38,8 @@ export interface EnsembleOptions {
 export interface ReplicaJoinOptions {
   /** Session timeout, ms. Default: that of the ensemble. */
   readonly sessionTimeout?: number | undefined
+  /** After an expiry, go on in the next session, as with `join` in production. Default: false. */
+  readonly resume?: boolean | undefined
   /** Aborts a pending `join`. The signal has no effect once the session is open. */
   readonly signal?: AbortSignal | undefined
 }
@@ -128,12 +131,14 @@ export function checkEnsembleOptions(options: unknown): CheckedEnsemble {
 
 export function checkReplicaJoinOptions(options: unknown): {
   readonly timeout: number | undefined
+  readonly resume: boolean | undefined
   readonly signal: AbortSignal | undefined
 } {
-  checkOptions(options, ['sessionTimeout', 'signal'])
+  checkOptions(options, ['sessionTimeout', 'resume', 'signal'])
   const given: { readonly [Name in keyof ReplicaJoinOptions]?: unknown } = options ?? {}
+  checkBoolean('resume', given.resume)
   checkSignal(given.signal)
-  return { timeout: checkTimeout(given.sessionTimeout), signal: given.signal }
+  return { timeout: checkTimeout(given.sessionTimeout), resume: given.resume, signal: given.signal }
 }
 
 /** Returns the timeout in ms. */

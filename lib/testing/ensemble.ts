@@ -126,14 +126,18 @@ export class Ensemble {
   join(id: number, options?: ReplicaJoinOptions): Promise<Session> {
     return this.#waiting(() => {
       const replica = this.#replica(id)
-      const { timeout = this.#options.sessionTimeoutMs, signal } = checkReplicaJoinOptions(options)
+      const {
+        timeout = this.#options.sessionTimeoutMs,
+        resume,
+        signal,
+      } = checkReplicaJoinOptions(options)
       if (replica.isJoined) {
         throw new Error(
           `join(${id}) was already called; open further sessions with session.replica.openSession()`,
         )
       }
       signal?.throwIfAborted()
-      return replica.openOwningSession({ timeout, signal })
+      return replica.openOwningSession({ timeout, resume, signal })
     })
   }
 
@@ -205,11 +209,12 @@ export class Ensemble {
   expire(session: Session): Promise<void> {
     return this.#waiting(() => {
       const replica = this.#ownerOf(session)
-      if (session.state === 'expired') return Promise.resolve()
-      if (isOver(session)) throw this.#error(`a session that is ${session.state} cannot expire`)
-      replica.mute(session.id)
+      const { current } = session
+      if (current.state === 'expired') return Promise.resolve()
+      if (isOver(current)) throw this.#error(`a session that is ${current.state} cannot expire`)
+      replica.mute(current.id)
       this.#flow.wake()
-      return this.#awaitExpiry(session)
+      return this.#awaitExpiry(current)
     })
   }
 

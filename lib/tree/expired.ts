@@ -6,22 +6,27 @@
  */
 import { Fifo } from '../base/fifo.js'
 import { KeyedHeap } from '../base/keyed-heap.js'
-import { CONTAINER, KEPT } from '../protocol/retention.js'
+import { CONTAINER, KEPT, SCAFFOLD } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
 import type { Change } from './change.js'
 import type { Tree } from './tree.js'
 import type { Znode } from './znode.js'
 
+/** Returns how the znode is kept now. A scaffold counts as a container until its data or its ACL is set. */
+export function retentionOf({ retention, version, aversion }: Znode): Retention {
+  if (retention !== SCAFFOLD) return retention
+  return version === 0 && aversion === 0 ? CONTAINER : KEPT
+}
+
 /**
- * True for a container that had children and has none now, and for a TTL znode without children whose TTL has passed
- * since its data was last set. `wall` is ms since 1970.
+ * True for a container that had children and has none now, for an empty scaffold, and for a TTL znode without children
+ * whose TTL has passed since its data was last set. `wall` is ms since 1970.
  */
-export function isExpired(
-  { retention, numChildren, created, mtime }: Znode,
-  wall: number,
-): boolean {
-  if (retention === KEPT || numChildren > 0) return false
-  return retention === CONTAINER ? created > 0 : wall - mtime > retention
+export function isExpired(znode: Znode, wall: number): boolean {
+  const retention = retentionOf(znode)
+  if (retention === KEPT || znode.numChildren > 0) return false
+  if (retention !== CONTAINER) return wall - znode.mtime > retention
+  return znode.created > 0 || znode.retention === SCAFFOLD
 }
 
 /**
@@ -78,6 +83,8 @@ export class ExpiredZnodes {
       else if (retained.has(path)) {
         this.note(path)
         if (kind === 'created') created += 1
+        // A new scaffold waits for its first child as long as a container for its next one.
+        if (this.#empty.has(path)) this.#used.add(path)
       }
       if (kind === 'data' || !retained.has(parent)) continue
       this.note(parent)
@@ -90,9 +97,10 @@ export class ExpiredZnodes {
   /** Looks at the znode again. Call it for a path from `take` whose znode was not deleted. */
   note(path: string): void {
     const znode = this.#tree.get(path)
-    if (znode === undefined || znode.retention === KEPT || znode.numChildren > 0) this.#forget(path)
-    else if (znode.retention !== CONTAINER) this.#timed.set(path, znode.mtime + znode.retention)
-    else if (znode.created > 0) this.#empty.add(path)
+    const retention = znode === undefined ? KEPT : retentionOf(znode)
+    if (znode === undefined || retention === KEPT || znode.numChildren > 0) this.#forget(path)
+    else if (retention !== CONTAINER) this.#timed.set(path, znode.mtime + retention)
+    else if (isExpired(znode, this.#checkedAt)) this.#empty.add(path)
   }
 
   /** Makes the znodes due that have expired by now. Reads at most `looksMax` of the znodes that the tree had at first. */

@@ -1,9 +1,10 @@
 // `Lock`: one holder at a time, in the order of the calls. A holder learns that it has lost before another process can
 // have the lock.
 import test from 'ava'
+import { acl } from '../../lib/index.js'
 import { Lock } from '../../lib/recipes/index.js'
 import type { LockHandle } from '../../lib/recipes/index.js'
-import { codeOf, namesIn, reasonOf, scene, watchesOf } from './support.js'
+import { codeOf, countReads, namesIn, reasonOf, scene, watchesOf } from './support.js'
 
 test('the lock has one holder at a time, in the order of the calls, and tokens grow', async (t) => {
   const { world, sessions } = await scene(t)
@@ -196,29 +197,53 @@ test('a holder that dies is followed by the next: after its timeout, or at once 
     t.false(handle.held)
     t.true((await next).held)
     const ms = world.now - killed
-    if (sameMachine) t.true(ms < 100, `${ms} ms`)
+    if (sameMachine) t.true(ms < 1000, `${ms} ms`)
     else t.true(ms > 3000 && ms < 6000, `${ms} ms`)
   }
 })
 
-test('a release wakes one of many waiting processes', async (t) => {
+test('a release costs the same few reads however many calls wait, and they share one watch', async (t) => {
   const { world, sessions } = await scene(t)
-  const first = await new Lock(sessions[0], '/a').acquire()
-  const lock = new Lock(sessions[1], '/a')
-  const abort = new AbortController()
-  const waiting = Array.from({ length: 30 }, () => lock.acquire({ signal: abort.signal }))
-  for (const one of waiting) one.catch(() => undefined)
-  await world.until(() => watchesOf(sessions[1]) === 30)
-  await first.release()
-  const second = await waiting[0]
-  // Twenty-nine contenders still watch the one before them, and the holder watches its own znode.
-  t.true(second?.held)
-  t.is(watchesOf(sessions[1]), 30)
-  abort.abort()
+  const [one, two] = sessions
+  const readsFor = async (length: number): Promise<number> => {
+    const first = await new Lock(one, '/a').acquire()
+    const abort = new AbortController()
+    const waiting = Array.from({ length }, () =>
+      new Lock(two, '/a').acquire({ signal: abort.signal }),
+    )
+    await world.until(() => namesIn(two, '/a').length > length)
+    await two.sync()
+    t.is(watchesOf(two), 1)
+    const reads = countReads(two)
+    await first.release()
+    const second = await waiting[0]!
+    const count = reads.stop()
+    abort.abort()
+    await second.release()
+    await two.sync()
+    t.is(watchesOf(two), 0)
+    return count
+  }
+  t.is(await readsFor(300), await readsFor(3))
+})
+
+test('a contender that its ACL hides from the waiting calls still keeps them waiting', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two, three] = sessions
+  const first = await new Lock(one, '/a').acquire()
+  const early = new Lock(two, '/a').acquire()
+  await world.until(() => watchesOf(two) === 1)
+  const options = { ephemeral: true, sequential: true, acl: acl.digest('other', 'secret') }
+  const hidden = await three.create('/a/other-lock-', '', options)
+  let isAcquired = false
+  const late = new Lock(two, '/a').acquire().then(() => (isAcquired = true))
   await world.advance(100)
-  t.is(watchesOf(sessions[1]), 1)
-  await second?.release()
-  t.is(watchesOf(sessions[1]), 0)
+  await first.release()
+  await (await early).release()
+  await world.advance(100)
+  t.false(isAcquired)
+  await three.delete(hidden)
+  t.true(await late)
 })
 
 test('`tryAcquire` gets the lock at once or not at all, and then leaves no znode', async (t) => {

@@ -301,7 +301,7 @@ test('a process that is blocked while it adds does not block others, and its num
   t.is(three.getDataSync(stopped, { encoding: 'utf8' }).data, '=6')
 })
 
-test('`add` rejects with OUTCOME_UNKNOWN if its session ends while its addition is queued', async (t) => {
+test('`add` rejects with SESSION_EXPIRED if its session ends before a process has applied its queued addition', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
   const counter = new Counter(one, '/count')
@@ -315,5 +315,6 @@ test('`add` rejects with OUTCOME_UNKNOWN if its session ends while its addition 
   await world.partition([1])
   await world.until(() => namesIn(two, queue).length === 1)
   await world.heal()
-  t.is(await adding, 'OUTCOME_UNKNOWN')
+  t.is(await adding, 'SESSION_EXPIRED')
+  t.is(new Counter(two, '/count').value, 1)
 })

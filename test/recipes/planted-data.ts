@@ -37,7 +37,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'config-set.js',
     edits: [
       [
-        'await session.multi(ops, { signal });',
+        'await session.patient.multi(ops, { signal });',
         'for (const one of ops)\n await session.multi([one], { signal });',
       ],
     ],
@@ -68,8 +68,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'config.js',
     edits: [
       [
-        'await this.#session.setData(this.path, data, version, { signal });\n                return next;',
-        'await this.#session.setData(this.path, data, -1, { signal });\n                return next;',
+        'setData(this.path, data, version, { signal });\n            return true;',
+        'setData(this.path, data, -1, { signal });\n            return true;',
       ],
     ],
   },
@@ -85,7 +85,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'barrier',
     bug: '`wait` does not sync, so it reads stale state',
     file: 'barrier.js',
-    edits: [['await this.#session.sync(this.path, options);', '']],
+    edits: [['await this.#session.patient.sync(this.path, options);', '']],
   },
   {
     name: 'one-missing',
@@ -177,10 +177,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
         'await this.#session?.close();\n        await this.#running;',
         'await this.#running.catch(() => undefined);',
       ],
-      [
-        "this.#listeners.emit('failed', error);\n            await this.#session?.close();",
-        "this.#listeners.emit('failed', error);",
-      ],
+      ['`);\n            await this.#session?.close();', '`);'],
     ],
   },
   {
@@ -195,7 +192,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'persistent-ephemeral',
     bug: 'no new session is opened after an expiry',
     file: 'persistent-ephemeral.js',
-    edits: [["codeOf(end) !== 'SESSION_EXPIRED'", 'session !== undefined']],
+    edits: [['resume: true', 'resume: false']],
   },
   {
     name: 'followed-no-more',
@@ -209,14 +206,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'next-session',
     bug: 'a member does not rejoin after its session has expired',
     file: 'persistent-membership.js',
-    edits: [['void this.#renew(session, own);', '']],
+    edits: [['this.#renewing = this.#renew(session, own);', '']],
   },
   {
     name: 'candidate-no-more',
     recipe: 'next-session',
     bug: 'nobody waits for the job in the next session',
     file: 'life.js',
-    edits: [['if (!resume)', 'if (resume)']],
+    edits: [['given.resumes || resume === true', 'given.resumes']],
   },
   {
     name: 'permits-overwritten',

@@ -43,9 +43,9 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'one-further',
     recipe: 'lock',
-    bug: 'a contender waits for the second one before it',
-    file: 'lock.js',
-    edits: [['Math.max(0, index - 1), index', 'Math.max(0, index - 2), Math.max(0, index - 1)']],
+    bug: 'the second contender has its turn together with the first',
+    file: 'line.js',
+    edits: [['count === 0 ||', 'count <= 1 ||']],
   },
   {
     name: 'token-of-session',
@@ -71,21 +71,16 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'abort-leaves-watch',
     recipe: 'lock',
-    bug: 'a wait that is aborted leaves its watch',
+    bug: 'a wait leaves its watch',
     file: 'waiting.js',
-    edits: [['for (const path of this.#watched)', 'for (const path of [])']],
+    edits: [['this.#line?.release();', '']],
   },
   {
     name: 'turn-without-lease',
     recipe: 'lock',
     bug: 'a contender whose turn comes during a lapse of its lease does not check again afterwards',
     file: 'waiting.js',
-    edits: [
-      [
-        'if (!this.#queue.session.alive)\n                return;',
-        'if (!this.#queue.session.alive)\n                return this.#stopLife?.();',
-      ],
-    ],
+    edits: [[', onAliveChange(session, check));', ');']],
   },
   {
     name: 'lapse-unheard',
@@ -109,28 +104,23 @@ export const PLANTED: readonly PlantedBug[] = [
   {
     name: 'everybody-first',
     recipe: 'leader-election',
-    bug: 'the newest candidate leads',
-    file: 'waiting.js',
-    edits: [
-      [
-        'queue.blockers(contenders, index);',
-        'queue.blockers([...contenders].reverse(), contenders.length - 1 - index);',
-      ],
-    ],
+    bug: 'a candidate that comes while others wait leads at once',
+    file: 'line.js',
+    edits: [['this.#waiting.push(contender);', 'this.#admitted.add(contender.name);']],
   },
   {
     name: 'readers-look-back-one',
     recipe: 'read-write-lock',
-    bug: 'a reader waits only for a writer right before it',
+    bug: 'a reader does not wait for a writer',
     file: 'read-write-lock.js',
-    edits: [['.slice(0, index)', '.slice(Math.max(0, index - 1), index)']],
+    edits: [['isReader(next) && isReader(latest)', 'isReader(next)']],
   },
   {
     name: 'writers-pass-readers',
     recipe: 'read-write-lock',
     bug: 'a writer waits for writers only',
     file: 'read-write-lock.js',
-    edits: [['labels, blockers: predecessor', 'labels, blockers: nearestWriter']],
+    edits: [['isReader(next) && isReader(latest)', 'isReader(latest)']],
   },
   {
     name: 'downgrade-at-the-end',
@@ -147,16 +137,14 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'semaphore',
     bug: 'the semaphore grants one permit too many',
     file: 'semaphore.js',
-    edits: [['index < permits', 'index <= permits']],
+    edits: [['count < permits', 'count <= permits']],
   },
   {
     name: 'permit-once',
     recipe: 'semaphore',
-    bug: 'a contender for a permit ignores its watch events',
-    file: 'waiting.js',
-    edits: [
-      ['existsSync(path, { watch: this.#check })', 'existsSync(path, { watch: () => undefined })'],
-    ],
+    bug: 'a contender for a permit is not woken',
+    file: 'line.js',
+    edits: [['[...gone, ...this.#admit()]', '(this.#admit(), gone)']],
   },
   {
     name: 'simple-abort-leaves-znode',

@@ -1,7 +1,6 @@
 // `Semaphore`: a limited number of permits, in the order of the calls.
 import test from 'ava'
 import { Semaphore } from '../../lib/recipes/index.js'
-import type { LockHandle } from '../../lib/recipes/index.js'
 import { codeOf, namesIn, scene, watchesOf } from './support.js'
 
 test('there are as many holders as permits, and the next process gets a permit when any holder releases one', async (t) => {
@@ -19,31 +18,24 @@ test('there are as many holders as permits, and the next process gets a permit w
   }
 })
 
-test('a release wakes at most as many processes as there are permits', async (t) => {
+test('the release of any permit lets the first waiting call proceed, and all of them share one watch', async (t) => {
   const { world, sessions } = await scene(t)
   const semaphore = new Semaphore(sessions[0], '/s', 3)
   const waiters = new Semaphore(sessions[1], '/s', 3)
   const held = [await semaphore.acquire(), await semaphore.acquire(), await semaphore.acquire()]
-  const got: LockHandle[] = []
+  const got: number[] = []
   for (let index = 0; index < 20; index += 1) {
     void waiters.acquire().then(
-      (handle) => got.push(handle),
+      () => got.push(index),
       () => undefined,
     )
   }
-  await world.until(() => watchesOf(sessions[1]) === 60)
-  let woken = 0
-  const existsSync = sessions[1].existsSync.bind(sessions[1])
-  // Each contender that wakes first reads its own znode.
-  sessions[1].existsSync = (path, options) => {
-    if (options === undefined) woken += 1
-    return existsSync(path, options)
-  }
+  await world.advance(100)
+  t.is(watchesOf(sessions[1]), 1)
   await held[2]?.release()
-  await world.until(() => got.length === 1)
-  // Three contenders woke. The one that got the permit reads its znode once more.
-  t.true(woken >= 3 && woken <= 5, `${woken}`)
-  sessions[1].existsSync = existsSync
+  await held[0]?.release()
+  await world.advance(100)
+  t.deepEqual(got, [0, 1])
 })
 
 test('all processes must use the same number of permits while the semaphore is used', async (t) => {
@@ -67,7 +59,7 @@ test('a permit is lost with the lease, and an aborted call leaves no znode', asy
   const held = [await semaphore.acquire(), await semaphore.acquire()]
   const abort = new AbortController()
   const waiting = codeOf(new Semaphore(sessions[1], '/s', 2).acquire({ signal: abort.signal }))
-  await world.until(() => watchesOf(sessions[1]) === 2)
+  await world.until(() => watchesOf(sessions[1]) === 1)
   abort.abort('enough')
   t.is(await waiting, 'enough')
   t.is(watchesOf(sessions[1]), 0)

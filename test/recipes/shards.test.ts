@@ -105,12 +105,13 @@ test('wrong arguments are refused, and so is another number of shards than in th
 test('a process takes part again if its session expires while it creates the parent of the owners', async (t) => {
   const { world, sessions } = await scene(t)
   const [session] = sessions
-  const createPath = session.createPath.bind(session)
+  const { patient } = session
+  const create = patient.create.bind(patient)
   let expiry: Promise<void> | undefined
-  session.createPath = async (path, ...rest) => {
-    if (path.endsWith('/owners')) await (expiry ??= world.expire(session))
-    return createPath(path, ...rest)
-  }
+  patient.create = (async (...args: Parameters<typeof create>) => {
+    if (args[0].includes('/owners')) await (expiry ??= world.expire(session))
+    return create(...args)
+  }) as typeof create
   const part = takePart(session)
   await world.until(() => sizes([part]) === '10', { timeout: 60_000 })
   t.not(expiry, undefined)

@@ -3,7 +3,7 @@ import test from 'ava'
 import { SimpleLock } from '../../lib/recipes/index.js'
 import { codeOf, reasonOf, scene, watchesOf } from './support.js'
 
-test('the lock has one holder at a time, and all waiting processes wake at each release', async (t) => {
+test('the lock has one holder at a time, and the waiting calls of one session take turns', async (t) => {
   const { world, sessions } = await scene(t)
   const first = await new SimpleLock(sessions[0], '/locks/a').acquire()
   const lock = new SimpleLock(sessions[1], '/locks/a')
@@ -15,17 +15,12 @@ test('the lock has one holder at a time, and all waiting processes wake at each 
     await world.advance(10)
     await handle.release()
   })
-  await world.until(() => watchesOf(sessions[1]) === 10)
-  let creates = 0
-  const create = sessions[1].create.bind(sessions[1])
-  sessions[1].create = ((...args: Parameters<typeof create>) => {
-    creates += 1
-    return create(...args)
-  }) as typeof create
+  await world.advance(100)
+  const before = sessions[1].replica.status().lastZxid
   await first.release()
   await Promise.all(all)
-  // Ten processes try to create the znode, then nine, and so on.
-  t.is(creates, 55)
+  // The first release, and one create and one delete for each call.
+  t.is(sessions[1].replica.status().lastZxid - before, 21)
   t.is(held.length, 10)
   t.deepEqual(
     held,

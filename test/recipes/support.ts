@@ -49,3 +49,24 @@ export function namesIn(session: Session, path: string): string[] {
 export function watchesOf(session: Session): number {
   return session.replica.status().watches
 }
+
+/** Counts the stats and names that are read through that session object, until `stop` returns their number. */
+export function countReads(session: Session): { stop: () => number } {
+  const existsSync = session.existsSync.bind(session)
+  const getChildrenSync = session.getChildrenSync.bind(session)
+  let count = 0
+  session.existsSync = (path, options) => {
+    count += 1
+    return existsSync(path, options)
+  }
+  session.getChildrenSync = (path, options) => {
+    const result = getChildrenSync(path, options)
+    count += result.children.length
+    return result
+  }
+  const stop = (): number => {
+    Object.assign(session, { existsSync, getChildrenSync })
+    return count
+  }
+  return { stop }
+}

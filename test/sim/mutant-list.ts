@@ -253,7 +253,10 @@ export const MUTANTS: readonly Mutant[] = [
     bug: 'an asynchronous read does not wait for the session’s writes',
     file: 'session/session-core.js',
     edits: [
-      ['if (this.#queue.length > 0)\n            return this.#wait(evaluate, signal, trace);', ''],
+      [
+        'if (this.#queue.length > 0)\n            return this.#wait(evaluate, signal, owner, trace);',
+        '',
+      ],
     ],
   },
   {

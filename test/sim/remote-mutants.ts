@@ -106,7 +106,10 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
     name: 'lives-since-birth',
     bug: 'a time to live counts from the creation, not from the last write',
     file: 'tree/expired.js',
-    edits: [['created, mtime }', 'created, ctime: mtime }']],
+    edits: [
+      ['wall - znode.mtime', 'wall - znode.ctime'],
+      ['znode.mtime + retention', 'znode.ctime + retention'],
+    ],
   },
   {
     name: 'quota-without-itself',

@@ -71,11 +71,11 @@ class Holders {
 
   /**
    * Checks that a user without a lock and without a waiting call has no watch. The other session of its process may
-   * have some.
+   * have one.
    */
   checkWatches({ session, isOver }: User): void {
     const { watches, id, ownSessions } = session.replica.status()
-    if (isOver || watches <= (ownSessions - 1) * this.#together) return
+    if (isOver || watches < ownSessions) return
     this.#trial.fail(`process ${id} has ${watches} watches`)
   }
 
@@ -245,6 +245,7 @@ function asHandle(leadership: Leadership): LockHandle {
       return leadership.isLeader
     },
     token: leadership.term,
+    session: leadership.session,
     lost: leadership.signal,
     release: () => leadership.resign(),
     [Symbol.asyncDispose]: () => leadership.resign(),
@@ -277,6 +278,7 @@ async function runSingleton(user: User, holders: Holders): Promise<void> {
           return run.held
         },
         token: run.token,
+        session: run.session,
         lost: signal,
         release: () => Promise.resolve(),
         [Symbol.asyncDispose]: () => Promise.resolve(),

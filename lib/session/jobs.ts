@@ -1,0 +1,79 @@
+/** The running work that `Session.drain` waits for. Recipes register it here. */
+
+export interface Job {
+  /** Names the job in the warning of a drain that runs out of time, such as "the lock /orders/1". */
+  readonly name: string
+  /** Called once when the session begins to drain, or at once if it has begun. Must not throw. */
+  readonly onDrain?: (() => void) | undefined
+  /** Called once right before the session is closed. The session still takes requests. Must not throw. */
+  readonly onClose?: (() => void) | undefined
+}
+
+export class Jobs {
+  readonly #parent: Jobs | undefined
+  readonly #running = new Set<Job>()
+  readonly #onIdle: (() => void)[] = []
+  #drained: Promise<unknown> | undefined
+
+  /** @param parent The jobs of all sessions of the thread. They include these jobs. */
+  constructor(parent?: Jobs) {
+    this.#parent = parent
+  }
+
+  /** Resolves when the drain is over; `undefined` if none has begun. */
+  get drained(): Promise<unknown> | undefined {
+    return this.#drained ?? this.#parent?.drained
+  }
+
+  get size(): number {
+    return this.#running.size
+  }
+
+  /** The names of the running jobs, each once. */
+  get names(): string[] {
+    return [...new Set([...this.#running].map(({ name }) => name))]
+  }
+
+  /** @returns The function to call when the job has ended. Idempotent. */
+  begin({ name, onDrain, onClose }: Job): () => void {
+    // The parent may call a callback too, so each is wrapped to run only once.
+    const job = { name, onDrain: once(onDrain), onClose: once(onClose) }
+    const owners = this.#parent === undefined ? [this] : [this, this.#parent]
+    for (const owner of owners) owner.#running.add(job)
+    if (this.drained !== undefined) job.onDrain?.()
+    return () => {
+      for (const owner of owners) owner.#end(job)
+    }
+  }
+
+  /** Tells all jobs, also later ones, to take no new work. */
+  drain(drained: Promise<unknown>): void {
+    this.#drained = drained
+    for (const job of this.#running) job.onDrain?.()
+  }
+
+  close(): void {
+    for (const job of this.#running) job.onClose?.()
+  }
+
+  /** Resolves as soon as no job runs. */
+  idle(): Promise<void> {
+    if (this.#running.size === 0) return Promise.resolve()
+    return new Promise((resolve) => this.#onIdle.push(resolve))
+  }
+
+  #end(job: Job): void {
+    if (!this.#running.delete(job) || this.#running.size > 0) return
+    for (const resolve of this.#onIdle.splice(0)) resolve()
+  }
+}
+
+function once(callback: (() => void) | undefined): (() => void) | undefined {
+  if (callback === undefined) return undefined
+  let isCalled = false
+  return () => {
+    if (isCalled) return
+    isCalled = true
+    callback()
+  }
+}
