@@ -4,29 +4,25 @@ import { join } from 'vivarium'
 import { Queue } from 'vivarium/recipes'
 import type { QueueItem } from 'vivarium/recipes'
 import { Workers, dir, isWorker, number, say } from './workers.js'
-import { inEachSession } from './next-session.js'
 
 const JOBS = 60
 const IMPOSSIBLE = '13'
 
-async function work(job: string, { token, lost }: QueueItem): Promise<void> {
+async function work(job: string, { token, signal }: QueueItem): Promise<void> {
   say({ begins: job, token })
   // A process that has lost the job stops, because another process has taken it over.
-  await delay(20, undefined, { signal: lost })
+  await delay(20, undefined, { signal })
   if (job === IMPOSSIBLE) throw new Error('nobody can do it')
   say({ did: job })
 }
 
 if (isWorker) {
-  const zk = await join({ dir, size: 3 })
+  const zk = await join({ dir, size: 3, resume: true })
+  const queue = new Queue(zk, '/jobs')
   if (number === '0') {
-    const queue = new Queue(zk, '/jobs')
     for (let job = 0; job < JOBS; job += 1) await queue.put(String(job))
   }
-  await inEachSession(zk, async (session) => {
-    const queue = new Queue(session, '/jobs')
-    await queue.consume((data, item) => work(String(data), item), { attempts: 3, retryDelay: 50 })
-  })
+  await queue.consume((data, item) => work(String(data), item), { attempts: 3, retryDelay: 50 })
 } else {
   await Workers.run(import.meta.url, async (workers) => {
     await workers.until(

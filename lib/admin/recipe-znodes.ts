@@ -1,6 +1,7 @@
 /** Recognizes the recipes of `vivarium/recipes` by the names of their znodes. docs/recipes.md describes the recipes. */
 import { parseContender } from '../recipes/contenders.js'
-import { ITEMS, ITEM_START, LABEL, LOCKS, priorityOf } from '../recipes/znode-names.js'
+import { ITEM_START, LABEL, LOCKS, folderOf, parseItemName } from '../recipes/znode-names.js'
+import type { ItemName } from '../recipes/znode-names.js'
 import type { ZnodeEntry } from '../session/whole-state.js'
 
 export type RecipeKind =
@@ -39,6 +40,9 @@ export interface Place {
  */
 const MEMBER_OF_BARRIER = new RegExp(`^\\d+-${LABEL.member}$`)
 
+/** Delayed items are listed behind all others, in the order in which they are due. */
+const DELAYED_PRIORITY = 10_000
+
 const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' | 'writer'])[] = [
   [LABEL.lock, 'lock'],
   [LABEL.candidate, 'election'],
@@ -57,11 +61,11 @@ export function placeOf(path: string, znode: ZnodeEntry): Place | undefined {
   const numbered = parseContender(parent, name)
   const { owner: session, czxid, ctime } = znode
   const common = { znode: path, name, session, czxid, ctime, role: undefined, priority: 0 }
+  const item = parseItemName(name)
+  if (item !== undefined) return itemOf(parent, item, common)
   if (numbered === undefined) return single(path, znode, { ...common, sequence: 0 })
   const { label, sequence } = numbered
   const contender = { ...common, sequence }
-  const priority = priorityOf(label)
-  if (priority !== undefined) return itemOf(parent, { ...contender, priority })
   if (session === 0) return undefined
   if (MEMBER_OF_BARRIER.test(label)) return { kind: 'doubleBarrier', path: parent, contender }
   const found = KINDS.find(([end]) => label.endsWith(end))
@@ -71,15 +75,26 @@ export function placeOf(path: string, znode: ZnodeEntry): Place | undefined {
 }
 
 /**
- * Recognizes an item of a queue, or its lock. The items are children of the queue's znode `ITEMS`. An item in progress
- * has a lock of the same name under `LOCKS`.
+ * Recognizes an item of a queue, or its lock. An item in progress has a lock of the same name under `LOCKS`.
  */
-function itemOf(parent: string, contender: Contender): Place | undefined {
-  const isLock = contender.session !== 0
-  const end = `/${isLock ? LOCKS : ITEMS}`
+function itemOf(
+  parent: string,
+  item: ItemName,
+  found: Omit<Contender, 'sequence'>,
+): Place | undefined {
+  const isLock = found.session !== 0
+  const end = `/${isLock ? LOCKS : folderOf(item)}`
   if (!parent.endsWith(end)) return undefined
   const path = parent.slice(0, -end.length) || '/'
-  return { kind: 'queue', path, contender: isLock ? contender : { ...contender, role: 'item' } }
+  const order =
+    item.delayMs === 0
+      ? { priority: item.priority, sequence: item.sequence ?? found.czxid }
+      : { priority: DELAYED_PRIORITY, sequence: found.ctime + item.delayMs }
+  return {
+    kind: 'queue',
+    path,
+    contender: { ...found, ...order, role: isLock ? undefined : 'item' },
+  }
 }
 
 /**

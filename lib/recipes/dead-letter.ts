@@ -2,13 +2,16 @@
  * Dead letters: queue items whose processing has failed for good. `<queue>/dead/<name>` has the original data of the
  * item. Its child `failure` has the error as JSON.
  */
+import { assert } from '../base/assert.js'
 import { explain } from '../base/explanation.js'
+import { joinPath, nameOf } from '../protocol/path.js'
 import { op } from '../session/op.js'
 import type { Op } from '../session/op.js'
 import type { Session } from '../session/session.js'
+import { itemCreation, multiInFolders } from './queue-folders.js'
 import { childrenOf } from './requests.js'
 import { dateOf } from './time.js'
-import { ITEM_LABEL } from './znode-names.js'
+import { DEAD_LETTERS, parseItemName } from './znode-names.js'
 
 /** An item that has failed for good. */
 export class DeadLetter {
@@ -21,10 +24,10 @@ export class DeadLetter {
   readonly time: Date
   readonly path: string
   readonly #session: Session
-  readonly #items: string
+  readonly #queue: string
 
   /** Called only by `Queue`. */
-  constructor(session: Session, path: string, items: string) {
+  constructor(session: Session, path: string, queue: string) {
     const { data, stat } = session.getDataSync(path)
     const { error, attempts } = failureAt(session, path)
     this.data = data
@@ -33,7 +36,7 @@ export class DeadLetter {
     this.time = dateOf(stat.ctime)
     this.path = path
     this.#session = session
-    this.#items = items
+    this.#queue = queue
   }
 
   /**
@@ -43,16 +46,17 @@ export class DeadLetter {
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   async retry(): Promise<void> {
-    // Keep only `item-<priority>-` of the name. The sequential create appends a new sequence number.
-    const [label = ''] = ITEM_LABEL.exec(this.path.slice(this.path.lastIndexOf('/') + 1)) ?? []
-    const { data } = this.#session.getDataSync(this.path)
-    const anew = op.create(`${this.#items}/${label}`, data, { sequential: true })
-    await this.#session.multi([...this.#removal(), anew])
+    // The name of a dead letter is that of its item, a hyphen and the item's token.
+    const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
+    assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
+    const { data, stat } = this.#session.getDataSync(this.path)
+    const anew = itemCreation(this.#queue, item, data, stat.czxid)
+    await multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
   }
 
   /** @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before. */
   async delete(): Promise<void> {
-    await this.#session.multi(this.#removal())
+    await this.#session.patient.multi(this.#removal())
   }
 
   #removal(): Op[] {
@@ -66,9 +70,10 @@ export function deadLetterOps(path: string, data: Buffer, error: unknown, attemp
   return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
 }
 
-export function deadLettersOf(session: Session, path: string, items: string): DeadLetter[] {
+export function deadLettersOf(session: Session, queue: string): DeadLetter[] {
+  const path = joinPath(queue, DEAD_LETTERS)
   const names = childrenOf(session, path)
-  const letters = names.map((name) => new DeadLetter(session, `${path}/${name}`, items))
+  const letters = names.map((name) => new DeadLetter(session, `${path}/${name}`, queue))
   return letters.toSorted((left, right) => left.time.getTime() - right.time.getTime())
 }
 

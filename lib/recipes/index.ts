@@ -34,7 +34,8 @@ export type {
   PersistentEphemeralOptions,
 } from './persistent-ephemeral.js'
 export { Queue } from './queue.js'
-export type { ConsumeOptions, Consumer, PutOptions } from './queue.js'
+export type { ConsumeOptions, PutOptions, QueueOptions } from './queue.js'
+export type { Consumer } from './queue-consumption.js'
 export type { DeadLetter } from './dead-letter.js'
 export type { QueueItem, RequeueOptions } from './queue-item.js'
 export { RateLimiter } from './rate-limiter.js'

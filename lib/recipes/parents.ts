@@ -35,9 +35,7 @@ export async function withParent<T>(
   { signal, container }: ParentOptions = {},
 ): Promise<T> {
   for (;;) {
-    const parents = missing(session, parent).map((path) =>
-      create(session, path, path === parent ? container : undefined),
-    )
+    const parents = createScaffolds(session, parent, container)
     try {
       return await request()
     } catch (error) {
@@ -46,6 +44,17 @@ export async function withParent<T>(
     await Promise.all(parents)
     signal?.throwIfAborted()
   }
+}
+
+/** Sends the creates of `parent` and of its ancestors if they are missing. The promises may be dropped. */
+export function createScaffolds(
+  session: Session,
+  parent: string,
+  container?: ParentOptions['container'],
+): Promise<void>[] {
+  return missing(session, parent).map((path) =>
+    create(session, path, path === parent ? container : undefined),
+  )
 }
 
 /** Returns `path` and its ancestors as far as the local state lacks them, from the top down. */

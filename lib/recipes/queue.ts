@@ -1,41 +1,68 @@
 /**
  * A queue with any number of producers and consumers. Items are sequential znodes below `<path>/items`. The lock
- * of an item is an ephemeral znode of the same name below `<path>/locks`.
+ * of an item is an ephemeral znode of the same name below `<path>/locks`. znode-names.ts lists the other znodes.
  *
  * @see org.apache.curator.framework.recipes.queue
  */
-import { codeOf, isError } from '../base/kind.js'
-import { joinPath } from '../protocol/path.js'
-import type { Stat } from '../protocol/stat.js'
-import { badArguments, checkOptions, checkPath, describe } from '../session/arguments.js'
-import { op } from '../session/op.js'
+import { nameOf } from '../protocol/path.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkOptions,
+  checkPath,
+  checkRequestOptions,
+  checkSignal,
+  copyData,
+  describe,
+} from '../session/arguments.js'
 import type { RequestOptions } from '../session/arguments.js'
 import { refusalError } from '../session/refusal.js'
 import type { Data, Session } from '../session/session.js'
-import { abortable, createParents } from './requests.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
-import { leave } from './entry.js'
-import { endOf, quietAtEnd } from './life.js'
-import { QueueIndex } from './queue-index.js'
-import type { Item } from './queue-index.js'
-import { QueueItem } from './queue-item.js'
-import { historyOf, Retries } from './retries.js'
+import { checkSession, endless, quiet, untilDrain } from './endings.js'
+import { inSessions } from './life.js'
+import { Consumption } from './queue-consumption.js'
+import type { Consumer } from './queue-consumption.js'
+import { awaitDelay } from './queue-delays.js'
+import { claimItem, releaseIndex } from './queue-index.js'
+import type { Claim } from './queue-index.js'
+import type { QueueItem } from './queue-item.js'
+import { putItem } from './queue-puts.js'
+import { deleteItem, lockItem } from './queue-taking.js'
+import { checkCount, retryRules } from './retries.js'
 import type { RetryOptions } from './retries.js'
-import { DEAD_LETTERS, ITEMS, LOCKS, itemLabel } from './znode-names.js'
+import { itemLabel, parseItemName } from './znode-names.js'
 
 const PRIORITY_DEFAULT = 100
 const PRIORITY_MAX = 9999
+const DAY_MS = 86_400_000
+const DELAY_MS_MAX = 3650 * DAY_MS
+/** A timer of Node.js cannot wait longer. */
+const TIMEOUT_MS_MAX = 24 * DAY_MS
+
+export interface QueueOptions {
+  /**
+   * The items that this object puts leave no znode behind, as is needed for a queue per key. Takers of a release without
+   * this option do not see them. Default: false.
+   */
+  readonly temporary?: boolean | undefined
+}
 
 export interface PutOptions extends RequestOptions {
   /** From 0 to 9,999. Items with lower numbers are taken first. Default: 100. */
   readonly priority?: number | undefined
+  /** The time in ms before the item can be taken. It then goes behind all others of its priority. Default: 0. */
+  readonly delay?: number | undefined
 }
 
-export interface ConsumeOptions extends RequestOptions, RetryOptions {}
-
-/** Processes an item. The item is removed when the returned promise has resolved. */
-export type Consumer = (data: Buffer, item: QueueItem) => Promise<void> | void
+export interface ConsumeOptions extends RequestOptions, RetryOptions {
+  /** The number of items that are processed at the same time. Default: 1. */
+  readonly concurrency?: number | undefined
+  /** The time in ms after which `item.signal` is aborted and the attempt has failed. Default: no limit. */
+  readonly timeout?: number | undefined
+}
 
 /**
  * There are two ways to take an item:
@@ -56,44 +83,54 @@ export type Consumer = (data: Buffer, item: QueueItem) => Promise<void> | void
  * Each consumer tries to take the first free item that it sees. If several try the same one, one gets it and the others
  * try the next.
  *
- * From the first attempt to take an item until `close`, one watch keeps the list of items up to date. Every replica has
- * all items in memory: use the queue for thousands of items, not for millions.
+ * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
+ * queue for thousands of items, not for millions.
  */
 export class Queue {
   readonly path: string
   readonly #session: Session
-  #index: QueueIndex | undefined
-  #isClosed = false
+  readonly #isTemporary: boolean
+  readonly #closing = new AbortController()
+  /** The latest session in which this object has waited for an item. */
+  #taker: Session | undefined
 
-  /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid. */
-  constructor(session: Session, path: string) {
+  /** @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid. */
+  constructor(session: Session, path: string, options?: QueueOptions) {
+    checkSession(session)
     checkPath(path)
+    checkOptions(options, ['temporary'])
+    checkBoolean('temporary', options?.temporary)
     this.path = path
     this.#session = session
+    this.#isTemporary = options?.temporary === true
   }
 
   /**
-   * Adds an item. Resolves when the item is on the disks of a majority.
+   * Adds an item. Resolves when the item is on the disks of a majority. Any number of calls may be made at once; they
+   * take effect in their order.
    *
-   * @returns The path of the item.
+   * @returns The path of the item. A delayed item gets another path when it is due.
    */
   put(data: Data, options?: PutOptions): Promise<string> {
-    return quietAtEnd(this.#session, this.#put(data, options))
+    return quiet(this.#session, options?.signal, this.#put(data, options))
   }
 
   async #put(data: Data, options: PutOptions | undefined): Promise<string> {
-    checkOptions(options, ['priority', 'signal'])
-    const { priority = PRIORITY_DEFAULT, signal } = options ?? {}
+    checkOptions(options, ['priority', 'delay', 'signal'])
+    const { priority = PRIORITY_DEFAULT, delay = 0, signal } = options ?? {}
     checkPriority(priority)
-    const stem = this.#itemAt(itemLabel(priority))
-    for (;;) {
-      try {
-        return await this.#session.create(stem, data, { sequential: true, signal })
-      } catch (error) {
-        if (codeOf(error) !== 'NO_NODE') throw error
-      }
-      await createParents(this.#session, stem, signal)
-    }
+    checkDuration('delay', delay, 0, DELAY_MS_MAX)
+    checkSignal(signal)
+    const path = await putItem(this.#session, this.path, {
+      label: itemLabel(priority, Math.ceil(delay)),
+      // The item may be sent later, and the caller may change its bytes meanwhile.
+      data: typeof data === 'string' || data === undefined ? data : copyData(data),
+      isTemporary: this.#isTemporary,
+      signal,
+    })
+    const delayed = delay === 0 ? undefined : parseItemName(nameOf(path))
+    if (delayed !== undefined) awaitDelay(this.#session.current, this.path, delayed)
+    return path
   }
 
   /**
@@ -101,21 +138,7 @@ export class Queue {
    * was sent, an abort has no effect: the call waits for the answer and returns the item, so that it is not lost.
    */
   take(options?: RequestOptions): Promise<Buffer> {
-    return quietAtEnd(this.#session, this.#take(options))
-  }
-
-  async #take(options: RequestOptions | undefined): Promise<Buffer> {
-    checkOptions(options, ['signal'])
-    const index = this.#open()
-    for (;;) {
-      const item = await index.claim(options?.signal)
-      try {
-        const data = this.#read(item)
-        if (data !== undefined && (await this.#delete(item))) return data
-      } finally {
-        index.giveBack(item)
-      }
-    }
+    return quiet(this.#session, options?.signal, this.#takeFirst(options, deleteItem))
   }
 
   /**
@@ -123,71 +146,64 @@ export class Queue {
    * behind.
    */
   takeLocked(options?: RequestOptions): Promise<QueueItem> {
-    return quietAtEnd(this.#session, this.#takeLocked(options))
+    return quiet(this.#session, options?.signal, this.#takeFirst(options, lockItem))
   }
 
-  async #takeLocked(options: RequestOptions | undefined): Promise<QueueItem> {
-    checkOptions(options, ['signal'])
-    const index = this.#open()
-    for (;;) {
-      const item = await index.claim(options?.signal)
-      const taken = await this.#tryLocked(index, item, options?.signal)
-      if (taken !== undefined) return taken
-    }
+  /** @param take Resolves with `undefined` if another process was faster. */
+  async #takeFirst<T>(
+    options: RequestOptions | undefined,
+    take: (claim: Claim, stop: AbortSignal) => Promise<T | undefined>,
+  ): Promise<T> {
+    checkRequestOptions(options)
+    return untilDrain(this.#session, `a take from ${this.path}`, options?.signal, (stop) =>
+      this.#inSessions(stop, async (session) => {
+        for (;;) {
+          const claim = await claimItem(session, this.path, [this.#closing.signal, stop])
+          const taken = await take(claim, stop)
+          if (taken !== undefined) return taken
+        }
+      }),
+    )
   }
 
   /**
-   * Processes one item after the other. Each is locked while the consumer processes it, and removed when the consumer
-   * has resolved. If the lock is lost meanwhile, another process has the item, and `consume` continues with the next
-   * one.
+   * Processes items, up to `concurrency` at a time. Each is locked while the consumer processes it, and removed when the
+   * consumer has resolved. If the lock is lost meanwhile, another process has the item, and `consume` continues with the
+   * next one.
    *
-   * If the consumer throws, the item is unlocked and `consume` rejects with that error. With the option `attempts`,
-   * `consume` continues instead, and the item is tried again after a delay. When it has failed `attempts` times, it
-   * becomes a dead letter.
+   * If the consumer throws or exceeds its `timeout`, the item is unlocked and `consume` rejects with that error. With the
+   * option `attempts`, `consume` continues instead, and the item is tried again after a delay. It becomes a dead letter
+   * when it has failed `attempts` times, or when `deaths` processes have died on it.
+   *
+   * The running items are processed before the call rejects.
    *
    * @throws The consumer's error, if it throws and `attempts` is not set.
-   * @throws `signal.reason` if the signal is aborted. The present item is processed first.
+   * @throws `signal.reason` if the signal is aborted.
    * @throws The error that ended the session, when it ends.
    */
   consume(consumer: Consumer, options?: ConsumeOptions): Promise<never> {
-    return quietAtEnd(this.#session, this.#consume(consumer, options))
-  }
-
-  async #consume(consumer: Consumer, options: ConsumeOptions | undefined): Promise<never> {
-    checkOptions(options, ['signal', 'attempts', 'retryDelay'])
-    if (typeof consumer !== 'function') {
-      throw badArguments(`a consumer must be a function, not ${describe(consumer)}`)
-    }
-    const retries = Retries.from(this.#session, options)
-    const { signal } = options ?? {}
-    try {
-      for (;;) {
-        const item = await this.takeLocked({ signal })
-        if (retries?.postpone(item) === true) continue
-        try {
-          await consumer(item.data, item)
-        } catch (error) {
-          if (retries === undefined) {
-            await item.requeue()
-            throw error
-          }
-          await retries.fail(item, error)
-          continue
-        }
-        if (item.held) await this.#finish(item)
+    const name = `the consumer of ${this.path}`
+    return endless(this.#session, name, options?.signal, (stop) => {
+      checkOptions(options, [
+        'signal',
+        'attempts',
+        'retryDelay',
+        'deaths',
+        'concurrency',
+        'timeout',
+      ])
+      if (typeof consumer !== 'function') {
+        throw badArguments(`a consumer must be a function, not ${describe(consumer)}`)
       }
-    } finally {
-      retries?.end()
-    }
-  }
-
-  /** Removes the item. Does nothing if it was removed or unlocked before. */
-  async #finish(item: QueueItem): Promise<void> {
-    try {
-      await item.done()
-    } catch (error) {
-      if (codeOf(error) !== 'NO_NODE') throw error
-    }
+      const { concurrency = 1, timeout: timeoutMs } = options ?? {}
+      checkCount('concurrency', concurrency)
+      if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMEOUT_MS_MAX)
+      const rules = retryRules(options)
+      const signals = [this.#closing.signal, stop]
+      const { resumes } = this.#session
+      const plan = { queue: this.path, consumer, concurrency, timeoutMs, rules, resumes, signals }
+      return this.#inSessions(stop, (session) => new Consumption(session, plan).run())
+    })
   }
 
   /**
@@ -195,122 +211,52 @@ export class Queue {
    * includes everything that was committed before the call. The call locks no item.
    */
   deadLetters(options?: RequestOptions): Promise<DeadLetter[]> {
-    return quietAtEnd(this.#session, this.#deadLetters(options))
+    return quiet(this.#session, options?.signal, this.#deadLetters(options))
   }
 
   async #deadLetters(options: RequestOptions | undefined): Promise<DeadLetter[]> {
     checkOptions(options, ['signal'])
-    await this.#session.sync(this.path, options)
-    return deadLettersOf(
-      this.#session,
-      joinPath(this.path, DEAD_LETTERS),
-      joinPath(this.path, ITEMS),
-    )
+    await this.#session.patient.sync(this.path, options)
+    return deadLettersOf(this.#session, this.path)
   }
 
-  /** Calls `take` in an endless loop and yields each item. */
+  /** Calls `take` in an endless loop and yields each item. `drain` waits until the loop's body has processed its item. */
   async *items(options?: RequestOptions): AsyncGenerator<Buffer, never, undefined> {
-    for (;;) yield await this.take(options)
+    for (;;) {
+      const data = await this.take(options)
+      const endJob = this.#session.jobs.begin({ name: `a loop over ${this.path}` })
+      try {
+        yield data
+      } finally {
+        endJob()
+      }
+    }
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Buffer, never, undefined> {
     return this.items()
   }
 
-  /** Ends waiting calls with `SESSION_CLOSED` and removes the watch. Locked items stay locked. */
+  /**
+   * Ends the waiting calls of this object with `SESSION_CLOSED`. Locked items stay locked. The watch is removed as soon
+   * as the session neither waits for an item of this queue nor holds one.
+   */
   close(): void {
-    this.#isClosed = true
-    this.#index?.close(closed())
+    this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' }))
+    if (this.#taker !== undefined) releaseIndex(this.#taker, this.path)
+    this.#taker = undefined
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.close()
   }
 
-  #open(): QueueIndex {
-    if (this.#isClosed) throw closed()
-    this.#index ??= new QueueIndex(this.#session, this.path)
-    return this.#index
+  #inSessions<T>(signal: AbortSignal, attempt: (session: Session) => Promise<T>): Promise<T> {
+    return inSessions(this.#session, { signal }, (session) => {
+      this.#taker = session
+      return attempt(session)
+    })
   }
-
-  #itemAt(name: string): string {
-    return `${joinPath(this.path, ITEMS)}/${name}`
-  }
-
-  /** @returns `undefined` if another process has taken the item. */
-  #read({ name }: Item): Buffer | undefined {
-    try {
-      return this.#session.getDataSync(this.#itemAt(name)).data
-    } catch (error) {
-      if (codeOf(error) === 'NO_NODE') return undefined
-      throw endOf(this.#session) ?? error
-    }
-  }
-
-  async #delete({ name }: Item): Promise<boolean> {
-    try {
-      await this.#session.delete(this.#itemAt(name))
-      return true
-    } catch (error) {
-      if (codeOf(error) === 'NO_NODE') return false
-      throw error
-    }
-  }
-
-  /** @returns `undefined` if another process has the item or has already processed it. */
-  async #tryLocked(
-    index: QueueIndex,
-    item: Item,
-    signal: AbortSignal | undefined,
-  ): Promise<QueueItem | undefined> {
-    let isTaken = false
-    const giveBack = (): void => index.giveBack(item)
-    try {
-      const data = this.#read(item)
-      if (data === undefined) return undefined
-      const path = this.#itemAt(item.name)
-      const lock = `${joinPath(this.path, LOCKS)}/${item.name}`
-      const undo = (made: Stat | undefined): void => {
-        if (made !== undefined) leave(this.#session, lock).catch(() => undefined)
-      }
-      const made = await abortable(this.#lock(path, lock), signal, undo)
-      if (made === undefined) return undefined
-      isTaken = true
-      const place = {
-        session: this.#session,
-        item: path,
-        lock,
-        token: made.czxid,
-        stem: this.#itemAt(itemLabel(item.priority)),
-        deadLetter: `${joinPath(this.path, DEAD_LETTERS)}/${item.name}-${made.czxid}`,
-        ...historyOf(this.#session, path, made),
-      }
-      return new QueueItem(data, place, giveBack)
-    } finally {
-      if (!isTaken) giveBack()
-    }
-  }
-
-  /** @returns The stat of the lock; `undefined` if the item was taken or locked by another process. */
-  async #lock(item: string, lock: string): Promise<Stat | undefined> {
-    const ops = [op.check(item), op.create(lock, '', { ephemeral: true })]
-    for (;;) {
-      try {
-        const [, made] = await this.#session.multi(ops)
-        return made?.kind === 'create' ? made.stat : undefined
-      } catch (error) {
-        const code = codeOf(error)
-        const isSecond = isError(error) && 'index' in error && error.index === 1
-        if (code === 'NODE_EXISTS' || (code === 'NO_NODE' && !isSecond)) return undefined
-        if (code !== 'NO_NODE') throw error
-      }
-      await createParents(this.#session, lock, undefined)
-    }
-  }
-}
-
-function closed(): Error {
-  return refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' })
 }
 
 function checkPriority(priority: unknown): void {

@@ -114,20 +114,21 @@ test('the report of an election has the leader with its data, and the candidates
 test('the report of a queue has the locked items, and the free ones in the order in which they are taken', async (t) => {
   const { one, two, withWaiters } = await scene(t)
   const queue = new Queue(one, '/jobs')
-  const late = await queue.put('late', { priority: 500 })
+  const delayed = await queue.put('delayed', { priority: 0, delay: 3_600_000 })
+  const late = await new Queue(one, '/jobs', { temporary: true }).put('late', { priority: 500 })
   const next = await queue.put('next')
   await queue.put('first', { priority: 1 })
   await two.sync()
   const item = await new Queue(two, '/jobs').takeLocked()
-  const { kind, path, holding, holders, waiters } = await withWaiters(2)
+  const { kind, path, holding, holders, waiters } = await withWaiters(3)
   t.deepEqual([kind, path, holding], ['queue', '/jobs', 1])
   t.deepEqual([holders[0]?.token, holders[0]?.session], [item.token, two.id])
   t.deepEqual(
     waiters.map(({ znode }) => znode),
-    [next, late],
+    [next, late, delayed],
   )
   await item.done()
-  t.is((await withWaiters(2)).holding, 0)
+  t.is((await withWaiters(3)).holding, 0)
 })
 
 test('the report of a double barrier has the members inside, and those that wait for the next round', async (t) => {

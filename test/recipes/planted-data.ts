@@ -129,8 +129,13 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'given-before-deleted',
     recipe: 'queue-at-most-once',
     bug: '`take` returns an item before its deletion is confirmed',
-    file: 'queue.js',
-    edits: [['(await this.#delete(item))', '(this.#delete(item).catch(() => undefined), true)']],
+    file: 'queue-taking.js',
+    edits: [
+      [
+        'await claim.session.patient.delete(claim.item.path);',
+        'claim.session.patient.delete(claim.item.path).catch(() => undefined);',
+      ],
+    ],
   },
   {
     name: 'take-aborted',
@@ -139,8 +144,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'queue.js',
     edits: [
       [
-        'if (data !== undefined && (await this.#delete(item)))\n                    return data;',
-        'if (data !== undefined && (await this.#delete(item))) {\n options?.signal?.throwIfAborted();\n return data; }',
+        'await take(claim, stop);',
+        'await take(claim, stop); if (take === deleteItem) stop.throwIfAborted();',
       ],
     ],
   },
@@ -148,7 +153,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'lock-outlives',
     recipe: 'queue-at-least-once',
     bug: 'the lock of an item is not ephemeral',
-    file: 'queue.js',
+    file: 'queue-taking.js',
     edits: [["op.create(lock, '', { ephemeral: true })", "op.create(lock, '')"]],
   },
   {
@@ -156,16 +161,40 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'finishing an item leaves its lock behind',
     file: 'queue-item.js',
-    edits: [
-      ['session.multi([op.delete(item), op.delete(lock)])', 'session.multi([op.delete(item)])'],
-    ],
+    edits: [['op.delete(item.path), op.delete(lock),', 'op.delete(item.path),']],
   },
   {
     name: 'requeue-loses',
     recipe: 'queue-at-least-once',
     bug: 'a requeued item is deleted and not created again',
     file: 'queue-item.js',
-    edits: [['op.delete(lock), anew]', 'op.delete(lock)]']],
+    edits: [['[itemCreation(queue, item, this.data, this.token)]', '[]']],
+  },
+  {
+    name: 'delay-ignored',
+    recipe: 'queue-options',
+    bug: 'when one delayed item is due, all are',
+    file: 'queue-delays.js',
+    edits: [['await this.#replaceUntil(now);', 'await this.#replaceUntil(now + 1e9);']],
+  },
+  {
+    name: 'delayed-twice',
+    recipe: 'queue-options',
+    bug: 'a due item is deleted and created in two transactions',
+    file: 'queue-delays.js',
+    edits: [
+      [
+        'await this.#session.patient.multi(ops).catch(unlessGone);',
+        'await Promise.allSettled(ops.map((one) => this.#session.multi([one])));',
+      ],
+    ],
+  },
+  {
+    name: 'one-too-many',
+    recipe: 'queue-options',
+    bug: '`consume` runs one item more than its concurrency',
+    file: 'queue-consumption.js',
+    edits: [['this.#running >= concurrency', 'this.#running > concurrency']],
   },
   {
     name: 'closed-and-alive',

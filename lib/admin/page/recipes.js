@@ -130,7 +130,9 @@ function rest(more, path) {
 
 function holder(contender, kind) {
   const { znode, since: at, token, data } = contender
-  const item = znode.replace('/locks/item-', '/items/item-')
+  // The name of a temporary item ends in two numbers with a dot between them.
+  const folder = /\.\d+$/.test(znode) ? 'temporary' : 'items'
+  const item = znode.replace('/locks/item-', `/${folder}/item-`)
   return [
     element('p', { class: 'who' }, who(contender)),
     kind === 'queue' && element('p', {}, znodeLink(item, nameOf(item))),

@@ -1,6 +1,7 @@
 /** Properties of queues: no item is lost, and none is returned twice. */
 import { Queue } from '../../../lib/recipes/index.js'
-import type { QueueItem } from '../../../lib/recipes/index.js'
+import type { Consumer, QueueItem } from '../../../lib/recipes/index.js'
+import { childrenOf } from '../../../lib/recipes/requests.js'
 import type { Session } from '../../../lib/index.js'
 import type { Property, User } from './frame.js'
 
@@ -215,4 +216,80 @@ const retries: Property = {
   },
 }
 
-export const QUEUE_PROPERTIES: readonly Property[] = [atMostOnce, atLeastOnce, retries]
+const CONCURRENCY = 3
+const DEATHS = 2
+
+/** Consumes with all options: delays, concurrency, a timeout, a limit of deaths, and items of both kinds. */
+const allOptions: Property = {
+  name: 'queue-options',
+  start: (trial) => {
+    const dueAt = new Map<string, number>()
+    const put = new Set<string>()
+    const processed = new Set<string>()
+    const running = new Set<QueueItem>()
+    const consumerOf = (user: User): Consumer => {
+      const own = new Set<QueueItem>()
+      return async (data, item) => {
+        const name = String(data)
+        if (trial.now() < (dueAt.get(name) ?? 0)) trial.fail(`${name} was given early`)
+        own.add(item)
+        running.add(item)
+        const active = [...own].filter(({ signal }) => !signal.aborted).length
+        if (active > CONCURRENCY) trial.fail(`${active} items run at a time`)
+        await user.sleep(user.dice.integer(400)).finally(() => {
+          own.delete(item)
+          running.delete(item)
+        })
+        user.achieved += 1
+        if (user.dice.integer(4) === 0) throw new Error('bad luck')
+        processed.add(name)
+      }
+    }
+    return {
+      use: async (user) => {
+        const queue = new Queue(user.session, '/all/jobs', { temporary: user.process % 2 === 1 })
+        const ending = new AbortController()
+        const limits = { concurrency: CONCURRENCY, timeout: 350, deaths: DEATHS }
+        const options = { ...limits, attempts: 3, retryDelay: 50, signal: ending.signal }
+        const consuming = queue.consume(consumerOf(user), options)
+        consuming.catch(() => undefined)
+        try {
+          while (user.goesOn()) {
+            const name = String(dueAt.size)
+            const delay = user.dice.integer(2) * user.dice.integer(3000)
+            // The leader's clock decides, and the clocks of two leaders differ by up to a second.
+            dueAt.set(name, trial.now() + delay - 1000)
+            await queue.put(name, { delay })
+            put.add(name)
+            await user.sleep(user.dice.integer(1200))
+          }
+        } finally {
+          ending.abort('enough')
+          await consuming.catch((reason: unknown) => {
+            if (reason !== 'enough') throw reason
+          })
+          queue.close()
+        }
+      },
+      // The process that is nearest to the leader may get all items.
+      isUnfair: true,
+      violation: () => {
+        const held = [...running].filter((item) => item.held).map(({ data }) => String(data))
+        return new Set(held).size === held.length ? undefined : `held twice: ${held.join(', ')}`
+      },
+      leftover: (session) => {
+        const inFolder = (folder: string): string[] => dataIn(session, `/all/jobs/${folder}`)
+        if (inFolder('locks').length > 0) return `${inFolder('locks').length} locks`
+        const left = ['items', 'temporary', 'dead'].flatMap(inFolder)
+        if (new Set(left).size < left.length) return `an item is there twice: ${left.join(', ')}`
+        const marks = childrenOf(session, '/all/jobs/begun')
+        const own = marks.find((name) => name.endsWith(`@${session.id}`))
+        if (own !== undefined) return `a living session has left the mark ${own}`
+        const lost = [...put].filter((name) => !left.includes(name) && !processed.has(name))
+        return lost.length === 0 ? undefined : `${lost.join(', ')} are lost`
+      },
+    }
+  },
+}
+
+export const QUEUE_PROPERTIES: readonly Property[] = [atMostOnce, atLeastOnce, retries, allOptions]
