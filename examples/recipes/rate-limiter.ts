@@ -7,7 +7,7 @@ const LIMIT = 10
 const INTERVAL_MS = 500
 
 if (isWorker) {
-  const zk = await join({ dir, size: 3 })
+  const zk = await join({ dir, size: 3, resume: true })
   const limiter = new RateLimiter(zk, '/rate', { limit: LIMIT, interval: INTERVAL_MS })
   for (;;) {
     await limiter.acquire()
@@ -26,9 +26,10 @@ if (isWorker) {
     await permits(8 * LIMIT)
     const times = workers.facts.map(({ at }) => Number(at)).toSorted((one, next) => one - next)
     const durationMs = (times.at(-1) ?? 0) - (times[0] ?? 0)
-    // The first and the last interval may be counted in part.
-    const most = LIMIT * (Math.floor(durationMs / INTERVAL_MS) + 2)
-    console.log(`${times.length} permits in ${durationMs} ms; ${most} would be allowed`)
-    if (times.length > most) throw new Error('too many')
+    const within = (from: number): number =>
+      times.filter((time) => time >= from && time < from + INTERVAL_MS).length
+    const most = Math.max(...times.map(within))
+    console.log(`${times.length} permits in ${durationMs} ms; at most ${most} in ${INTERVAL_MS} ms`)
+    if (most > LIMIT) throw new Error('too many')
   })
 }
