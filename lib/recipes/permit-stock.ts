@@ -141,7 +141,8 @@ export class PermitStock {
       return result !== undefined && 'stat' in result ? result.stat : undefined
     } catch (error) {
       const code = codeOf(error)
-      if (code !== 'BAD_VERSION' && code !== 'NODE_EXISTS' && code !== 'NO_NODE') throw error
+      const wasDeleted = code === 'NO_NODE' && stored.stat !== undefined
+      if (code !== 'BAD_VERSION' && code !== 'NODE_EXISTS' && !wasDeleted) throw error
       return undefined
     }
   }

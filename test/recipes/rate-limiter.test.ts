@@ -390,3 +390,9 @@ test('a waiting call gets its permit in the next session of a session that resum
   await waiting
   t.true(world.now - before >= INTERVAL)
 })
+
+test('a limiter rejects if the parent of its namespace is missing', async (t) => {
+  const { sessions } = await scene(t)
+  const limiter = new RateLimiter(sessions[0].namespace('/missing/app'), '/rate', OPTIONS)
+  t.is(await codeOf(limiter.acquire()), 'NO_NODE')
+})
