@@ -4,6 +4,7 @@
  *
  * @see org.apache.curator.framework.recipes.queue
  */
+import { codeOf } from '../base/kind.js'
 import { nameOf } from '../protocol/path.js'
 import {
   badArguments,
@@ -252,9 +253,15 @@ export class Queue {
   }
 
   #inSessions<T>(signal: AbortSignal, attempt: (session: Session) => Promise<T>): Promise<T> {
-    return inSessions(this.#session, { signal }, (session) => {
+    return inSessions(this.#session, { signal }, async (session) => {
       this.#taker = session
-      return attempt(session)
+      try {
+        return await attempt(session)
+      } catch (error) {
+        // An aborted call waits for its last request. If that finds the session expired, the abort is the reason.
+        if (this.#session.resumes && codeOf(error) === 'SESSION_EXPIRED') signal.throwIfAborted()
+        throw error
+      }
     })
   }
 }

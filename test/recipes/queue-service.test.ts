@@ -113,6 +113,22 @@ test('with `resume` a consumer may throw because it has lost its item', async (t
   await t.notThrowsAsync(Promise.race([consuming, world.until(() => runs === 2)]))
 })
 
+test('with `resume` an aborted take rejects with its reason, also if its session has expired', async (t) => {
+  const world = await ensemble({ seed: 7, sessionTimeout: 4000 })
+  t.teardown(() => world.close())
+  const queue = new Queue(await world.join(1, { resume: true }), '/jobs')
+  await queue.put('a')
+  await world.partition([1])
+  await world.advance(10_000)
+  const abort = new AbortController()
+  const taking = codeOf(queue.take({ signal: abort.signal }))
+  await world.advance(100)
+  abort.abort('enough')
+  await world.heal()
+  t.is(await taking, 'enough')
+  t.is(String(await queue.take()), 'a')
+})
+
 test('a drain finishes the items in work and the puts, and takes no further item', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions

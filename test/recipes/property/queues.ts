@@ -124,6 +124,9 @@ const atLeastOnce: Property = {
       try {
         await user.sleep(user.dice.integer(5) === 0 ? 2000 : 20)
         await settle(user, item)
+      } catch (error) {
+        // An item ends with the session that has locked it, also if the user's session resumes.
+        if (item.session.state !== 'expired') throw error
       } finally {
         held.delete(item)
       }
