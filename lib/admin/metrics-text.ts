@@ -90,6 +90,7 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   watches: ['watches', 'gauge', 'Watches of this process.'],
   znodes: ['znodes', 'gauge', 'Znodes in the tree.'],
   ephemerals: ['ephemerals', 'gauge', 'Ephemeral znodes in the tree.'],
+  treeBytesLimit: ['tree_limit_bytes', 'gauge', 'Limit on the memory of one copy of the state.'],
   treeBytes: ['tree_bytes', 'gauge', 'Memory of one copy of the state.'],
 }
 

@@ -29,6 +29,12 @@ export const CLEANER_INTERVAL_MS = 1000
 export const CLEANED_MAX = 256
 /** Containers and TTL znodes from before its time that a new leader examines in one check. */
 export const CLEANER_EXAMINED_MAX = 20_000
+/** The lowest value of the option `maxStateBytes`. */
+export const STATE_BYTES_MIN: number = 64 * KIB
+/** The default limit on the state is never below this, however little memory there is. */
+export const STATE_BYTES_DEFAULT_MIN: number = 8 * MIB
+/** Bytes of the state without its data, in a heap of any size. More znodes would exceed the 2²⁴ entries of a `Map`. */
+export const STATE_HEAP_BYTES_MAX: number = 9 * 1024 * MIB
 /** Bytes of buffers that a tree may keep although it uses less than half of each. */
 export const SPARSE_BYTES_MAX: number = 2 * MIB
 /** Identities of one session, added by `addAuth`. */
@@ -93,6 +99,9 @@ export const LOG_BYTES_RETAINED: number = 4 * MIB
 export const EPOCH_ENDS_MAX = 1024
 /** Approximate bytes of memory for one remote session's watches. */
 export const REMOTE_WATCH_BYTES_MAX: number = 16 * MIB
+/** The watches of one View may take the heap that the state leaves free, but at least and at most this many bytes. */
+export const WATCH_BYTES_MIN: number = 8 * MIB
+export const WATCH_BYTES_MAX: number = 4096 * MIB
 /** Sessions of one View reserved for its own process; remote clients cannot use them. */
 export const SESSIONS_RESERVED = 1000
 /** Events buffered by one watch iterator. */

@@ -57,6 +57,7 @@ const SERVE: OptionTable = {
     help: 'directory of its files; processes that share it form an ensemble',
   },
   size: { value: 'N', help: 'how many processes of the directory vote (1)' },
+  'max-state-mib': { value: 'N', help: 'limit on the state (what fits into the memory)' },
   id: { value: 'N', help: 'with --listen and --peers: the id of this member' },
   listen: { value: 'ADDRESS', help: 'address for the other members, as in tcp://10.0.0.1:2888' },
   peers: { value: 'ID=ADDRESS,…', help: 'all voting members, this one included' },

@@ -55,6 +55,7 @@ export interface ServeFlags extends TlsFlags {
   readonly 'admin-write'?: boolean | undefined
   readonly 'session-timeout'?: string | undefined
   readonly 'four-letter-words'?: string | undefined
+  readonly 'max-state-mib'?: string | undefined
   readonly 'super-digest'?: string | undefined
   readonly 'login-file'?: string | undefined
   readonly 'require-auth'?: string | undefined
@@ -83,6 +84,7 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
       tls: flags.peers === undefined ? undefined : memberTls(flags),
       insecure: flags.insecure,
       observer: flags.observer,
+      ...stateLimitOf(flags),
     },
     gateway: {
       port: 2181,
@@ -134,7 +136,7 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const membersTls = isAlone ? undefined : (memberTls(flags) ?? config.tls.members?.())
   const isOnOneAddress = config.listensEverywhere && own?.role === 'observer'
   return {
-    join: { dir, ...members, secret, tls: membersTls, insecure },
+    join: { dir, ...members, secret, tls: membersTls, insecure, ...stateLimitOf(flags) },
     gateway,
     secureGateway,
     internals: {
@@ -268,6 +270,10 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
     ...(flags['enforce-quota'] === true ? { enforceQuota: true } : {}),
     ...(flags['read-only'] === true ? { readOnly: true } : {}),
   }
+}
+
+function stateLimitOf({ 'max-state-mib': mib }: ServeFlags): { maxStateBytes?: number } {
+  return mib === undefined ? {} : { maxStateBytes: integerOf('--max-state-mib', mib) * 2 ** 20 }
 }
 
 function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {

@@ -33,6 +33,7 @@ import { Disk } from './disk.js'
 import { databaseIdentityOf, identityOf } from './identity.js'
 import type { DatabaseIdentity, Place } from './identity.js'
 import { KnownVoters, voterAddressesOf } from './known-voters.js'
+import type { MemoryLimit } from './memory-limit.js'
 import { PACE_MS, Pacing } from './pacing.js'
 import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
@@ -53,6 +54,8 @@ interface HostOptions {
   readonly releaseSlot: () => void
   /** Held while this process starts. The host releases it. */
   readonly starting?: Starting | undefined
+  /** Limits the state. Absent: there is no limit. */
+  readonly memory?: MemoryLimit | undefined
   /** The storage, which is already open, and the data that it has recovered. */
   readonly opened: { readonly storage: Storage; readonly recovered: Recovered }
   readonly transport: (context: {
@@ -128,7 +131,7 @@ export class Host {
     })
     this.#identity = identityOf(options.replica, options.place, recovered)
     this.#replica = new Replica(
-      { ...options.replica, compact: storeTxn },
+      { ...options.replica, compact: storeTxn, stateLimit: options.memory?.of },
       options.random,
       (view, input) => {
         options.toView(view, [input], true)
@@ -153,11 +156,10 @@ export class Host {
       },
       heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
     })
-    const recovered = this.#recovered
-    assert(recovered !== undefined, 'a host must be started only once')
-    this.#recovered = undefined
+    assert(this.#recovered !== undefined, 'a host must be started only once')
     // A link may be up already, but `start` must be the first input.
-    this.#inbox.unshift({ kind: 'start', recovered })
+    this.#inbox.unshift({ kind: 'start', recovered: this.#recovered })
+    this.#recovered = undefined
     this.#scheduleTurn()
   }
 
@@ -382,7 +384,9 @@ export class Host {
   }
 
   #explainedStatus(status: ReplicaStatus): ReplicaStatus {
-    const counters = { ...status.counters, ...this.#disk.counters, ...this.#traffic.counters }
+    const limit = this.state && this.#options.memory?.report(this.state, status, this.#views.ids)
+    const own = { ...this.#disk.counters, ...this.#traffic.counters, ...limit }
+    const counters = { ...status.counters, ...own }
     if (status.waitingFor === undefined) return { ...status, counters }
     const { stalled } = this
     const reasons = stalled.map(({ reason }) => `; ${reason}`).join('')

@@ -19,6 +19,7 @@ import { SocketTransport } from '../transport/socket-transport.js'
 import { TransportError, realPathsIn } from '../transport/transport-error.js'
 import { Host } from './host.js'
 import { isAnswered } from './probe.js'
+import { MemoryLimit } from './memory-limit.js'
 import { ownProcess } from './process-identity.js'
 import { eraseHolder, recordHolder } from './slot-holder.js'
 import type { Slot } from './slots.js'
@@ -78,14 +79,12 @@ export async function openSlot(
     identity = { ...identity, voterIds: counted }
     const host = new Host({
       replica: { ...replicaOptions(options, slot), voterIds: counted },
-      place: {
-        address: slot.announced,
-        adopter: options.hosted?.adopter,
-      },
+      place: { address: slot.announced, adopter: options.hosted?.adopter },
       random: new Random(randomBytes(6).readUIntBE(0, 6)),
       storage: create,
       releaseSlot,
       starting,
+      memory: new MemoryLimit(options),
       opened,
       transport: ({ identity: member, accept }) => {
         const { secret, insecure, tls } = options

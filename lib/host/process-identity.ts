@@ -39,6 +39,14 @@ export function isGone(identity: ProcessIdentity): boolean {
   return stat.state === 'Z' || stat.state === 'X' || stat.startTime !== identity.startTime
 }
 
+/** True if the process certainly runs on this machine, in the namespaces of this process. */
+export function isRunningHere(identity: ProcessIdentity): boolean {
+  const machine = ownMachine()
+  if (machine?.bootId !== identity.bootId || machine.pidNamespace !== identity.pidNamespace)
+    return false
+  return !isGone(identity)
+}
+
 /** True if a signal has stopped the process. False for a process that a debugger holds, and on other systems than Linux. */
 export function isStopped(pid: number): boolean {
   const stat = ownMachine() === undefined ? 'unknown' : statOf(pid)

@@ -32,6 +32,10 @@ export interface ThreadOptions {
   readonly throttle?: boolean | undefined
   /** True if the application reads nothing before the replica first has a leader. */
   readonly areViewsWaiting?: boolean | undefined
+  /** The limit on the state. Absent: it follows from the memory (memory-limit.ts). */
+  readonly maxStateBytes?: number | undefined
+  /** The bytes that the state can take in the heap of the application's thread. */
+  readonly heapBytes?: number | undefined
   /** Limits for tests. Low values trigger events that are rare in production. */
   readonly bounds: Partial<ReplicaBounds>
   readonly timing: Partial<ReplicaTiming>

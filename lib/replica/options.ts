@@ -12,6 +12,7 @@ import {
 import type { ProcessIdentity } from '../protocol/member.js'
 import { COUNTER_MAX } from '../protocol/zxid.js'
 import { sizeOfTxn } from '../tree/size.js'
+import type { StateLimit } from '../tree/size.js'
 import type { Txn } from '../tree/txn.js'
 import { DEFAULT_TIMING } from '../zab/options.js'
 import type { ZabOptions, ZabTiming } from '../zab/options.js'
@@ -37,6 +38,8 @@ export interface ReplicaOptions {
   readonly process: ProcessIdentity | undefined
   readonly timing: ReplicaTiming
   readonly bounds: ReplicaBounds
+  /** As a leader, this replica refuses writes that grow the state past this limit. Absent: there is no limit. */
+  readonly stateLimit?: StateLimit | undefined
   /** Returns an equal txn that takes less memory. A leader calls it for each txn that it adds to its log. */
   readonly compact?: ((txn: Txn) => Txn) | undefined
 }

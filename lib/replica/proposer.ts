@@ -85,7 +85,7 @@ export class Proposer {
     leading: Leading<Txn>,
     history: History<Txn>,
     tree: Tree,
-    { bounds, compact }: Pick<ReplicaOptions, 'bounds' | 'compact'>,
+    { bounds, compact, stateLimit }: Pick<ReplicaOptions, 'bounds' | 'compact' | 'stateLimit'>,
     voterChanges: VoterChanges,
   ) {
     assert(
@@ -96,7 +96,7 @@ export class Proposer {
     this.#leading = leading
     this.#history = history
     this.#tree = tree
-    this.#overlay = new Overlay(tree)
+    this.#overlay = new Overlay(tree, stateLimit)
     this.#voterChanges = voterChanges
     this.#outstandingMax = bounds.outstandingProposalsMax
     this.#compact = compact

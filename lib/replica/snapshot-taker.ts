@@ -105,7 +105,10 @@ export class SnapshotTaker {
 
   #isDue(tree: Tree, history: History<Txn>): boolean {
     const from = Math.max(this.#lastStart, history.base)
-    const share = Math.min(tree.bytes * TREE_SHARE, LOG_BYTES_BEFORE_SNAPSHOT_MAX)
+    const share = Math.min(
+      (tree.bytes - tree.acls.bytes) * TREE_SHARE,
+      LOG_BYTES_BEFORE_SNAPSHOT_MAX,
+    )
     const limit = Math.max(this.#bounds.logBytesBeforeSnapshot, share)
     return history.bytesBetween(from, history.committed) > limit * this.#jitter
   }

@@ -55,6 +55,8 @@ export interface Status {
   readonly ephemerals: number
   /** Approximate memory of this thread's copy of the state. The replica's thread has another copy of the same size. */
   readonly bytes: number
+  /** This member's limit on `bytes` (option `maxStateBytes`). Writes are refused by the limit of the leader. */
+  readonly bytesLimit: number
   /** Why the replica has stopped for good. It then has no role, no leader and no links. */
   readonly error?: Error
   /** Wall clock, ms, of the replica's last report; 0 before the first. */

@@ -4,6 +4,7 @@
  */
 import type { MessagePort } from 'node:worker_threads'
 import { isBytes } from '../base/kind.js'
+import { STATE_BYTES_MIN } from '../base/limits.js'
 import type { Ensemble } from '../host/thread-options.js'
 import type { TlsOptions } from '../tls/credentials.js'
 import {
@@ -61,6 +62,11 @@ export interface JoinOptions {
   readonly insecure?: boolean | undefined
   /** `false`: this process writes at full speed while another process of its directory starts. Default: `true`. */
   readonly throttle?: boolean | undefined
+  /**
+   * The limit on `status().bytes`. While this member leads, it refuses writes that grow the state past the limit
+   * (`QUOTA_EXCEEDED`). Default: what fits into the heaps, and into the memory of the container or machine.
+   */
+  readonly maxStateBytes?: number | undefined
   /** Aborts the call of `join`. Has no effect after `join` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -80,6 +86,7 @@ const NAMES: readonly string[] = [
   'tls',
   'insecure',
   'throttle',
+  'maxStateBytes',
   'signal',
 ]
 const SIZE_MAX = 99
@@ -105,6 +112,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly tls: unknown
   readonly insecure: boolean
   readonly throttle: boolean
+  readonly maxStateBytes: number | undefined
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
@@ -128,6 +136,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     tls: given.tls,
     insecure: given.insecure === true,
     throttle: given.throttle !== false,
+    maxStateBytes: checkMaxStateBytes(given.maxStateBytes),
   }
 }
 
@@ -191,6 +200,13 @@ function checkAddress(name: string, address: unknown): string {
   if (typeof address === 'string' && /^(tcp:\/\/|unix:)./.test(address)) return address
   throw badArguments(
     `option '${name}' must be an address, 'tcp://host:port' or 'unix:/path', not ${describe(address)}`,
+  )
+}
+
+function checkMaxStateBytes(bytes: unknown): number | undefined {
+  if (bytes === undefined || (typeof bytes === 'number' && bytes >= STATE_BYTES_MIN)) return bytes
+  throw badArguments(
+    `option 'maxStateBytes' must be a number of bytes from ${STATE_BYTES_MIN} to Infinity, not ${describe(bytes)}`,
   )
 }
 

@@ -133,6 +133,7 @@ async function open(
     insecure,
     tls,
     throttle,
+    maxStateBytes: checked.maxStateBytes,
     areViewsWaiting,
     bounds,
     timing,

@@ -3,6 +3,7 @@
  * partly loaded one.
  */
 import { assert } from '../base/assert.js'
+import { WATCH_BYTES_MAX, WATCH_BYTES_MIN } from '../base/limits.js'
 import type { Acl } from '../protocol/acl.js'
 import { parentOf } from '../protocol/path.js'
 import { CONFIG_PATH } from '../protocol/voter-list.js'
@@ -21,7 +22,12 @@ import type { Watcher } from './session-watches.js'
 export class LocalState {
   /** The state for reads. Only `endSnapshot` replaces it. */
   tree: Tree = new Tree()
-  readonly watches: WatchTable<Watcher> = new WatchTable<Watcher>()
+  readonly watches: WatchTable<Watcher> = new WatchTable<Watcher>(() => {
+    const freeBytes = this.heapBytes - (this.tree.bytes - this.tree.dataBytes)
+    return Math.min(Math.max(freeBytes, WATCH_BYTES_MIN), WATCH_BYTES_MAX)
+  })
+  /** The bytes of this thread's heap that the state and the watches can take. */
+  heapBytes: number = Infinity
   /** The snapshot being loaded. */
   #next: Tree | undefined
   /** False once a part of the snapshot could not be loaded into `#next`. */

@@ -8,6 +8,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { AttachPort } from '../host/attach-port.js'
 import { AttachedThread } from '../host/attached-thread.js'
 import { systemClock } from '../host/clock.js'
+import { heapRoomBytes } from '../host/heap-room.js'
 import { PulseWatch } from '../host/pulse.js'
 import type { ViewChannel } from '../host/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
@@ -29,6 +30,7 @@ import { ReplicaReports } from './replica-reports.js'
 import { CLOSE_TIMEOUT_MS } from './session-chain.js'
 import type { Session } from './session.js'
 import { StallWarnings } from './stall-warnings.js'
+import { StateWarning } from './state-limit.js'
 import { metricsOf, silent } from './status.js'
 import { ThreadPort } from './thread-port.js'
 import { View } from './view.js'
@@ -68,9 +70,13 @@ export class OpenReplica implements ReplicaHandle {
     this.#onEnd = onEnd
     this.vacancy = port.vacancy.signal
     this.#warnings = thread instanceof AttachedThread ? undefined : new StallWarnings(thread.dir)
+    const stateWarning = this.#warnings && new StateWarning(thread.dir)
     this.#pulse = new PulseWatch(thread.gone, () => this.#onPulse())
     this.#view = new View({
-      port: viewPortOf(thread, port),
+      port: viewPortOf(thread, port, () => {
+        const limitBytes = this.reported?.counters['treeBytesLimit']
+        stateWarning?.check(this.#view.localState.tree.bytes, limitBytes)
+      }),
       clock: systemClock,
       gone: thread.gone,
       ...options,
@@ -82,6 +88,7 @@ export class OpenReplica implements ReplicaHandle {
         this.#reports.onFailure()
       },
     })
+    this.#view.localState.heapBytes = heapRoomBytes()
     bindView(this, this.#view)
     bindThread(this, thread)
     bindDirectory(this, thread.dir)
@@ -177,7 +184,7 @@ export class OpenReplica implements ReplicaHandle {
 }
 
 /** Converts the messages between the View and the thread to bytes and back. */
-function viewPortOf(thread: ViewChannel, port: ThreadPort): ViewPort {
+function viewPortOf(thread: ViewChannel, port: ThreadPort, onHandled: () => void): ViewPort {
   let isClosed = false
   return {
     send: (outputs) => {
@@ -194,6 +201,7 @@ function viewPortOf(thread: ViewChannel, port: ThreadPort): ViewPort {
           return thread.reject(error)
         }
         handler(inputs)
+        onHandled()
       })
     },
     close: () => {

@@ -11,9 +11,11 @@ import type {
   RequestBody,
 } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
+import { refusingLimitOf } from '../protocol/state-refusal.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { EXPIRED } from './refusal.js'
 import type { WatchOwner } from './session-watches.js'
+import { stateFullReason } from './state-limit.js'
 
 type Failure = Extract<Outcome, { readonly kind: 'error' }>
 
@@ -44,7 +46,14 @@ const REFUSALS: Partial<Record<ErrorCode, string>> = {
 }
 
 /** For a create, NO_NODE means that the parent is missing. */
-function meaningOf(kind: Operation['kind'] | RequestBody['kind'], code: TxnErrorCode): string {
+function meaningOf(
+  kind: Operation['kind'] | RequestBody['kind'],
+  failure: Failure,
+  stateBytes: number,
+): string {
+  const { code } = failure
+  const limitBytes = refusingLimitOf(failure)
+  if (limitBytes !== undefined) return stateFullReason(stateBytes, limitBytes)
   if (kind === 'create' && code === 'NO_NODE') return 'its parent is missing'
   return MEANING[code]
 }
@@ -56,21 +65,23 @@ const NAMES: Partial<Record<RequestBody['kind'], string>> = { setAcl: 'setACL' }
  * Returns the error of a refused request. For a multi, the error contains one result per operation.
  *
  * @param toClientPath Removes the namespace prefix from a path.
+ * @param stateBytes The present size of the state.
  */
 export function requestError(
   body: RequestBody,
   failure: Failure,
   toClientPath: (path: string) => string,
+  stateBytes = 0,
 ): ZooKeeperError {
   if (body.kind === 'multi' && failure.index !== undefined) {
-    return multiError(body.operations, failure, failure.index, toClientPath)
+    return multiError(body.operations, failure, failure.index, toClientPath, stateBytes)
   }
   if (body.kind === 'reconfigure') {
     const code = refusalOf(failure.code)
     return new ZooKeeperError(code, `reconfigure: ${REFUSALS[code] ?? MEANING[failure.code]}`)
   }
   const path = 'path' in body ? toClientPath(body.path) : undefined
-  const message = `${NAMES[body.kind] ?? body.kind}${path === undefined ? '' : ` ${path}`}: ${meaningOf(body.kind, failure.code)}`
+  const message = `${NAMES[body.kind] ?? body.kind}${path === undefined ? '' : ` ${path}`}: ${meaningOf(body.kind, failure, stateBytes)}`
   return new ZooKeeperError(failure.code, message, { path })
 }
 
@@ -79,11 +90,12 @@ function multiError(
   failure: Failure,
   index: number,
   toClientPath: (path: string) => string,
+  stateBytes: number,
 ): ZooKeeperError {
   const operation = operations[index]
   const path = operation && toClientPath(operation.path)
   const where = operation === undefined ? '' : ` (${operation.kind} ${path})`
-  const meaning = meaningOf(operation?.kind ?? 'multi', failure.code)
+  const meaning = meaningOf(operation?.kind ?? 'multi', failure, stateBytes)
   const message = `multi: operation ${index}${where}: ${meaning}`
   const results = operations.map((_, at) => operationFailure(at, failure.code, index))
   return new ZooKeeperError(failure.code, message, { path, results, index })

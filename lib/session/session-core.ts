@@ -406,7 +406,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     const answer = new Deferred<T>(signal, onAbort, trace)
     const auth = this.auth.length === 0 ? undefined : this.auth
     const entry: Entry = queue.push(
-      new Submission(body, bytes, auth, answer, convert, owner, trace),
+      new Submission(body, bytes, auth, answer, convert, owner, trace, this.localState),
     )
     this.#host.flushLater(this)
     return answer.promise

@@ -128,14 +128,17 @@ export class SessionWatches {
 
   /** Adds a one-shot watch, for the session's 'watch' event or for a listener. */
   addOnce(path: string, kind: 'data' | 'child', target: true | WatchListener): void {
+    this.#table.checkRoom(path, target === true ? this.#default : this.#watchers.get(target))
     this.#add(path, kind, target === true ? this.#default : this.#watcherFor(target))
   }
 
   add(path: string, mode: WatchMode, listener: WatchListener): void {
+    this.#table.checkRoom(path, this.#watchers.get(listener))
     this.#add(path, mode, this.#watcherFor(listener))
   }
 
   iterate(path: string, mode: WatchMode, signal: AbortSignal | undefined): WatchIterator {
+    this.#table.checkRoom(path, undefined)
     const iterator = new WatchIterator(() => {
       this.#table.removeAll(watcher)
       this.#iterators.delete(watcher)

@@ -1,4 +1,5 @@
 /** Starts the replica of this process. */
+import { heapRoomBytes } from '../host/heap-room.js'
 import { ReplicaThread } from '../host/thread.js'
 import type { ThreadOptions } from '../host/thread-options.js'
 import type { OpenReplica, ReplicaViewOptions } from './open-replica-handle.js'
@@ -16,7 +17,7 @@ export async function startReplica(
   onEnd: () => void,
 ): Promise<OpenReplica> {
   const port = new ThreadPort()
-  const starting = ReplicaThread.start(options, port)
+  const starting = ReplicaThread.start({ ...options, heapBytes: heapRoomBytes() }, port)
   const loading = import('./open-replica-handle.js')
   try {
     const [thread, { OpenReplica: Replica }] = await Promise.all([starting, loading])

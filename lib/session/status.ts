@@ -52,7 +52,7 @@ export function statusOf(
   error: Error | undefined,
 ): Status {
   const { localState, sessionCount, isOver } = view
-  const { counters: _, ...shown } = isOver ? stopped(reported) : reported
+  const { counters, ...shown } = isOver ? stopped(reported) : reported
   const { lastZxid, digest, sessions, size: znodes, bytes } = localState.tree
   return {
     ...shown,
@@ -66,6 +66,7 @@ export function statusOf(
     znodes,
     ephemerals: ephemeralsOf(localState),
     bytes,
+    bytesLimit: counters['treeBytesLimit'] ?? Number.MAX_SAFE_INTEGER,
     at,
     ...(error === undefined ? {} : { error }),
   }
@@ -111,6 +112,7 @@ export function metricsOf(
     znodes: status.znodes,
     ephemerals: status.ephemerals,
     treeBytes: status.bytes,
+    treeBytesLimit: status.bytesLimit,
     epoch: status.epoch,
     established: status.established ? 1 : 0,
     leading: status.role === 'leading' && status.established ? 1 : 0,

@@ -3,6 +3,7 @@ import type { Identity } from '../protocol/acl.js'
 import type { CreateOperation, Outcome, OutcomeResult, RequestBody } from '../protocol/request.js'
 import type { Deferred } from './deferred.js'
 import type { RequestTrace } from './diagnostics.js'
+import type { LocalState } from './local-state.js'
 import { requestError } from './outcome.js'
 import type { PendingRequest } from './request-queue.js'
 
@@ -26,6 +27,7 @@ export class Submission<T> implements PendingRequest {
   readonly #convert: (result: OutcomeResult) => T
   readonly #owner: Requester
   readonly #trace: RequestTrace | undefined
+  readonly #state: LocalState
 
   constructor(
     body: RequestBody,
@@ -35,6 +37,7 @@ export class Submission<T> implements PendingRequest {
     convert: (result: OutcomeResult) => T,
     owner: Requester,
     trace: RequestTrace | undefined,
+    state: LocalState,
   ) {
     this.body = body
     this.bytes = bytes
@@ -43,6 +46,7 @@ export class Submission<T> implements PendingRequest {
     this.#convert = convert
     this.#owner = owner
     this.#trace = trace
+    this.#state = state
   }
 
   get resumes(): boolean {
@@ -58,7 +62,8 @@ export class Submission<T> implements PendingRequest {
     if (outcome.kind === 'ok') return this.#answer.resolve(this.#convert(outcome.result))
     const { body } = this
     if (outcome.code === 'NODE_EXISTS' && body.kind === 'create') this.#owner.onExisting(body)
-    this.#answer.reject(requestError(body, outcome, (path) => this.#owner.toClientPath(path)))
+    const toClientPath = (path: string): string => this.#owner.toClientPath(path)
+    this.#answer.reject(requestError(body, outcome, toClientPath, this.#state.tree.bytes))
   }
 
   fail(error: unknown): void {

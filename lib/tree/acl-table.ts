@@ -5,7 +5,16 @@
 import { assert } from '../base/assert.js'
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
-import { isOpen } from './access.js'
+import { bytesOfAcl, isOpen } from './access.js'
+
+/** Approximate memory of a list in the table, and of each of its entries, besides their text. */
+const LIST_BYTES = 200
+const ENTRY_BYTES = 80
+
+/** Approximate memory of a list in the table. Its text is there twice, because the key contains it too. */
+export function heapBytesOfAcl(acl: readonly Acl[]): number {
+  return isOpen(acl) ? 0 : LIST_BYTES + acl.length * ENTRY_BYTES + 2 * bytesOfAcl(acl)
+}
 
 interface Entry {
   readonly key: string
@@ -20,6 +29,16 @@ export class AclTable {
    * The entries of `#byKey`, keyed by the list object. This lookup is faster, and most callers pass a shared list.
    */
   readonly #byList: Map<readonly Acl[], Entry> = new Map()
+  #bytes = 0
+
+  /** Approximate memory of all lists. */
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  has(acl: readonly Acl[]): boolean {
+    return this.#byKey.has(keyOf(acl))
+  }
 
   /** The number of lists, not counting `OPEN_ACL`. */
   get size(): number {
@@ -37,6 +56,7 @@ export class AclTable {
     const entry = { key: keyOf(acl), acl, count: 1 }
     this.#byKey.set(entry.key, entry)
     this.#byList.set(acl, entry)
+    this.#bytes += heapBytesOfAcl(acl)
     return acl
   }
 
@@ -49,6 +69,7 @@ export class AclTable {
     if (entry.count > 0) return
     this.#byKey.delete(entry.key)
     this.#byList.delete(entry.acl)
+    this.#bytes -= heapBytesOfAcl(acl)
   }
 
   /** The number of znodes with exactly this list. */

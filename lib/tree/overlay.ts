@@ -15,6 +15,8 @@ import { DivergenceError } from './divergence-error.js'
 import { OverlaySession } from './overlay-session.js'
 import type { MemberRecord } from './record.js'
 import { originKey } from './session-state.js'
+import type { StateLimit } from './size.js'
+import { ProposedSize } from './state-size.js'
 import type { Store } from './store.js'
 import { Quotas, countUsage, setsQuota } from './quotas.js'
 import type { Usage } from './quotas.js'
@@ -48,6 +50,7 @@ export class Overlay implements Store {
   digest: Digest
   /** The usage of all quotas after all proposed txns. */
   readonly quotas: Quotas
+  readonly proposedSize: ProposedSize
   readonly #znodes: Map<string, ProposedZnode> = new Map()
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
   readonly #origins: Map<string, OverlaySession> = new Map()
@@ -71,11 +74,12 @@ export class Overlay implements Store {
   #digestBefore: Digest = 0
 
   /** Starts without proposed txns. */
-  constructor(tree: Tree) {
+  constructor(tree: Tree, limit?: StateLimit) {
     assert(!tree.isFuzzy, 'log replay must finish before a leader prepares txns')
     this.tree = tree
     this.digest = tree.digest
     this.quotas = new Quotas(tree.quotas.all)
+    this.proposedSize = new ProposedSize(tree, limit)
     this.#lastZxid = tree.lastZxid
   }
 
@@ -159,6 +163,7 @@ export class Overlay implements Store {
       applied <= this.tree.lastZxid,
       'proposed changes must be kept until the tree has applied them',
     )
+    this.proposedSize.prune(applied)
     while ((this.#touched.first?.zxid ?? Infinity) <= applied) {
       const { item } = this.#touched.shift()!
       if (typeof item === 'string') {

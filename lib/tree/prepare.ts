@@ -15,12 +15,14 @@ import type {
   SessionId,
   SessionRequest,
 } from '../protocol/request.js'
+import { stateRefusal } from '../protocol/state-refusal.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { applyBody, applyOperation, failed, keepOutcome, succeeded } from './apply.js'
 import { isExpired } from './expired.js'
 import type { Overlay } from './overlay.js'
 import { prepareOperation, prepareSetAcl } from './prepare-operation.js'
 import type { MemberRecord } from './record.js'
+import { NO_GROWTH, addSizes, growthBy } from './state-size.js'
 import type {
   CloseSessionTxn,
   ErrorTxn,
@@ -178,12 +180,16 @@ function prepareBody(overlay: Overlay, request: SessionRequest, zxid: Zxid, wall
       const operation = prepareOperation(overlay, session, body, auth)
       if (typeof operation === 'string') return { kind: 'error', code: operation }
       assert(operation.kind !== 'check', 'a check operation must be inside a multi')
+      const limit = overlay.proposedSize.add(zxid, growthBy(overlay, operation))
+      if (limit !== undefined) return stateRefusal(limit, 0)
       applyOperation(overlay, zxid, wall, operation)
       return operation
     }
     case 'setAcl': {
       const set = prepareSetAcl(overlay, body, auth)
       if (typeof set === 'string') return { kind: 'error', code: set }
+      const limit = overlay.proposedSize.add(zxid, growthBy(overlay, set))
+      if (limit !== undefined) return stateRefusal(limit, 0)
       applyBody(overlay, zxid, wall, set)
       return set
     }
@@ -204,8 +210,26 @@ function prepareBody(overlay: Overlay, request: SessionRequest, zxid: Zxid, wall
   }
 }
 
-/** Prepares each operation against the result of those before it. If one fails, all of them are undone. */
+/** Prepares all operations of a multi. If one fails, all of them are undone. */
 function prepareMulti(
+  overlay: Overlay,
+  request: SessionRequest,
+  multi: MultiOperation,
+  zxid: Zxid,
+  wall: number,
+): TxnBody {
+  overlay.setSavepoint()
+  const body = prepareOperations(overlay, request, multi, zxid, wall)
+  if (body.kind === 'error') overlay.rollbackToSavepoint()
+  else overlay.releaseSavepoint()
+  return body
+}
+
+/**
+ * Prepares each operation against the result of those before it. The limit on the state applies to the result of all,
+ * and its refusal names the first operation that grows the state.
+ */
+function prepareOperations(
   overlay: Overlay,
   { session, auth }: SessionRequest,
   multi: MultiOperation,
@@ -214,18 +238,21 @@ function prepareMulti(
 ): TxnBody {
   const count = multi.operations.length
   const operations: OperationTxn[] = []
-  overlay.setSavepoint()
+  let growth = NO_GROWTH
+  let firstGrowing: number | undefined
   for (const operation of multi.operations) {
     const prepared = prepareOperation(overlay, session, operation, auth)
-    if (typeof prepared === 'string') {
-      overlay.rollbackToSavepoint()
-      return multiError(prepared, operations.length, count)
-    }
+    if (typeof prepared === 'string') return multiError(prepared, operations.length, count)
+    const own = growthBy(overlay, prepared)
+    if (own.bytes > 0) firstGrowing ??= operations.length
+    growth = addSizes(growth, own)
     applyOperation(overlay, zxid, wall, prepared)
     operations.push(prepared)
   }
-  overlay.releaseSavepoint()
-  return { kind: 'multi', operations }
+  const limit = overlay.proposedSize.add(zxid, growth)
+  return limit === undefined
+    ? { kind: 'multi', operations }
+    : stateRefusal(limit, firstGrowing ?? 0)
 }
 
 function multiError(code: TxnErrorCode, index: number, count: number): ErrorTxn {

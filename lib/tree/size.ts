@@ -1,4 +1,4 @@
-/** The sizes of requests and txns, without encoding them. */
+/** The sizes of the state, and of requests and txns without encoding them. */
 import type { Operation, Request, RequestBody } from '../protocol/request.js'
 import { bytesOfAcl } from './access.js'
 import type { OperationTxn, Txn, TxnBody } from './txn.js'
@@ -7,6 +7,16 @@ import type { OperationTxn, Txn, TxnBody } from './txn.js'
 const ENVELOPE_BYTES = 64
 /** Approximate bytes that an operation or an item of a list takes besides its strings and data. */
 const ITEM_BYTES = 16
+
+export interface StateSize {
+  /** Approximate memory of one copy of the state. */
+  readonly bytes: number
+  /** The part of `bytes` that is data of znodes. It lies outside the JavaScript heap. */
+  readonly dataBytes: number
+}
+
+/** Returns the greatest allowed `bytes` for a state with this share of data. */
+export type StateLimit = (size: StateSize) => number
 
 /** Length of the paths, plus bytes of the data and ACLs. The limits for requests apply to this number. */
 export function payloadBytes(body: RequestBody | TxnBody | Operation | OperationTxn): number {

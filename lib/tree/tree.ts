@@ -21,6 +21,7 @@ import type { Usage } from './quotas.js'
 import type { MemberRecord, SnapshotTail, ZnodeRecord } from './record.js'
 import { replayTxn } from './replay.js'
 import { SessionState, originKey, sessionFromRecord } from './session-state.js'
+import { ZNODE_BYTES } from './state-size.js'
 import type { Store } from './store.js'
 import { SYSTEM_RECORDS, isSystemPath } from './system-nodes.js'
 import type { Digest, Txn, TxnBody } from './txn.js'
@@ -40,8 +41,6 @@ export interface Positioned {
   readonly txn: Txn
 }
 
-/** Approximate memory of a znode or session besides its path and data. */
-const ZNODE_BYTES = 600
 const NO_PARENT = Object.freeze({ path: '', znode: undefined })
 const NO_CHANGES: readonly Change[] = Object.freeze([])
 const NO_SESSIONS: readonly SessionId[] = Object.freeze([])
@@ -72,6 +71,7 @@ export class Tree implements Store {
   #countsQuotas: boolean = true
   #lastZxid: Zxid = 0
   #bytes: number = 0
+  #dataBytes: number = 0
   /** The parent of the znode that was loaded last. The next one is often its sibling. */
   #loadedParent: { readonly path: string; readonly znode: Znode | undefined } = NO_PARENT
   /** The changes of the current txn. */
@@ -100,7 +100,12 @@ export class Tree implements Store {
 
   /** Approximate memory of the tree. */
   get bytes(): number {
-    return this.#bytes
+    return this.#bytes + this.#acls.bytes
+  }
+
+  /** The part of `bytes` that is data of znodes. */
+  get dataBytes(): number {
+    return this.#dataBytes
   }
 
   /**
@@ -217,6 +222,7 @@ export class Tree implements Store {
     this.#loadedParent = NO_PARENT
     this.digest = 0
     this.#bytes = 0
+    this.#dataBytes = 0
   }
 
   #loadZnode(record: ZnodeRecord): void {
@@ -312,6 +318,7 @@ export class Tree implements Store {
     parent?.addChild(nameOf(path), znode)
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
     this.#bytes += ZNODE_BYTES + path.length + lengthOf(znode)
+    this.#dataBytes += lengthOf(znode)
     this.#quotas.count(path, 1, lengthOf(znode))
     if (this.#countsQuotas && setsQuota(path)) this.#quotas.limit(path, znode.data, this.#usageOf)
     this.#changes.push(changeOf('created', path, znode, parentPath, parent))
@@ -325,6 +332,7 @@ export class Tree implements Store {
     znode.leaveParent()
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.delete(path)
     this.#bytes -= ZNODE_BYTES + path.length + lengthOf(znode)
+    this.#dataBytes -= lengthOf(znode)
     this.#quotas.count(path, -1, -lengthOf(znode))
     this.#quotas.unlimit(path)
     this.#acls.release(znode.acl)
@@ -333,6 +341,7 @@ export class Tree implements Store {
 
   dataChanged(path: string, znode: Znode, bytes: number): void {
     this.#bytes += bytes
+    this.#dataBytes += bytes
     this.#buffers.remove(znode, lengthOf(znode) - bytes)
     this.#buffers.add(znode)
     if (this.#quotas.all.size > 0) {

@@ -61,7 +61,10 @@ export interface MultiTxn {
 export interface ErrorTxn {
   readonly kind: 'error'
   readonly code: TxnErrorCode
-  /** For a multi: 0-based index of the failing operation, and the number of its operations. */
+  /**
+   * For a multi: 0-based index of the failing operation, and the number of its operations. A write that exceeds the limit
+   * on the state has them too (protocol/state-refusal.ts).
+   */
   readonly index?: number | undefined
   readonly count?: number | undefined
 }

@@ -9,6 +9,7 @@ import { assert, unreachable } from '../base/assert.js'
 import type { Acl } from '../protocol/acl.js'
 import { parentOf } from '../protocol/path.js'
 import type { WatchEvent, WatchEventType, WatchKind } from '../protocol/watch-event.js'
+import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Change } from './change.js'
 
@@ -25,6 +26,11 @@ const ONE_SHOT = 1
 const PERSISTENT = 2
 const RECURSIVE = 4
 
+// Approximate memory of a watcher, of the watchers of a path in one table, and of one of those besides its path.
+const WATCHER_BYTES = 1000
+const PATH_BYTES = 190
+const WATCH_BYTES = 70
+
 /** The watchers of a path, in order of registration. The value is the sum of the watcher's modes. */
 type Watchers<W> = Map<W, number>
 type Table<W> = Map<string, Watchers<W>>
@@ -36,6 +42,32 @@ export class WatchTable<W> {
   readonly #pathsOf: Map<W, Set<string>> = new Map()
   /** The number of recursive watches at each path. While this map is empty, `fireData` skips a path's ancestors. */
   readonly #recursive: Map<string, number> = new Map()
+  readonly #limitBytes: () => number
+  /** Approximate memory of all entries in `#data` and `#child`. */
+  #entryBytes = 0
+
+  /** @param limitBytes Returns the memory that the watches may take. */
+  constructor(limitBytes: () => number = () => Infinity) {
+    this.#limitBytes = limitBytes
+  }
+
+  /**
+   * Call it before `add`. A watcher may always renew a watch at a path that it watches.
+   *
+   * @param watcher `undefined` for a new watcher.
+   * @throws ZooKeeperError `OVERLOADED` if the watches have reached their limit.
+   */
+  checkRoom(path: string, watcher: W | undefined): void {
+    const paths = this.#data.size + this.#child.size
+    const bytes = this.#entryBytes + paths * PATH_BYTES + this.#pathsOf.size * WATCHER_BYTES
+    const limitBytes = this.#limitBytes()
+    if (bytes < limitBytes || (watcher !== undefined && this.has(path, 'any', watcher))) return
+    throw new ZooKeeperError(
+      'OVERLOADED',
+      `too many watches: they take the ${Math.round(limitBytes / 2 ** 20)} MiB that this thread's heap has room for. ` +
+        'Remove watches that you no longer need, or use one recursive watch in place of many',
+    )
+  }
 
   /** The number of (path, watcher) pairs. A pair with several kinds of watches counts once. */
   get size(): number {
@@ -202,6 +234,7 @@ export class WatchTable<W> {
     }
     const modes = watchers.get(watcher) ?? 0
     if (mode === RECURSIVE && (modes & RECURSIVE) === 0) this.#countRecursive(path, 1)
+    if (modes === 0) this.#entryBytes += WATCH_BYTES + path.length
     watchers.set(watcher, modes | mode)
     const paths = this.#pathsOf.get(watcher)
     if (paths === undefined) this.#pathsOf.set(watcher, new Set([path]))
@@ -219,6 +252,7 @@ export class WatchTable<W> {
       return
     }
     watchers.delete(watcher)
+    this.#entryBytes -= WATCH_BYTES + path.length
     if (watchers.size === 0) table.delete(path)
     this.#forgetPath(path, watcher)
   }

@@ -218,5 +218,6 @@ const STATUS: Status = {
   znodes: 4,
   ephemerals: 0,
   bytes: 100,
+  bytesLimit: 1000,
   at: 0,
 }

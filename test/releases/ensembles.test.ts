@@ -129,3 +129,32 @@ test('the last release follows a leader whose database was once started with wro
   t.teardown(() => zk.close())
   t.truthy(zk.existsSync('/kept'))
 })
+
+test('a member on the last release understands a refusal by the limit on the state', async (t) => {
+  const base = temporaryDirectory(t)
+  const peers = { 1: `unix:${base}/1.sock` }
+  const start = async (build: Build, id: number, more: object): Promise<Library.Session> => {
+    const { join } = (await import(`${build.library}index.js`)) as typeof Library
+    const listen = `unix:${base}/${id}.sock`
+    const zk = await join({
+      dir: `${base}/${id}`,
+      id,
+      listen,
+      peers,
+      sessionTimeout: 60_000,
+      ...more,
+    })
+    t.teardown(() => zk.close())
+    return zk
+  }
+  const leader = await start(TODAY, 1, { maxStateBytes: 100_000 })
+  const old = await start(LAST, 2, { observer: true })
+  const data = Buffer.alloc(100_000)
+  await t.throwsAsync(old.create('/a', data), { code: 'QUOTA_EXCEEDED' })
+  const refused = await t.throwsAsync(old.transaction().create('/a').create('/b', data).commit())
+  t.like(refused, { code: 'QUOTA_EXCEEDED', index: 0 })
+  await old.create('/small')
+  await leader.sync()
+  await old.sync()
+  t.is(old.replica.metrics()['reloads'], 0)
+})

@@ -34,7 +34,9 @@ export const ALWAYS: readonly string[] = [...new Tree().znodes.keys()]
 
 export class Leader {
   readonly tree: Tree = new Tree()
-  readonly overlay: Overlay = new Overlay(this.tree)
+  /** The limit on the state. */
+  limitBytes: number = Infinity
+  readonly overlay: Overlay = new Overlay(this.tree, () => this.limitBytes)
   /** All prepared txns, committed or not. */
   readonly log: Positioned[] = []
   committed: number = 0
