@@ -26,7 +26,7 @@ export const IDENTITY_UNITS_MAX = 256
 /** Interval between a leader's checks of TTL znodes and, by default, of containers. */
 export const CLEANER_INTERVAL_MS = 1000
 /** Expired znodes that a leader deletes in one batch. Each new container or TTL znode allows one deletion more. */
-export const CLEANED_MAX = 256
+export const CLEANED_MAX = 64
 /** Containers and TTL znodes from before its time that a new leader examines in one check. */
 export const CLEANER_EXAMINED_MAX = 20_000
 /** The lowest value of the option `maxStateBytes`. */
