@@ -7,7 +7,7 @@ import { Random } from '../../lib/base/random.js'
 import { GREETING, makeAttachPort } from '../../lib/host/attach-port.js'
 import { AttachedViews } from '../../lib/host/attached-views.js'
 import { Host } from '../../lib/host/host.js'
-import { makeBatchCounter } from '../../lib/host/thread-options.js'
+import { FLAGS, makeBatchCounter } from '../../lib/host/thread-options.js'
 import { join } from '../../lib/index.js'
 import type { Session, ZooKeeperError } from '../../lib/index.js'
 import type { Write } from '../../lib/replica/effect.js'
@@ -38,7 +38,7 @@ async function scene(t: ExecutionContext): Promise<Scene> {
   const random = new Random(1)
   const identity = { replicaId: 1, voterIds: [1] }
   const storage = new BreakableStorage(new MemoryDisk(), identity, () => random.uint32())
-  const gone = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+  const gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
   const host: Host = new Host({
     replica: {
       id: 1,
