@@ -15,6 +15,13 @@ import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { Faults } from './faults.js'
 
+// The faults make recipes warn of lost locks and failed replicas all the time.
+for (const print of process.listeners('warning')) {
+  process.off('warning', print).on('warning', (warning) => {
+    if (warning.name !== 'VivariumWarning') print(warning)
+  })
+}
+
 /** The property that a recipe must have. */
 export interface Property {
   readonly name: string
@@ -109,9 +116,11 @@ export interface Options {
   readonly faultMs: number
   /** The virtual time in ms after the faults in which every user must make progress. */
   readonly calmMs: number
+  /** The sessions resume. Then a user outlives an expiry, and no call may be refused because of it. */
+  readonly resume: boolean
 }
 
-const OPTIONS: Options = { faultMs: 12_000, calmMs: 30_000 }
+const OPTIONS: Options = { faultMs: 12_000, calmMs: 30_000, resume: false }
 const SESSION_TIMEOUT_MS = 1500
 const TICK_MS = 25
 
@@ -126,7 +135,7 @@ export interface Report {
 export async function runProperty(
   property: Property,
   seed: number,
-  options: Options = OPTIONS,
+  options: Partial<Options> = {},
 ): Promise<Report> {
   const dice = new Random(seed)
   const world = await ensemble({
@@ -135,7 +144,7 @@ export async function runProperty(
     sessionTimeout: SESSION_TIMEOUT_MS,
     sameMachine: dice.integer(2) === 0,
   })
-  const run = new Run(property, world, dice, options)
+  const run = new Run(property, world, dice, { ...OPTIONS, ...options })
   let violation: string | undefined
   try {
     violation = await run.all()
@@ -228,9 +237,10 @@ class Run implements Trial {
   }
 
   async #liveOn(id: number, dice: Random): Promise<void> {
-    const owning = await this.#world.join(id).catch(() => undefined)
+    const { resume } = this.#options
+    const owning = await this.#world.join(id, { resume }).catch(() => undefined)
     if (owning === undefined) return
-    const second = owning.replica.openSession({ timeout: SESSION_TIMEOUT_MS })
+    const second = this.#open(owning)
     await Promise.all([
       this.#useAll(id, owning, dice.fork('first')),
       second.then(
@@ -238,6 +248,10 @@ class Run implements Trial {
         () => undefined,
       ),
     ])
+  }
+
+  #open({ replica }: Session): Promise<Session> {
+    return replica.openSession({ timeout: SESSION_TIMEOUT_MS, resume: this.#options.resume })
   }
 
   async #useAll(id: number, first: Session, dice: Random): Promise<void> {
@@ -254,7 +268,7 @@ class Run implements Trial {
       this.#past += user.achieved
       this.#users.delete(user)
       try {
-        session = await session.replica.openSession({ timeout: SESSION_TIMEOUT_MS })
+        session = await this.#open(session)
       } catch {
         return
       }

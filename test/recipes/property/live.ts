@@ -224,7 +224,10 @@ async function beMember(
   if (!told.has(membership.name) && membership.held) trial.fail('the own joining was not told')
   await user.sleep(dice.integer(200))
   if (dice.integer(2) === 0 && membership.held) {
-    await membership.update({ process: user.process, n: 2 })
+    await membership.update({ process: user.process, n: 2 }).catch((error: unknown) => {
+      // A membership belongs to one session, also if the user's session resumes.
+      if (membership.session.state !== 'expired') throw error
+    })
     const after = group.members.get(membership.name)
     if (after?.version !== 1 && membership.held) trial.fail('the own update is not shown')
   }

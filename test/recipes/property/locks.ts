@@ -74,8 +74,8 @@ class Holders {
    * have one.
    */
   checkWatches({ session, isOver }: User): void {
-    const { watches, id, ownSessions } = session.replica.status()
-    if (isOver || watches < ownSessions) return
+    const { watches, id } = session.replica.status()
+    if (isOver || watches <= 1) return
     this.#trial.fail(`process ${id} has ${watches} watches`)
   }
 
