@@ -32,6 +32,7 @@ export type { ElectionMessage, FsyncMessage, SnapshotMessage } from './session/r
 export { op } from './session/op.js'
 export type { Op, ReadOp } from './session/op.js'
 export type { Transaction } from './session/transaction.js'
+export { decodeName, encodeName } from './session/names.js'
 export { acl } from './session/acl.js'
 export type { Quota, QuotaLimits } from './session/quota.js'
 export { PERMS } from './protocol/acl.js'

@@ -1,4 +1,5 @@
 /** `vivarium export`: prints a subtree as JSON, one line for each znode. */
+import { SCAFFOLD } from '../protocol/retention.js'
 import { OPEN_ACL_TEXT, aclTexts } from './acl-text.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
@@ -66,7 +67,10 @@ async function lineOf(
     ...dataFields(data),
     ...(isOpen ? {} : { acl: texts }),
     ...(retention === -1 ? { container: true } : {}),
-    ...(retention !== undefined && retention > 0 ? { ttl: retention } : {}),
+    // A scaffold becomes a plain znode. An import resets its version, which shows that the application has written to it.
+    ...(retention !== undefined && retention > 0 && retention !== SCAFFOLD
+      ? { ttl: retention }
+      : {}),
   }
   return { line, isComplete: retention !== undefined }
 }

@@ -82,7 +82,7 @@ function componentFault(path: string, start: number, end: number): string | unde
 }
 
 /** True for control characters, surrogates, and Unicode's Private Use Area and Specials block. */
-function isForbidden(unit: number): boolean {
+export function isForbidden(unit: number): boolean {
   if (unit < 0x20) return true
   if (unit < 0xd800) return unit >= 0x7f && unit <= 0x9f
   return unit <= 0xf8ff || unit >= 0xfff0

@@ -11,7 +11,7 @@ import type { RequestOptions } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
 import { withParent } from './parents.js'
 import { awaitState } from './await-state.js'
-import { quiet } from './endings.js'
+import { quiet, writing } from './endings.js'
 
 export interface BarrierCloseOptions extends RequestOptions {
   /** Open the barrier when this session ends. Has no effect if the barrier was already closed without this option. */
@@ -38,7 +38,7 @@ export class Barrier {
 
   /** Closes the barrier. An already closed barrier is no error. Creates missing ancestors. */
   close(options?: BarrierCloseOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#close(options))
+    return writing(this.#session, this.path, options?.signal, this.#close(options))
   }
 
   async #close(options?: BarrierCloseOptions): Promise<void> {
@@ -59,7 +59,7 @@ export class Barrier {
 
   /** Opens the barrier. An already open barrier is no error. */
   open(options?: RequestOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#open(options))
+    return writing(this.#session, this.path, options?.signal, this.#open(options))
   }
 
   async #open(options?: RequestOptions): Promise<void> {

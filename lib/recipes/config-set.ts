@@ -10,7 +10,13 @@
  */
 import { codeOf } from '../base/kind.js'
 import { joinPath } from '../protocol/path.js'
-import { badArguments, checkBoolean, checkOptions, checkPath } from '../session/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkName,
+  checkOptions,
+  checkPath,
+} from '../session/arguments.js'
 import { Listeners } from '../session/listeners.js'
 import { op } from '../session/op.js'
 import type { Op } from '../session/op.js'
@@ -23,7 +29,7 @@ import { awaitState } from './await-state.js'
 import { leave } from './entry.js'
 import { Latest } from './latest.js'
 import { ResumingWatch } from './resuming-watch.js'
-import { quiet } from './endings.js'
+import { quiet, writing } from './endings.js'
 import { endOf, inSessions } from './life.js'
 import type { WatchEvent } from './observe.js'
 
@@ -165,7 +171,7 @@ export class ConfigSet {
    *   after a process died during `replace`. Call `replace` then.
    */
   change(values: ConfigValues, options?: RequestOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#change(values, options))
+    return writing(this.#session, this.path, options?.signal, this.#change(values, options))
   }
 
   async #change(values: ConfigValues, options?: RequestOptions): Promise<void> {
@@ -193,7 +199,7 @@ export class ConfigSet {
    * former values. A process that starts meanwhile waits. The call waits for other writers.
    */
   replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#replace(values, options))
+    return writing(this.#session, this.path, options?.signal, this.#replace(values, options))
   }
 
   async #replace(values: ConfigValues, options: RequestOptions | undefined): Promise<void> {
@@ -360,9 +366,9 @@ export class ConfigSet {
     return Object.entries(values).map(([name, value]) => {
       const path = this.#at(name)
       checkPath(path)
-      const isReserved = this.#hasReady && (name === READY || name === WRITING)
-      if (name.includes('/') || isReserved)
-        throw badArguments(`the ConfigSet key '${name}' is reserved or contains a slash`)
+      checkName('a key of a ConfigSet', name)
+      if (this.#hasReady && (name === READY || name === WRITING))
+        throw badArguments(`the ConfigSet key '${name}' is reserved`)
       return [path, value === undefined ? undefined : toJson(value)]
     })
   }

@@ -22,7 +22,7 @@ import { awaitState } from './await-state.js'
 import { Latest } from './latest.js'
 import { inTurn } from './per-path.js'
 import { ResumingWatch } from './resuming-watch.js'
-import { quiet } from './endings.js'
+import { quiet, writing } from './endings.js'
 import { endOf } from './life.js'
 import type { Stat } from './observe.js'
 
@@ -206,7 +206,7 @@ export class Config<T> {
    * @throws ZooKeeperError `NO_NODE` if `version` is given and there is no znode.
    */
   set(value: T, options?: SetOptions): Promise<number> {
-    return quiet(this.#session, options?.signal, this.#set(value, options))
+    return writing(this.#session, this.path, options?.signal, this.#set(value, options))
   }
 
   async #set(value: T, options?: SetOptions): Promise<number> {
@@ -235,7 +235,7 @@ export class Config<T> {
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
-    return quiet(this.#session, options?.signal, this.#update(change, options))
+    return writing(this.#session, this.path, options?.signal, this.#update(change, options))
   }
 
   async #update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
@@ -245,15 +245,23 @@ export class Config<T> {
     const signal = options?.signal
     // The sync is needed because this process may not know a recent change yet.
     await this.#session.patient.sync(this.path, options)
-    const first = await this.#tryUpdate(change, signal)
+    let isAsync = false
+    const observed = (value: T): T | Promise<T> => {
+      const result = change(value)
+      isAsync ||= typeof (result as Partial<Promise<T>> | null | undefined)?.then === 'function'
+      return result
+    }
+    const first = await this.#tryUpdate(observed, signal)
     if (first !== undefined) return first.value
-    // Calls that have met a conflict take turns, so that they do not make each other fail again and again.
-    return inTurn(this.#session, this.path, signal, async () => {
+    const repeat = async (): Promise<T> => {
       for (;;) {
         const updated = await this.#tryUpdate(change, signal)
         if (updated !== undefined) return updated.value
       }
-    })
+    }
+    // Calls that have met a conflict take turns, so that they do not make each other fail again and again. An
+    // asynchronous `change` must not hold a turn, because it may wait for another update.
+    return isAsync ? repeat() : inTurn(this.#session, this.path, signal, repeat)
   }
 
   /** @returns `undefined` if another write came first. */

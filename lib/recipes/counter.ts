@@ -11,7 +11,7 @@ import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 import { inTurn } from './per-path.js'
 import { createParents } from './requests.js'
-import { quiet } from './endings.js'
+import { writing } from './endings.js'
 import type { Stat } from './observe.js'
 import { addThroughQueue, isShared, unsafe } from './shared-number.js'
 import type { Count } from './shared-number.js'
@@ -56,7 +56,7 @@ export class Counter {
    * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is not a safe integer; then the count is unchanged.
    */
   add(n: number, options?: RequestOptions): Promise<number> {
-    return quiet(this.#session, options?.signal, this.#add(n, options))
+    return writing(this.#session, this.path, options?.signal, this.#add(n, options))
   }
 
   async #add(n: number, options: RequestOptions | undefined): Promise<number> {
@@ -67,7 +67,7 @@ export class Counter {
 
   /** Replaces the value. */
   set(value: number, options?: RequestOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#set(value, options))
+    return writing(this.#session, this.path, options?.signal, this.#set(value, options))
   }
 
   async #set(value: number, options: RequestOptions | undefined): Promise<void> {

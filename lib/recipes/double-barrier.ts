@@ -38,9 +38,14 @@ const ROUND_MAX = 990
 
 /** Counts the entries of this thread into temporary barriers. */
 let entries = 0
+/** Matches the name of a member that uses the option `temporary`. */
+const TEMPORARY = /^\d+-\d+-/
 
 export interface DoubleBarrierOptions {
-  /** The last member that leaves deletes the barrier's znodes. All members must use the same value. Default: false. */
+  /**
+   * The last member that leaves deletes the barrier's znodes, if all members of its round have this option.
+   * Default: true if the session resumes.
+   */
   readonly temporary?: boolean | undefined
 }
 
@@ -85,7 +90,7 @@ export class DoubleBarrier {
     checkPath(path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
-    this.#isTemporary = options?.temporary === true
+    this.#isTemporary = options?.temporary ?? session.resumes
     if (!Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
       throw badArguments(
         `the size of a double barrier must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`,
@@ -274,6 +279,7 @@ export class DoubleBarrier {
   async #removeIfUnused(): Promise<void> {
     try {
       if (this.#session.existsSync(this.path)?.numChildren !== 1) return
+      if (!this.#round().members.every((name) => TEMPORARY.test(name))) return
       await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
     } catch {
       // A member has come for the next round, the application has written to the path, or the session has ended.

@@ -43,6 +43,17 @@ export function quiet<T>(
   return result
 }
 
+/** Like `quiet`, for a call that writes in several steps. A drain waits for it. */
+export function writing<T>(
+  session: Session,
+  path: string,
+  signal: AbortSignal | undefined,
+  promise: Promise<T>,
+): Promise<T> {
+  const endJob = session.jobs.begin({ name: `a write to ${path}` })
+  return quiet(session, signal, promise.finally(endJob))
+}
+
 /** True if the caller has aborted the call that rejects with `error`, or its session or object has ended. */
 export function isExpected(
   session: Session | undefined,

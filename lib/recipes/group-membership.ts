@@ -5,14 +5,16 @@
  */
 import { codeOf } from '../base/kind.js'
 import { joinPath, nameOf } from '../protocol/path.js'
-import { badArguments, checkOptions, checkPath, describe } from '../session/arguments.js'
+import { checkBoolean, checkName, checkOptions, checkPath } from '../session/arguments.js'
+import { op } from '../session/op.js'
 import { Listeners } from '../session/listeners.js'
 import type { RequestOptions } from '../session/arguments.js'
+import type { Created } from '../session/outcome.js'
 import type { Session } from '../session/session.js'
 import { quiet } from './endings.js'
 import { inSessions } from './life.js'
 import { withParent } from './parents.js'
-import { abortable, toJson } from './requests.js'
+import { abortable, createParents, toJson } from './requests.js'
 import { awaitState } from './await-state.js'
 import { Cache } from './cache.js'
 import type { CacheChange, CacheEntry } from './cache.js'
@@ -35,6 +37,14 @@ export interface Member {
   readonly token: number
   /** The id of the member's session. */
   readonly session: number
+}
+
+export interface GroupOptions {
+  /**
+   * The group's znode, if `join` creates it, is deleted some time after the last member has left. Default: true if the
+   * session resumes.
+   */
+  readonly temporary?: boolean | undefined
 }
 
 export interface JoinGroupOptions extends RequestOptions {
@@ -73,6 +83,7 @@ export class GroupMembership {
   /** The session that the program has given to the constructor. */
   readonly #first: Session
   readonly #place: Place
+  readonly #isTemporary: boolean
   #session: Session
   readonly #cache: Cache<'json'>
   readonly #listeners = new Listeners<GroupEvents>(['join', 'leave', 'update', 'end', 'resume'])
@@ -87,8 +98,11 @@ export class GroupMembership {
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    * @throws The error that ended the session, if it has ended.
    */
-  constructor(session: Session, path: string) {
+  constructor(session: Session, path: string, options?: GroupOptions) {
     checkPath(path)
+    checkOptions(options, ['temporary'])
+    checkBoolean('temporary', options?.temporary)
+    this.#isTemporary = options?.temporary ?? session.resumes
     this.path = path
     this.#first = session
     this.#place = placeOf(session, 'member', path)
@@ -139,7 +153,7 @@ export class GroupMembership {
   async #join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
     checkOptions(options, ['name', 'signal'])
     const { name, signal } = options ?? {}
-    if (name !== undefined) checkName(name)
+    if (name !== undefined) checkName("option 'name'", name)
     const data = toJson(metadata)
     signal?.throwIfAborted()
     const kind = name === undefined ? 'member' : `member ${name}`
@@ -228,10 +242,30 @@ export class GroupMembership {
   async #create(session: Session, name: string | undefined, data: string): Promise<OwnZnode> {
     const path = joinPath(this.path, name ?? LABEL.member)
     const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
-    const made = await withParent(session, this.path, () =>
-      session.patient.create(path, data, options),
-    )
-    return { path: made.path, czxid: made.stat.czxid }
+    const create = (): Promise<Created> => session.patient.create(path, data, options)
+    for (;;) {
+      try {
+        const made = await (this.#isTemporary ? withParent(session, this.path, create) : create())
+        return { path: made.path, czxid: made.stat.czxid }
+      } catch (error) {
+        if (codeOf(error) === 'NO_NODE' && !this.#isTemporary)
+          await createParents(session, path, undefined)
+        else if (codeOf(error) === 'NODE_EXISTS' && name === undefined)
+          await this.#skipNumber(session)
+        else throw error
+      }
+    }
+  }
+
+  /**
+   * Advances the group's sequence number. It starts again when the group's znode is created again, so a member that has
+   * returned with its old name may have the next one.
+   */
+  async #skipNumber(session: Session): Promise<void> {
+    const path = joinPath(this.path, `skip-${session.id}`)
+    await session.patient.multi([op.create(path), op.delete(path)]).catch((error: unknown) => {
+      if (codeOf(error) !== 'NO_NODE') throw error
+    })
   }
 
   #onChange({ path, before, after }: CacheChange<unknown>): void {
@@ -259,10 +293,4 @@ export class GroupMembership {
   get #slashIndex(): number {
     return this.path === '/' ? 0 : this.path.length
   }
-}
-
-function checkName(name: unknown): void {
-  const isName = typeof name === 'string' && name !== '' && !name.includes('/')
-  if (!isName)
-    throw badArguments(`option 'name' must be a znode name without slashes, not ${describe(name)}`)
 }

@@ -26,7 +26,7 @@ export { Counter } from './counter.js'
 export { DoubleBarrier } from './double-barrier.js'
 export type { DoubleBarrierOptions } from './double-barrier.js'
 export { GroupMembership } from './group-membership.js'
-export type { GroupEvents, JoinGroupOptions, Member } from './group-membership.js'
+export type { GroupEvents, GroupOptions, JoinGroupOptions, Member } from './group-membership.js'
 export type { Membership } from './membership.js'
 export { PersistentEphemeral } from './persistent-ephemeral.js'
 export type {

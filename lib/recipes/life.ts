@@ -87,25 +87,3 @@ export function endOf(session: Session): Error | undefined {
     return isError(error) && codeOf(error) !== 'CONNECTION_LOSS' ? error : undefined
   }
 }
-
-const ENDS: readonly (string | undefined)[] = [
-  'SESSION_CLOSED',
-  'SESSION_EXPIRED',
-  'REPLICA_FAILED',
-]
-
-/**
- * Marks the promise as handled if it rejects because its session or object has ended. So there is no unhandled
- * rejection if the application has dropped the promise. Code that awaits the promise still gets the error.
- *
- * @param session  If this session has ended, any rejection is marked as handled. If `undefined`, only the error code
- *   decides.
- */
-export function quietAtEnd<T>(session: Session | undefined, promise: Promise<T>): Promise<T> {
-  const quiet = promise.catch((error: unknown) => {
-    const isEnd = ENDS.includes(codeOf(error)) || (session && endOf(session)) !== undefined
-    if (isEnd) quiet.catch(() => undefined)
-    throw error
-  })
-  return quiet
-}

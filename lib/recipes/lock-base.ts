@@ -151,6 +151,7 @@ export class LockBase<Handle extends LockHandle = LockHandle> implements Lockabl
     const signals = [options?.signal, this.#disposal.signal].filter((each) => each !== undefined)
     for (const signal of signals) signal.throwIfAborted()
     const stops = signals.map((signal) => onAbort(signal, () => either.abort(signal.reason)))
+    stops.push(this.#session.jobs.begin({ name: `the wait for the lock ${this.path}` }))
     try {
       const { signal } = either
       return await inSessions(this.#session, { signal }, (session) => run(session, signal))

@@ -2,8 +2,8 @@
  * Creates the missing parents of a recipe's znode.
  *
  * Paths often contain a key, as in `/orders/<id>/payment`. So the parents are scaffolds: the leader deletes them when
- * they are empty, unless the application has written to them or has created them too. A child of the root stays. It
- * seldom is a key, and applications list it and create their own znodes in it.
+ * they are empty, unless the application uses them too (session/scaffolds.ts). A child of the tree's root and the root of
+ * a namespace stay, because applications list them and create their own znodes in them.
  */
 import { codeOf } from '../base/kind.js'
 import { parentOf } from '../protocol/path.js'
@@ -76,7 +76,8 @@ function create(
 ): Promise<void> {
   const known = creating.get(session, path)
   if (known !== undefined) return known
-  const scaffold = parentOf(path) === '/' ? {} : { ttl: SCAFFOLD }
+  const stays = path === '/' || parentOf(session.scope.toTreePath(path)) === '/'
+  const scaffold = stays ? {} : { ttl: SCAFFOLD }
   const options = container === undefined ? scaffold : { container: true }
   const made = session.patient.create(path, container?.data, options).then(
     (): void => forget(),

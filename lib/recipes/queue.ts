@@ -22,7 +22,7 @@ import { refusalError } from '../session/refusal.js'
 import type { Data, Session } from '../session/session.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
-import { checkSession, endless, quiet, untilDrain } from './endings.js'
+import { checkSession, endless, quiet, untilDrain, writing } from './endings.js'
 import { inSessions } from './life.js'
 import { Consumption } from './queue-consumption.js'
 import type { Consumer } from './queue-consumption.js'
@@ -113,7 +113,7 @@ export class Queue {
    * @returns The path of the item. A delayed item gets another path when it is due.
    */
   put(data: Data, options?: PutOptions): Promise<string> {
-    return quiet(this.#session, options?.signal, this.#put(data, options))
+    return writing(this.#session, this.path, options?.signal, this.#put(data, options))
   }
 
   async #put(data: Data, options: PutOptions | undefined): Promise<string> {

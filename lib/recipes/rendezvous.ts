@@ -11,7 +11,7 @@ import type { RequestOptions } from '../session/arguments.js'
 import type { Data, Session } from '../session/session.js'
 import { withParent } from './parents.js'
 import { awaitState } from './await-state.js'
-import { quiet } from './endings.js'
+import { quiet, writing } from './endings.js'
 
 /** The accepted offer. It is the same for all processes. */
 export interface Meeting {
@@ -58,7 +58,7 @@ export class Rendezvous {
    * @returns The accepted offer.
    */
   offer(data: Data, options?: OfferOptions): Promise<Offer> {
-    return quiet(this.#session, options?.signal, this.#offer(data, options))
+    return writing(this.#session, this.path, options?.signal, this.#offer(data, options))
   }
 
   async #offer(data: Data, options: OfferOptions | undefined): Promise<Offer> {

@@ -82,7 +82,7 @@ async function start(
   const path = `/shards/${name}`
   const share = await inSessions(given, { signal, resume: true }, async (current) => {
     const session = given.resumes ? given : current
-    const group = new GroupMembership(session, `${path}/members`)
+    const group = new GroupMembership(session, `${path}/members`, { temporary: true })
     try {
       const membership = await group.join({ shards: count }, { signal })
       return new Share({ session, group, membership, owners: `${path}/owners`, count, job })

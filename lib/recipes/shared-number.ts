@@ -102,9 +102,10 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
   // The answer is deleted with the session. This watch keeps it, in case the session ends before the answer is read.
   const answers = new Map<string, string>()
   const onEvent = ({ type, path }: WatchEvent): void => {
-    if (type !== 'NodeDataChanged' || !path.startsWith(`${queue}/${session.id}-`)) return
+    if (type === 'NodeDeleted' || !path.startsWith(`${queue}/${session.id}-`)) return
     try {
-      answers.set(path, answerTo(session, path))
+      // After a snapshot even a new znode can have its answer.
+      if (session.existsSync(path)?.version !== 0) answers.set(path, answerTo(session, path))
     } catch {
       answers.set(path, UNREAD)
     }

@@ -1,5 +1,11 @@
 /** A job that runs in one process at a time. */
-import { badArguments, checkBoolean, checkOptions, describe } from '../session/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkName,
+  checkOptions,
+  describe,
+} from '../session/arguments.js'
 import { onAbort } from '../session/abort.js'
 import type { Session } from '../session/session.js'
 import { LeaderElection } from './leader-election.js'
@@ -69,9 +75,7 @@ export function singleton<T>(
 
 /** @param what The subject of the error message for an invalid `name`, such as "a schedule's name". */
 export function checkJob(what: string, name: unknown, job: unknown): void {
-  if (typeof name !== 'string' || name === '' || name.includes('/')) {
-    throw badArguments(`${what} must be a non-empty string without slashes, not ${describe(name)}`)
-  }
+  checkName(what, name)
   if (typeof job !== 'function')
     throw badArguments(`a job must be a function, not ${describe(job)}`)
 }

@@ -4,10 +4,13 @@
  * Only the form is checked here. The leader checks whether a znode exists and a version matches.
  */
 import { types } from 'node:util'
-import { DATA_BYTES_MAX } from '../base/limits.js'
+import { DATA_BYTES_MAX, PATH_BYTES_MAX } from '../base/limits.js'
 import { validatePath, validateSequentialPath } from '../protocol/path.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
 import type { Slabs } from '../wire/slab.js'
+
+const SHOWN_PATH_UNITS_MAX = 200
+const NAME_ADVICE = 'encodeName(key) makes a valid name from any string'
 
 /** The codes that a `TypeError` of this library can have. */
 export type ArgumentCode = 'BAD_ARGUMENTS' | 'DATA_TOO_LARGE'
@@ -35,7 +38,25 @@ export function badArguments(message: string): ArgumentError {
 export function checkPath(path: unknown, sequential = false): asserts path is string {
   if (typeof path !== 'string') throw badArguments(`a path must be a string, not ${describe(path)}`)
   const problem = sequential ? validateSequentialPath(path) : validatePath(path)
-  if (problem !== undefined) throw badArguments(`path ${JSON.stringify(path)}: ${problem}`)
+  if (problem === undefined) return
+  const shown = JSON.stringify(path.slice(0, SHOWN_PATH_UNITS_MAX))
+  const rest = path.length > SHOWN_PATH_UNITS_MAX ? '…' : ''
+  throw badArguments(`path ${shown}${rest}: ${problem}${adviceFor(path)}`)
+}
+
+function adviceFor(path: string): string {
+  if (!path.startsWith('/')) return ''
+  const isLong = path.length > PATH_BYTES_MAX || Buffer.byteLength(path) > PATH_BYTES_MAX
+  return isLong ? '; use a hash of a long key as its name' : `; ${NAME_ADVICE}`
+}
+
+/** Checks one component of a path. `what` is the subject of the error message, such as "a schedule's name". */
+export function checkName(what: string, name: unknown): void {
+  if (typeof name === 'string' && name !== '' && !name.includes('/')) return
+  const advice = typeof name === 'string' ? `; ${NAME_ADVICE}` : ''
+  throw badArguments(
+    `${what} must be a non-empty string without slashes, not ${describe(name)}${advice}`,
+  )
 }
 
 /** −1 matches any version. A version is an int32 and can overflow to negative numbers. */

@@ -67,7 +67,7 @@ async function closeAfterJobs(
   return names.length === 0
 }
 
-/** Waits for the jobs and for their last requests. The answer to a request may begin another job, such as a lock. */
+/** Waits for the jobs and for their last requests. The answer to a request may begin another job, such as a further write. */
 async function finished(session: Session, hasUnsettled: () => boolean): Promise<void> {
   do {
     await session.jobs.idle()

@@ -5,13 +5,13 @@
  * @see org.apache.zookeeper.client.Chroot
  */
 import type { Identity } from '../protocol/acl.js'
-import type { CreateOperation, OutcomeResult, RequestBody } from '../protocol/request.js'
-import { KEPT, SCAFFOLD } from '../protocol/retention.js'
+import type { Outcome, OutcomeResult, RequestBody } from '../protocol/request.js'
 import type { WatchEvent } from '../protocol/watch-event.js'
 import { payloadBytes } from '../tree/size.js'
 import { checkPath } from './arguments.js'
 import { Listeners } from './listeners.js'
 import { refusalError } from './refusal.js'
+import { keepWanted } from './scaffolds.js'
 import type { SessionTarget } from './session-chain.js'
 import type { SessionCore } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
@@ -113,19 +113,7 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.read(operation, path, evaluate, signal, this)
   }
 
-  onExisting({ path, ephemeral, retention = KEPT }: CreateOperation): void {
-    if (!ephemeral && retention === KEPT) this.keep(path)
-  }
-
-  /**
-   * The application wanted a persistent znode at `path`, and relies on the one that exists. If that is a scaffold, this
-   * method keeps the leader from deleting it. It sets the same ACL again, which fires no watch.
-   */
-  keep(path: string): void {
-    const znode = this.core.localState.tree.get(path)
-    if (znode?.retention !== SCAFFOLD || znode.version !== 0 || znode.aversion !== 0) return
-    const body = { kind: 'setAcl', path, acl: znode.acl, version: 0 } as const
-    // The request fails if another session was faster, which has the same effect.
-    this.submit(body, undefined, () => undefined).catch(() => undefined)
+  onSettled(body: RequestBody, outcome: Outcome): void {
+    keepWanted(this, body, outcome)
   }
 }

@@ -60,7 +60,7 @@ const OWN: Requester = {
   resumes: false,
   isPatient: false,
   toClientPath: (path) => path,
-  onExisting: () => undefined,
+  onSettled: () => undefined,
 }
 
 export class SessionCore implements ViewSession, WatchOwner {

@@ -1,6 +1,6 @@
 /** A request of the application that waits for its outcome, and the promise that the outcome settles. */
 import type { Identity } from '../protocol/acl.js'
-import type { CreateOperation, Outcome, OutcomeResult, RequestBody } from '../protocol/request.js'
+import type { Outcome, OutcomeResult, RequestBody } from '../protocol/request.js'
 import type { Deferred } from './deferred.js'
 import type { RequestTrace } from './diagnostics.js'
 import type { LocalState } from './local-state.js'
@@ -15,8 +15,8 @@ export interface Requester {
   readonly isPatient: boolean
   /** Converts paths for error messages. */
   toClientPath(path: string): string
-  /** Called when a create is refused because the znode exists. */
-  onExisting(create: CreateOperation): void
+  /** Called when the txn of a request is applied, before its promise settles. */
+  onSettled(body: RequestBody, outcome: Outcome): void
 }
 
 export class Submission<T> implements PendingRequest {
@@ -59,9 +59,9 @@ export class Submission<T> implements PendingRequest {
 
   settle(outcome: Outcome): void {
     this.#trace?.at(outcome.zxid)
-    if (outcome.kind === 'ok') return this.#answer.resolve(this.#convert(outcome.result))
     const { body } = this
-    if (outcome.code === 'NODE_EXISTS' && body.kind === 'create') this.#owner.onExisting(body)
+    this.#owner.onSettled(body, outcome)
+    if (outcome.kind === 'ok') return this.#answer.resolve(this.#convert(outcome.result))
     const toClientPath = (path: string): string => this.#owner.toClientPath(path)
     this.#answer.reject(requestError(body, outcome, toClientPath, this.#state.tree.bytes))
   }

@@ -12,6 +12,7 @@ import { created, nothing } from './outcome.js'
 import { bottomUp } from './permitted-reads.js'
 import { refusalError } from './refusal.js'
 import { createBody } from './request-body.js'
+import { keep } from './scaffolds.js'
 import type { Namespace } from './namespace.js'
 
 /**
@@ -30,7 +31,6 @@ export async function createPath(
   const mayExist = !body.ephemeral && !body.sequential
   for (;;) {
     const missing = missingAncestors(namespace, body.path)
-    namespace.keep(parentOf(missing[0] ?? body.path))
     const all = [...missing.map((ancestor) => ancestorBody(body, ancestor)), body]
     const settled = await Promise.allSettled(
       all.map((create) => namespace.submit(create, signal, created(namespace))),
@@ -38,7 +38,11 @@ export async function createPath(
     const last = settled.at(-1)
     if (last?.status === 'fulfilled') return last.value
     const error: unknown = last?.reason
-    if (mayExist && hasCode(error, 'NODE_EXISTS')) return namespace.toClientPath(body.path)
+    if (mayExist && hasCode(error, 'NODE_EXISTS')) {
+      // The znode may be a scaffold that the leader is about to delete.
+      if (await keep(namespace, body.path)) return namespace.toClientPath(body.path)
+      continue
+    }
     if (!hasCode(error, 'NO_NODE')) throw error
     // A namespace creates nothing above its root. If the parent of the root is missing, each attempt would fail.
     if (all[0]?.path === namespace.prefix && hasCode(reasonOf(settled[0]), 'NO_NODE')) throw error

@@ -10,6 +10,7 @@ import type { AdminOptions } from '../../lib/admin/index.js'
 import { serve } from '../../lib/gateway/index.js'
 import { join } from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
+import { Lock } from '../../lib/recipes/index.js'
 import { ensemble } from '../../lib/testing/index.js'
 import { ask } from './support.js'
 import type { Answer } from './support.js'
@@ -74,6 +75,22 @@ test('a process is ready only while its application has a living session', async
   await first.replica.openSession()
   t.is(await ready(), 200)
 })
+
+test.serial(
+  'a process that resumes is ready again after an expiry, and not ready while it drains',
+  async (t) => {
+    const world = await ensemble({ size: 1 })
+    t.teardown(() => world.close())
+    const zk = await world.join(1, { resume: true })
+    const handler = admin(zk)
+    t.teardown(() => handler.close())
+    await world.expire(zk)
+    await using _held = await new Lock(zk, '/lock').acquire()
+    t.is((await ask(handler, '/readyz')).status, 200)
+    void zk.drain({ timeout: 600_000 })
+    t.regex((await ask(handler, '/readyz')).body, /shutting down/)
+  },
+)
 
 test('a process with an open gateway is ready without a session', async (t) => {
   const world = await ensemble({ size: 1 })

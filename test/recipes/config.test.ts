@@ -216,3 +216,26 @@ test('a value that JSON cannot express is refused with a code', async (t) => {
   const { sessions } = await scene(t)
   t.is(await codeOf(new ConfigSet(sessions[0], '/app').change({ a: 1n })), 'BAD_ARGUMENTS')
 })
+
+test('an empty znode has no value yet: `ready` waits for one, or writes `initial`', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const validate = (value: unknown): number => (value as { port: number }).port.valueOf()
+  await Promise.all([two.create('/later'), two.create('/initial')])
+  const waiting = new Config(one, '/later', { validate }).ready()
+  await world.advance(1000)
+  await two.setData('/later', '{"port":80}')
+  t.is(await waiting, 80)
+  const strict = (value: unknown): number => (value as number).valueOf()
+  t.is(await new Config(one, '/initial', { validate: strict, initial: 5 }).ready(), 5)
+  t.is(one.getDataSync('/initial', { encoding: 'json' }).data, 5)
+})
+
+test('ten times the concurrent updates cost ten times the writes', async (t) => {
+  const [zk] = (await scene(t)).sessions
+  const before = zk.replica.status().lastZxid
+  const update = (): Promise<number> =>
+    new Config(zk, '/n', { validate: Number, initial: 0 }).update((n) => n + 1)
+  t.is(Math.max(...(await Promise.all(Array.from({ length: 40 }, update)))), 40)
+  t.true(zk.replica.status().lastZxid - before <= 3 * 40)
+})

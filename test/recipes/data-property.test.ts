@@ -1,4 +1,5 @@
-// Runs a few seeds of each property of the recipes for data and for meetings. run.ts runs many.
+// Runs a few seeds of each property of the recipes for data and for meetings. Sessions resume in every other seed.
+// run.ts runs many.
 import test from 'ava'
 import { IS_THOROUGH } from '../thorough.js'
 import { COORDINATION_PROPERTIES } from './property/coordination.js'
@@ -23,7 +24,7 @@ const PROPERTIES = [
 for (const property of PROPERTIES) {
   test.serial(`${property.name} keeps its property under faults`, async (t) => {
     for (const seed of IS_THOROUGH ? [1, 2, 3] : [1]) {
-      const { violation, achieved } = await runProperty(property, seed)
+      const { violation, achieved } = await runProperty(property, seed, { resume: seed % 2 === 1 })
       t.is(violation, undefined)
       t.true(achieved > 0)
     }

@@ -165,3 +165,17 @@ test('a program that calls `singleton` again after SESSION_EXPIRED has one job a
   }
   await world.until(() => runs === ROUNDS + 1)
 })
+
+test('a program that joins under its name again succeeds at every moment of the automatic rejoining', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  let session = one
+  for (let delayMs = 0; delayMs < 16; delayMs += 1) {
+    await new GroupMembership(session, '/group').join({}, { name: 'me' })
+    await world.expire(session)
+    session = await one.replica.openSession({ timeout: 1000 })
+    await world.advance(delayMs)
+  }
+  await world.advance(100)
+  t.not(two.existsSync('/group/me'), null)
+})

@@ -5,7 +5,8 @@
  *   node dist/test/recipes/run.js --recipe lock --seeds 500    seeds 1 … 500 of one recipe (`--from`: first seed)
  *   node dist/test/recipes/run.js --recipe lock --seed 42      one seed
  *
- * `--resume` uses sessions with the option `resume`. `--until-red` ends with the first violation. The exit code is 1 if there was one.
+ * `--resume` uses sessions with the option `resume`. `--fault-ms` is the virtual time with faults in each seed.
+ * `--until-red` ends with the first violation. The exit code is 1 if there was one.
  */
 import { parseArgs } from 'node:util'
 import { runProperty } from './property/frame.js'
@@ -18,6 +19,7 @@ const { values } = parseArgs({
     seeds: { type: 'string', default: '20' },
     from: { type: 'string', default: '1' },
     seed: { type: 'string' },
+    'fault-ms': { type: 'string', default: '12000' },
     resume: { type: 'boolean', default: false },
     'until-red': { type: 'boolean', default: false },
   },
@@ -45,7 +47,10 @@ async function runAll(property: Property): Promise<void> {
   let red = 0
   let seed = first
   for (; seed < first + count; seed += 1) {
-    const report = await runProperty(property, seed, { resume: values.resume })
+    const report = await runProperty(property, seed, {
+      resume: values.resume,
+      faultMs: Number(values['fault-ms']),
+    })
     const violation = report.violation ?? outsideError()
     achieved += report.achieved
     for (const [kind, times] of Object.entries(report.faults)) {

@@ -179,9 +179,9 @@ const doubleBarrier: Property = {
       return (data as string[]).map((name) => Number.parseInt(name, 10))
     }
     const entered = (session: Session): Part[][] => {
-      const round = members(session)
       // The session may have ended meanwhile, and its user learns of that later.
       if (!session.alive) return []
+      const round = members(session)
       if (new Set(round).size < size) trial.fail(`entered with ${round.length} of ${size}`)
       if (!round.includes(session.id)) trial.fail('entered a round of others')
       return round.map((id) => {
@@ -202,16 +202,31 @@ const doubleBarrier: Property = {
     return {
       use: async (user) => {
         const { session, dice } = user
-        const it = new DoubleBarrier(session, '/double', size)
+        const it = new DoubleBarrier(session, '/double', size, { temporary: dice.integer(4) > 0 })
+        // A member that waits enters again in the next session. One that is inside has left with its session.
+        let present: Part | undefined
+        session.on('resume', (next) => {
+          if (present?.state !== 'entering') return
+          const first = present
+          parts.set(next.id, [
+            {
+              session: next,
+              get state() {
+                return first.state
+              },
+            },
+          ])
+        })
         while (user.goesOn()) {
-          const part: Part = { session, state: 'entering' }
+          const part: Part = { session: session.current, state: 'entering' }
           parts.set(session.id, [part, ...(parts.get(session.id) ?? []).slice(0, 1)])
+          present = part
           const patience = dice.integer(4) === 0 ? dice.integer(300) : 8000
           let round: Part[][] = []
           const pass = (signal: AbortSignal): Promise<true> => {
             signal.addEventListener('abort', () => (part.state = 'gaveUp'))
             return it.enter({ signal }).then(() => {
-              round = entered(session)
+              round = entered(session.current)
               part.state = 'inside'
               return true
             })

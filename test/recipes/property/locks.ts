@@ -71,11 +71,12 @@ class Holders {
 
   /**
    * Checks that a user without a lock and without a waiting call has no watch. The other session of its process may
-   * have one.
+   * have some.
    */
   checkWatches({ session, isOver }: User): void {
     const { watches, id } = session.replica.status()
-    if (isOver || watches <= 1) return
+    // For a moment the other session may watch both its queue and the znode that it has just got.
+    if (isOver || watches <= 2) return
     this.#trial.fail(`process ${id} has ${watches} watches`)
   }
 
