@@ -72,7 +72,8 @@ export class WorkerReporter {
   }
 
   /**
-   * Waits until connections have finished and writes are settled, then ends the process with SIGTERM.
+   * Waits until connections have finished and writes are settled, then ends the process with SIGTERM. If a session
+   * resumes, its jobs are drained meanwhile.
    *
    * Sessions are not closed, because the program would get errors from them. They end with the process, which the other
    * members notice at once.
@@ -80,7 +81,12 @@ export class WorkerReporter {
   async #leave(): Promise<void> {
     const disconnected = once(this.#worker, 'disconnect')
     this.#worker.disconnect()
-    await within(this.#drainMs, disconnected)
+    const drained = this.#sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs)
+    // This drain is never over, so that no call of the program rejects.
+    for (const jobs of drained) jobs.drain(new Promise(() => undefined))
+    await within(this.#drainMs, Promise.all([disconnected, ...drained.map((jobs) => jobs.idle())]))
+    // The end is orderly, so a queue must not count it as a death.
+    for (const { jobs } of this.#sessions) jobs.close()
     // A sync settles after all earlier requests of its session.
     const connected = this.#sessions.filter(({ state }) => state === 'connected')
     await within(SETTLE_MS_MAX, Promise.allSettled(connected.map((session) => session.sync())))

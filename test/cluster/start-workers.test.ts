@@ -7,6 +7,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../lib/cluster/index.js'
 import type { Workers, WorkersOptions, WorkerStatus } from '../../lib/cluster/index.js'
+import { join } from '../../lib/index.js'
 import {
   Child,
   eventually,
@@ -212,3 +213,43 @@ test('wrong options are refused by name', async (t) => {
     await t.throwsAsync(started, { instanceOf: TypeError, message })
   }
 })
+
+for (const [how, ending] of Object.entries({
+  'without a SIGTERM listener': '',
+  'that drains on SIGTERM': `process.once('SIGTERM', () => zk.drain().then(() => process.exit()))`,
+})) {
+  test.serial(`a program ${how} finishes its item, although it awaits its schedule`, async (t) => {
+    t.timeout(HANG_MS)
+    const dir = temporaryDirectory(t)
+    const recipes = pathToFileURL(rootPath('dist/module/recipes.js')).href
+    const rest = `const { Queue, schedule } = await import('${recipes}')
+      ${ending}
+      process.on('exit', (code) => code === 0 || process.send('crashed'))
+      const queue = new Queue(zk, '/jobs')
+      await queue.put('job')
+      queue.consume(async () => {
+        process.send('begun')
+        while (!zk.draining) await new Promise((resolve) => setTimeout(resolve, 200))
+        await zk.create('/finished')
+      })
+      await schedule(zk, 'report', '0 3 * * *', () => undefined)`
+    const said: unknown[] = []
+    const note = (_: unknown, message: unknown): void => void said.push(message)
+    cluster.on('message', note)
+    t.teardown(() => void cluster.off('message', note))
+    const exec = writeProgram(dir, rest, true)
+    const workers = await startWorkers({
+      dir: `${dir}/data`,
+      workers: 1,
+      exec,
+      stopTimeout: 60_000,
+    })
+    t.teardown(() => workers.close())
+    await eventually('the job runs', () => said.includes('begun'), HANG_MS)
+    await workers.close()
+    await using zk = await join({ dir: `${dir}/data` })
+    t.not(zk.existsSync('/finished'), null)
+    t.deepEqual(zk.getChildrenSync('/jobs/items').children, [])
+    t.false(said.includes('crashed'))
+  })
+}

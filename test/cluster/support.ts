@@ -6,14 +6,14 @@ import { pathToFileURL } from 'node:url'
 import { rootPath } from '../system/support.js'
 
 /** Writes a program of an application into that directory. It joins, and then runs `rest`. */
-export function writeProgram(dir: string, rest: string): string {
+export function writeProgram(dir: string, rest: string, resume = false): string {
   const path = join(dir, 'program.mjs')
   const library = pathToFileURL(rootPath('dist/module/index.js')).href
   writeFileSync(
     path,
     `import { join } from '${library}'
      const { VIVARIUM_DIR: dir, VIVARIUM_SIZE: size } = process.env
-     const zk = await join({ dir, size: Number(size) })
+     const zk = await join({ dir, size: Number(size), resume: ${resume} })
      ${rest}`,
   )
   return path
