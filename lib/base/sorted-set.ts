@@ -1,12 +1,12 @@
+/**
+ * A set that gives its smallest value first, and of equal values the one added first. Every operation takes amortized
+ * O(log size). Memory follows the size.
+ */
 import { Heap } from './heap.js'
 
 /** The heap is rebuilt when it has this many deleted values and they make up half of it. */
 const DELETED_MIN = 64
 
-/**
- * A set that gives its smallest value first, and of equal values the one added first. Every operation takes amortized
- * O(log size). Memory follows the size.
- */
 export class SortedSet<T> {
   readonly #compare: (left: T, right: T) => number
   readonly #values = new Set<T>()

@@ -11,7 +11,7 @@
  * @see org.apache.curator.framework.recipes.cache.CuratorCache; khepri's projections
  */
 import { Fifo } from '../base/fifo.js'
-import { codeOf } from '../base/kind.js'
+import { codeOf, isBytes } from '../base/kind.js'
 import { joinPath, parentOf } from '../protocol/path.js'
 import { checkOptions } from '../session/arguments.js'
 import { checkEncoding } from '../session/data.js'
@@ -331,7 +331,12 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   #read(path: string, stat: Stat): CacheEntry<Decoded[E]> {
     try {
       const { data } = this.#session.getDataSync(path, { encoding: this.#encoding })
-      return Object.freeze({ data, stat })
+      // A small Buffer is a part of a pool of 8 KiB, which it would keep in memory as long as the entry exists.
+      const own =
+        isBytes(data) && data.buffer.byteLength > data.length
+          ? Buffer.alloc(data.length, data)
+          : data
+      return Object.freeze({ data: own as Decoded[E], stat })
     } catch (error) {
       if (codeOf(error) !== 'BAD_DATA') throw error
       return Object.freeze({ data: undefined, stat, error })

@@ -131,7 +131,6 @@ class Listened<T> extends Promise<T> {
     return Promise
   }
 
-  // oxlint-disable-next-line unicorn/no-thenable -- it is a promise
   override then<Value = T, Other = never>(
     onValue?: ((value: T) => Value | PromiseLike<Value>) | null,
     onError?: ((reason: unknown) => Other | PromiseLike<Other>) | null,

@@ -59,8 +59,8 @@ export class Line {
     // The second mode also reports a contender whose ACL hides it from the first.
     const modes = ['persistentRecursive', 'persistent'] as const
     this.#stops = [
-      lines.set(session, path, this, rule.name),
       observe(session, path, modes, { onEvent, onState, onEnd: () => undefined }),
+      lines.set(session, path, this, rule.name),
     ]
   }
 

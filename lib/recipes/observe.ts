@@ -5,6 +5,7 @@
 import type { WatchListener } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
 import type { WatchMode } from '../session/session-watches.js'
+import { addWatch } from '../session/watch-calls.js'
 import { endOf } from './life.js'
 
 /** The event that a watch delivers. */
@@ -31,6 +32,7 @@ export interface WatchCallbacks {
  * Registers the watch before it returns. If the session had already ended, no callback is called.
  *
  * @returns A function that removes the watch. Idempotent.
+ * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
  */
 export function observe(
   session: Session,
@@ -44,9 +46,13 @@ export function observe(
     if (event.type === 'PersistentWatchRemoved') add()
     else onEvent(event)
   }
-  // A rejection is ignored: `addWatch` fails only if the session has ended, and `stateListener` reports the end.
   const add = (): void => {
-    for (const each of [mode].flat()) session.addWatch(path, each, listener).catch(() => undefined)
+    try {
+      for (const each of [mode].flat()) addWatch(session.scope, path, each, listener)
+    } catch (error) {
+      // `stateListener` reports the end of the session.
+      if (endOf(session) === undefined) throw error
+    }
   }
   const stateListener = (state: Session['state'], error?: Error): void => {
     if (!isOpen) return
@@ -60,7 +66,7 @@ export function observe(
     session.off('state', stateListener)
     void session.removeWatches(path, listener).catch(() => undefined)
   }
-  session.on('state', stateListener)
   add()
+  session.on('state', stateListener)
   return stop
 }

@@ -1,10 +1,10 @@
-import type { Session } from '../session/session.js'
-import { PerPath } from './per-path.js'
-
 /**
  * State that all `Queue` objects of one session and path share. The values contain paths of a namespace, so only
  * namespaces with the same root share them.
  */
+import type { Session } from '../session/session.js'
+import { PerPath } from './per-path.js'
+
 export class PerQueue<T> {
   readonly #values = new PerPath<T>()
 

@@ -130,3 +130,16 @@ test('wrong arguments are refused', async (t) => {
   const options = { encoding: 'xml' } as unknown as { encoding: 'utf8' }
   t.throws(() => new Cache(sessions[0], '/a', options), { code: 'BAD_ARGUMENTS' })
 })
+
+test('an entry keeps no more memory than its data', async (t) => {
+  const [zk] = (await scene(t)).sessions
+  const cache = new Cache(zk, '/app')
+  await Promise.all([zk.create('/app', ''), zk.create('/app/a', 'small')])
+  t.deepEqual(
+    [...cache.values()].map(({ data }) => [String(data), data?.buffer.byteLength]),
+    [
+      ['', 0],
+      ['small', 5],
+    ],
+  )
+})

@@ -94,7 +94,7 @@ test('after its timeout a consumer is told to stop, and the attempt fails even i
   t.regex((await queue.deadLetters())[0]?.error ?? '', /timeout of 500 ms/)
 })
 
-test('temporary items leave no znode behind, whatever happens to them', async (t) => {
+test('temporary items leave no znode behind, however they end', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two] = sessions
   const queue = new Queue(one, '/users/ann/mails', { temporary: true })

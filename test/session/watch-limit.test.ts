@@ -1,6 +1,7 @@
 /** The watches of a thread cannot fill its heap. */
 import test from 'ava'
 import { WATCH_BYTES_MIN } from '../../lib/base/limits.js'
+import { Cache } from '../../lib/recipes/index.js'
 import { remoteSessions, viewOf } from '../../lib/session/remote-sessions.js'
 import { world } from '../testing/support.js'
 import { openScene } from './fake-replica.js'
@@ -19,6 +20,7 @@ test('at the limit no kind of watch is added, and a watch that fires makes room'
   const { size } = view.localState.watches
   t.true(size > (0.9 * WATCH_BYTES_MIN) / LONG.length)
   t.throws(() => session.watch('/'), OVERLOADED)
+  t.throws(() => new Cache(session, '/'), OVERLOADED, 'a recipe does not go on without its watch')
   await t.throwsAsync(session.getChildren('/', { watch: () => {} }), OVERLOADED)
   await t.throwsAsync(
     session.addWatch('/', 'persistent', () => {}),
