@@ -95,7 +95,7 @@ const printer: Tracer = {
 
 const stop = spansOf(printer)
 const dir = await mkdtemp(joinPath(tmpdir(), 'vivarium-example-'))
-const zk = await join({ dir })
+const zk = await join({ dir, resume: true })
 await zk.create('/greeting', 'hello')
 await zk.create('/greeting').catch(() => undefined)
 await zk.getData('/greeting')

@@ -42,17 +42,18 @@ async function serve(): Promise<void> {
     id,
     listen: address(id),
     peers,
+    resume: true,
     signal,
   })
   console.log(`service ${id}: joined`)
   await zk.createPath(LAST_RUN)
-  const options = { validate: settings, initial: { intervalMs: 1000 }, resume: true }
+  const options = { validate: settings, initial: { intervalMs: 1000 } }
   const config = new Config(zk, '/service/config', options)
   await config.ready()
   const job = (ending: AbortSignal, run: SingletonRun): Promise<never> => lead(config, ending, run)
   await Promise.all([
     tellOf(config),
-    singleton(zk, 'report', job, { signal, resume: true }),
+    singleton(zk, 'report', job, { signal }),
     obeyKeyboard(config),
   ])
 }

@@ -4,7 +4,7 @@ import { schedule } from 'vivarium/recipes'
 import { Workers, dir, isWorker, say } from './workers.js'
 
 if (isWorker) {
-  const zk = await join({ dir, size: 3 })
+  const zk = await join({ dir, size: 3, resume: true })
   await schedule(zk, 'cron', '* * * * * *', (_, { time, token }) => {
     say({ time: time.getTime(), token })
   })

@@ -18,8 +18,8 @@ function settings(value: unknown): Settings {
 }
 
 if (isWorker) {
-  const zk = await join({ dir, size: 3 })
-  const options = { validate: settings, initial: { greeting: 'hello' }, resume: true }
+  const zk = await join({ dir, size: 3, resume: true })
+  const options = { validate: settings, initial: { greeting: 'hello' } }
   const config = new Config(zk, '/service/settings', options)
   await config.ready()
   const server = createServer((request, response) => {

@@ -7,7 +7,7 @@ import { Workers, dir, isWorker, say } from './workers.js'
 const COUNT = 24
 
 if (isWorker) {
-  const zk = await join({ dir, size: 3 })
+  const zk = await join({ dir, size: 3, resume: true })
   await shards(zk, 'example', COUNT, async (signal, { shard, token }) => {
     say({ owns: shard, token })
     if (!signal.aborted) await once(signal, 'abort')

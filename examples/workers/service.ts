@@ -14,7 +14,7 @@ process.on('unhandledRejection', (error) => {
   throw error
 })
 
-const zk = await join({ dir })
+const zk = await join({ dir, resume: true })
 // A failed replica does not recover. So the process exits, and its supervisor starts a new one.
 zk.on('state', (state, error) => {
   if (state === 'failed') throw error
@@ -37,6 +37,6 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 
 async function leave(): Promise<void> {
   await new Promise((resolve) => server.close(resolve))
-  await zk.close()
+  await zk.drain()
   process.exit()
 }

@@ -33,7 +33,7 @@ test('the example’s tests fail if the service has the defect that they look fo
   const dir = project(t)
   // A service that does not check its session believes forever that it is the leader.
   const careless = shownFile('office.js').replace(
-    'this.#zk.alive ? this.#token : undefined',
+    'this.#session?.alive ? this.#token : undefined',
     'this.#token',
   )
   t.not(careless, shownFile('office.js'))
