@@ -5,16 +5,26 @@
  */
 import { codeOf } from '../base/kind.js'
 import { parentOf } from '../protocol/path.js'
-import type { OperationResult } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
 import type { Clock } from '../session/port.js'
 import type { Session } from '../session/session.js'
 import { LeaderTiming } from './leader-timing.js'
-import { withParent } from './parents.js'
+import { createScaffolds } from './parents.js'
 import { PermitWindow } from './permit-window.js'
 import type { Counted } from './permit-window.js'
-import { HOLD_MS_MAX, batchSizeMax, opsToTake, readPermits } from './permit-znodes.js'
-import type { Batch, Rate, Stored, Taking } from './permit-znodes.js'
+import {
+  HOLD_MS_MAX,
+  LOGS,
+  batchSizeMax,
+  opsToTake,
+  pathsOf,
+  readPermits,
+  wholeTreeOf,
+} from './permit-znodes.js'
+import type { Batch, Paths, Rate, Stored, Taking } from './permit-znodes.js'
+
+/** The refusals of a write that mean that the znodes have changed since the look. */
+const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 'NOT_EMPTY']
 
 /** The state of the limiter at one moment. */
 export interface Look extends Counted {
@@ -34,6 +44,7 @@ interface Held {
 
 export class PermitStock {
   readonly #rate: Rate
+  readonly #paths: Paths
   readonly #clock: Clock
   readonly #timing: LeaderTiming
   readonly #window: PermitWindow
@@ -48,6 +59,7 @@ export class PermitStock {
 
   constructor(session: Session, rate: Rate) {
     this.#rate = rate
+    this.#paths = pathsOf(session, rate)
     this.#clock = session.clock
     this.#timing = LeaderTiming.of(session)
     this.#window = new PermitWindow(session.clock, this.#timing, rate.intervalMs)
@@ -97,7 +109,7 @@ export class PermitStock {
 
   /** Reads the znodes. The result does not count the unused permits of this process. */
   look(session: Session): Look {
-    const stored = readPermits(session, this.#rate)
+    const stored = readPermits(session, this.#rate, this.#paths)
     const counted = this.#window.look(stored)
     const own = counted.batches.find((batch) => this.#contains(batch))
     if (own === undefined) return { ...counted, stored }
@@ -133,18 +145,21 @@ export class PermitStock {
 
   /** Returns the stat of the log; `undefined` after a conflict. */
   async #write(session: Session, stored: Stored, taking: Taking): Promise<Stat | undefined> {
-    const ops = opsToTake(this.#rate, stored, taking, this.#clock.wall())
-    const send = (): Promise<OperationResult[]> => session.patient.multi(ops)
-    const parent = parentOf(this.#rate.path)
+    const ops = opsToTake(this.#rate, this.#paths, stored, taking, this.#clock.wall())
+    const whole = wholeTreeOf(session)
+    const parents = [
+      ...(stored.stat ? [] : createScaffolds(session, parentOf(this.#rate.path))),
+      ...createScaffolds(whole, LOGS),
+    ]
     try {
-      const result = (await (stored.stat ? send() : withParent(session, parent, send))).at(-1)
+      const result = (await whole.multi(ops)).at(-1)
       return result !== undefined && 'stat' in result ? result.stat : undefined
     } catch (error) {
-      const code = codeOf(error)
-      const wasDeleted = code === 'NO_NODE' && stored.stat !== undefined
-      if (code !== 'BAD_VERSION' && code !== 'NODE_EXISTS' && !wasDeleted) throw error
-      return undefined
+      if (!CONFLICTS.includes(codeOf(error))) throw error
     }
+    // If a parent could not be created, another attempt would fail too.
+    await Promise.all(parents)
+    return undefined
   }
 
   #holdMs(hasSpare: boolean): number {

@@ -2,16 +2,20 @@
  * The two znodes of a rate limiter. One multi writes both, and the leader deletes both when their time to live is over.
  *
  * The limiter's own znode has the format `{"end":1700000000000,"taken":3}`: the end of a fixed interval, and the
- * permits taken in it. Older releases know only this znode, and accept no other format. Its child `#permits` is the
- * log. It lists the batches of permits that still count.
+ * permits taken in it. Older releases know only this znode, and accept no other format.
+ *
+ * The log lists the batches of permits that still count. It is not a child or a sibling of the own znode, because
+ * programs list their limiters, and reset one by deleting or emptying its znode. A reset voids the batches of the log.
  */
 import type { Stat } from '../protocol/stat.js'
+import { Namespace } from '../session/namespace.js'
 import { op } from '../session/op.js'
 import type { Op } from '../session/op.js'
 import { refusalError } from '../session/refusal.js'
-import type { Session } from '../session/session.js'
+import { Session } from '../session/session.js'
 
-const LOG = '#permits'
+/** The parent of all logs, as a path in the whole tree. */
+export const LOGS = '/zookeeper/permits'
 /** One write takes at most a tenth of the limit, so that other processes get permits too. */
 const BATCHES = 10
 /** A process holds permits at most this long, unless its answers take longer. */
@@ -25,6 +29,12 @@ export interface Rate {
   readonly path: string
   readonly limit: number
   readonly intervalMs: number
+}
+
+/** The paths of a limiter's two znodes in the whole tree. */
+export interface Paths {
+  readonly own: string
+  readonly log: string
 }
 
 /** The permits that one write has taken, or those of several writes in a row. */
@@ -48,6 +58,8 @@ interface Log extends Interval {
   /** The czxid of the log that the writer had read. It is absent if the writer has created the log. */
   readonly czxid?: number | undefined
   readonly ttlMs: number
+  /** True if a limiter has created the own znode. That znode then has a time to live too. */
+  readonly isMade: boolean
   readonly earlier: readonly BatchFields[]
   /** The batch of the write itself. The stat of the log has its zxid and its time. */
   readonly holdMs: number
@@ -66,7 +78,7 @@ export interface Stored {
   /** The stat of the limiter's own znode. */
   readonly stat: Stat | undefined
   readonly interval: Interval
-  readonly log: { readonly stat: Stat; readonly ttlMs: number } | undefined
+  readonly log: (Pick<Log, 'ttlMs' | 'isMade'> & { readonly stat: Stat }) | undefined
   /** In the order of their writes. */
   readonly batches: readonly Batch[]
 }
@@ -80,6 +92,21 @@ export interface Taking {
   readonly unused: number
 }
 
+const wholeTrees = new WeakMap<object, Session>()
+
+/** Returns the session without its namespace. Its calls wait for room. */
+export function wholeTreeOf({ scope: { target }, replica }: Session): Session {
+  const whole = wholeTrees.get(target) ?? new Session(new Namespace(target, '', true), replica)
+  wholeTrees.set(target, whole)
+  return whole
+}
+
+export function pathsOf({ scope }: Session, { path }: Rate): Paths {
+  const own = scope.toTreePath(path)
+  const name = own.replaceAll('%', '%25').replaceAll('/', '%2F')
+  return { own, log: `${LOGS}/${name}` }
+}
+
 export function batchSizeMax({ limit }: Rate): number {
   return Math.ceil(limit / BATCHES)
 }
@@ -89,46 +116,61 @@ export function batchSizeMax({ limit }: Rate): number {
  *
  * @throws ZooKeeperError `BAD_DATA` if a znode has other data.
  */
-export function readPermits(session: Session, rate: Rate): Stored {
+export function readPermits(session: Session, rate: Rate, paths: Paths): Stored {
   const own = readText(session, rate.path)
+  const stat = own?.stat
   const interval = parseInterval(rate.path, own?.data ?? '')
-  if (own === undefined) return { stat: undefined, interval, log: undefined, batches: [] }
-  const { stat } = own
-  const found = readText(session, logPathOf(rate))
+  const found = readText(wholeTreeOf(session), paths.log)
   if (found === undefined) {
     return { stat, interval, log: undefined, batches: unlogged(rate, stat, interval, 0) }
   }
-  const log = parseLog(logPathOf(rate), found.data)
-  const logged = log.end === interval.end ? log.taken : 0
-  const batches = [...batchesOf(rate, log, found.stat), ...unlogged(rate, stat, interval, logged)]
-  return { stat, interval, log: { stat: found.stat, ttlMs: log.ttlMs }, batches }
+  const log = parseLog(paths.log, found.data)
+  const isSameZnode = stat !== undefined && stat.czxid <= found.stat.mzxid
+  const isReset = !isSameZnode || interval.end === 0
+  const logged = !isReset && log.end === interval.end ? log.taken : 0
+  const batches = isReset ? [] : batchesOf(rate, log, found.stat)
+  return {
+    stat,
+    interval,
+    log: { stat: found.stat, ttlMs: log.ttlMs, isMade: isSameZnode && log.isMade },
+    batches: [...batches, ...unlogged(rate, stat, interval, logged)],
+  }
 }
 
 /** Returns the operations that take a batch, if the znodes are still as they were read. The last one writes the log. */
-export function opsToTake(rate: Rate, stored: Stored, taking: Taking, wall: number): Op[] {
+export function opsToTake(
+  rate: Rate,
+  paths: Paths,
+  stored: Stored,
+  taking: Taking,
+  wall: number,
+): Op[] {
   const { stat, log } = stored
   const { earlier, holdMs, count } = taking
   const longestMs = Math.max(HOLD_MS_MAX, holdMs, ...earlier.map((batch) => batch.holdMs))
-  const ttl = Math.ceil(rate.intervalMs + longestMs + SKEW_MS)
-  // A time to live cannot be changed. So a log with a shorter one is created again.
-  const kept = log !== undefined && log.ttlMs >= ttl ? log : undefined
+  const ttl = Math.max(Math.ceil(rate.intervalMs + longestMs + SKEW_MS), log?.ttlMs ?? 0)
+  // A time to live cannot be changed. So znodes with a shorter one are created again.
+  const kept = log?.ttlMs === ttl ? log : undefined
   const interval = nextInterval(rate, stored.interval, taking, wall)
   const data = JSON.stringify({
     ...interval,
     czxid: kept?.stat.czxid,
-    ttlMs: kept?.ttlMs ?? ttl,
+    ttlMs: ttl,
+    isMade: stat === undefined || log?.isMade === true,
     earlier: merged(rate, earlier).map(fieldsOf),
     holdMs,
     count,
   } satisfies Log)
-  const [text, logPath] = [JSON.stringify(interval), logPathOf(rate)]
-  const own =
-    stat === undefined
-      ? op.create(rate.path, text, { ttl })
-      : op.setData(rate.path, text, stat.version)
-  if (kept !== undefined) return [own, op.setData(logPath, data)]
-  const create = op.create(logPath, data, { ttl })
-  return log === undefined ? [own, create] : [own, op.delete(logPath), create]
+  const text = JSON.stringify(interval)
+  // The own znode must outlive the log. Otherwise its end would look like a reset.
+  const createOwn = op.create(paths.own, text, { ttl: ttl + 1 })
+  const createLog = op.create(paths.log, data, { ttl })
+  const own = stat === undefined ? createOwn : op.setData(paths.own, text, stat.version)
+  if (log === undefined) return [own, createLog]
+  if (kept !== undefined) return [own, op.setData(paths.log, data, log.stat.version)]
+  const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0
+  const owns = isReplaceable ? [op.delete(paths.own, stat.version), createOwn] : [own]
+  return [...owns, op.delete(paths.log, log.stat.version), createLog]
 }
 
 function batchesOf(rate: Rate, log: Log, { czxid, mzxid, mtime, version }: Stat): Batch[] {
@@ -145,9 +187,14 @@ function batchesOf(rate: Rate, log: Log, { czxid, mzxid, mtime, version }: Stat)
 }
 
 /** Returns the permits that older releases took since the log was written. They count until their interval ends. */
-function unlogged({ intervalMs }: Rate, stat: Stat, interval: Interval, logged: number): Batch[] {
+function unlogged(
+  { intervalMs }: Rate,
+  stat: Stat | undefined,
+  interval: Interval,
+  logged: number,
+): Batch[] {
   const count = interval.taken - logged
-  if (count <= 0) return []
+  if (stat === undefined || count <= 0) return []
   const { mzxid, mtime } = stat
   const restMs = Math.min(Math.max(interval.end - mtime, 0), intervalMs)
   return [{ firstZxid: mzxid, zxid: mzxid, at: mtime, holdMs: restMs - intervalMs, count }]
@@ -185,10 +232,6 @@ function merged({ intervalMs }: Rate, batches: readonly Batch[]): readonly Batch
 
 function fieldsOf({ firstZxid, zxid, at, holdMs, count }: Batch): BatchFields {
   return [firstZxid, zxid, at, holdMs, count]
-}
-
-function logPathOf({ path }: Rate): string {
-  return `${path === '/' ? '' : path}/${LOG}`
 }
 
 function readText(session: Session, path: string): { data: string; stat: Stat } | undefined {

@@ -249,7 +249,10 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'rate-limiter',
     bug: 'permits are taken without comparing the version',
     file: 'permit-znodes.js',
-    edits: [['op.setData(rate.path, text, stat.version)', 'op.setData(rate.path, text)']],
+    edits: [
+      ['op.setData(paths.own, text, stat.version)', 'op.setData(paths.own, text)'],
+      ['op.setData(paths.log, data, log.stat.version)', 'op.setData(paths.log, data)'],
+    ],
   },
   {
     name: 'permits-used-late',

@@ -8,6 +8,7 @@ const LIMIT = 100
 const INTERVAL = 10_000
 const OPTIONS = { limit: LIMIT, interval: INTERVAL }
 const HOUR = 3_600_000
+const LOGS = '/zookeeper/permits'
 
 /** Returns the number of permits that are free now. Each call has a limiter of its own, like a request of a service. */
 async function drain(session: Session, options = OPTIONS, path = '/rate'): Promise<number> {
@@ -248,7 +249,43 @@ test('limiters leave no znode behind, but a znode of the program stays', async (
   const options = { limit: 2, interval: 100 }
   for (const key of ['own', 'a', 'b/c']) t.is(await drain(one, options, `/limits/${key}`), 2)
   await world.advance(12_000)
-  t.deepEqual([namesIn(one, '/limits'), namesIn(one, '/limits/own')], [['own'], []])
+  t.deepEqual([namesIn(one, '/limits'), namesIn(one, LOGS)], [['own'], []])
+})
+
+for (const [title, reset] of [
+  ['deleting', (session: Session) => session.delete('/limits/a')],
+  ['emptying', (session: Session) => session.setData('/limits/a', '')],
+] as const) {
+  test(`a program resets a limit for all processes by ${title} its znode`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const [one, two, three] = sessions
+    const options = { limit: 3, interval: HOUR }
+    const [waiting, idle] = [one, two].map(
+      (session) => new RateLimiter(session, '/limits/a', options),
+    )
+    t.is(await drain(one, options, '/limits/a'), 3)
+    await two.sync()
+    t.false(await idle?.tryAcquire())
+    let hasPermit = false
+    void waiting?.acquire().then(() => (hasPermit = true))
+    await three.sync()
+    t.deepEqual([namesIn(three, '/limits'), namesIn(three, '/limits/a')], [['a'], []])
+    await reset(three)
+    await world.until(() => hasPermit)
+    await two.sync()
+    t.true(await idle?.tryAcquire())
+    t.is(await drain(three, options, '/limits/a'), 1)
+  })
+}
+
+test('limiters share a count if their paths lead to the same znode, and only then', async (t) => {
+  const { sessions } = await scene(t)
+  const [one, two] = sessions
+  const options = { limit: 2, interval: HOUR }
+  t.is(await drain(one.namespace('/app'), options), 2)
+  t.is(await drain(two, options, '/app/rate'), 0)
+  t.is(await drain(two, options), 2)
+  t.deepEqual(namesIn(two, '/app'), ['rate'])
 })
 
 test('the znodes live long enough after the interval was made longer', async (t) => {
@@ -271,7 +308,7 @@ test('a late write does not erase the permits of znodes that were deleted and cr
   await world.advance(2500)
   await world.partition([index + 1])
   const late = attempt(cut)
-  await other.deleteRecursive('/rate')
+  for (const path of [LOGS, '/rate']) await other.deleteRecursive(path)
   await Promise.all([attempt(other), attempt(other)])
   await world.heal()
   t.true(await late)
@@ -343,7 +380,7 @@ test('the log stays short, however many writes an interval has', async (t) => {
     await new RateLimiter(one, '/rate', options).acquire()
     await world.advance(1)
   }
-  t.true((one.existsSync('/rate/#permits')?.dataLength ?? Infinity) < 2000)
+  t.true((one.existsSync(`${LOGS}/%2Frate`)?.dataLength ?? Infinity) < 2000)
   t.is(await drain(one, options), 10)
 })
 
