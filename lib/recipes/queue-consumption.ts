@@ -13,6 +13,25 @@ import type { RetryRules } from './retries.js'
 /** Processes an item. The item is removed when the returned promise has resolved. */
 export type Consumer = (data: Buffer, item: QueueItem) => Promise<void> | void
 
+/** Counts the running items of one `consume` call, in all its sessions. Only one caller may wait at a time. */
+export class RunningItems {
+  #count = 0
+  #onEnd: (() => void) | undefined
+
+  begin(): void {
+    this.#count += 1
+  }
+
+  end(): void {
+    this.#count -= 1
+    this.#onEnd?.()
+  }
+
+  async fewerThan(count: number): Promise<void> {
+    while (this.#count >= count) await new Promise<void>((resolve) => (this.#onEnd = resolve))
+  }
+}
+
 /** The checked arguments of `consume`. */
 export interface ConsumePlan {
   readonly queue: string
@@ -29,45 +48,39 @@ export interface ConsumePlan {
 export class Consumption {
   readonly #session: Session
   readonly #plan: ConsumePlan
+  readonly #running: RunningItems
   readonly #retries: Retries | undefined
   readonly #ending = new AbortController()
   /** The first error of an item. A consumer can throw `undefined`, so it is wrapped. */
   #failure: { readonly error: unknown } | undefined
-  #running = 0
-  #onItemEnd: (() => void) | undefined
 
   /** @param session A session that does not resume. */
-  constructor(session: Session, plan: ConsumePlan) {
+  constructor(session: Session, plan: ConsumePlan, running: RunningItems) {
     this.#session = session
     this.#plan = plan
+    this.#running = running
     this.#retries = plan.rules && new Retries(session, plan.rules)
   }
 
-  /** Rejects after the running items have ended. */
+  /** Rejects after the running items have ended, unless the call goes on in the next session. */
   async run(): Promise<never> {
-    const { queue, signals, concurrency } = this.#plan
+    const { queue, signals, concurrency, resumes } = this.#plan
     for (const signal of signals) signal.throwIfAborted()
     const stops = signals.map((signal) => onAbort(signal, () => this.#ending.abort(signal.reason)))
     const company = Company.join(this.#session, queue)
     try {
       for (;;) {
-        while (this.#running >= concurrency) await this.#itemEnd()
+        await this.#running.fewerThan(concurrency)
         await this.#begin(await claimItem(this.#session, queue, [this.#ending.signal]), company)
       }
     } catch (error) {
-      while (this.#running > 0) await this.#itemEnd()
+      if (!resumes || this.#session.state !== 'expired') await this.#running.fewerThan(1)
       throw this.#failure === undefined ? error : this.#failure.error
     } finally {
       for (const stop of stops) stop()
       company.leave()
       this.#retries?.end()
     }
-  }
-
-  #itemEnd(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#onItemEnd = resolve
-    })
   }
 
   /** Resolves when the item has begun. */
@@ -79,7 +92,7 @@ export class Consumption {
       throw reason
     })
     const isAlone = step === 'runAlone' || (this.#plan.concurrency === 1 && company.consumers === 1)
-    this.#running += 1
+    this.#running.begin()
     void this.#process(claim, step === 'run' || step === 'runAlone', isAlone)
       .catch((error: unknown) => {
         if (!signal.aborted || error !== signal.reason) this.#failure ??= { error }
@@ -87,8 +100,7 @@ export class Consumption {
       })
       .finally(() => {
         end()
-        this.#running -= 1
-        this.#onItemEnd?.()
+        this.#running.end()
       })
   }
 

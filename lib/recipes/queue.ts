@@ -24,7 +24,7 @@ import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
 import { checkSession, endless, quiet, untilDrain, writing } from './endings.js'
 import { inSessions } from './life.js'
-import { Consumption } from './queue-consumption.js'
+import { Consumption, RunningItems } from './queue-consumption.js'
 import type { Consumer } from './queue-consumption.js'
 import { awaitDelay } from './queue-delays.js'
 import { claimItem, releaseIndex } from './queue-index.js'
@@ -184,7 +184,7 @@ export class Queue {
    */
   consume(consumer: Consumer, options?: ConsumeOptions): Promise<never> {
     const name = `the consumer of ${this.path}`
-    return endless(this.#session, name, options?.signal, (stop) => {
+    return endless(this.#session, name, options?.signal, async (stop) => {
       checkOptions(options, [
         'signal',
         'attempts',
@@ -203,7 +203,12 @@ export class Queue {
       const signals = [this.#closing.signal, stop]
       const { resumes } = this.#session
       const plan = { queue: this.path, consumer, concurrency, timeoutMs, rules, resumes, signals }
-      return this.#inSessions(stop, (session) => new Consumption(session, plan).run())
+      const running = new RunningItems()
+      try {
+        return await this.#inSessions(stop, (one) => new Consumption(one, plan, running).run())
+      } finally {
+        await running.fewerThan(1)
+      }
     })
   }
 
@@ -224,14 +229,20 @@ export class Queue {
   /** Calls `take` in an endless loop and yields each item. `drain` waits until the loop's body has processed its item. */
   async *items(options?: RequestOptions): AsyncGenerator<Buffer, never, undefined> {
     for (;;) {
-      const data = await this.take(options)
-      const endJob = this.#session.jobs.begin({ name: `a loop over ${this.path}` })
+      const taking = this.#takeFirst(options, (claim) => this.#takeForLoop(claim))
+      const { data, endJob } = await quiet(this.#session, options?.signal, taking)
       try {
         yield data
       } finally {
         endJob()
       }
     }
+  }
+
+  /** Begins the job of the loop's body while the take still runs. Otherwise a drain could end between the two. */
+  async #takeForLoop(claim: Claim): Promise<{ data: Buffer; endJob: () => void } | undefined> {
+    const data = await deleteItem(claim)
+    return data && { data, endJob: this.#session.jobs.begin({ name: `a loop over ${this.path}` }) }
   }
 
   [Symbol.asyncIterator](): AsyncGenerator<Buffer, never, undefined> {

@@ -91,8 +91,11 @@ export class Retries {
 
   /** Estimates the step by this process's state and clock. `prepare` corrects the estimate. */
   stepBeforeLock(claim: Claim): Step {
+    const deaths = claim.marks()
     const history = historyOf(this.#session, claim.item.path, this.#session.clock.wall())
-    return this.#step(history, claim.marks())
+    const step = this.#step(history, deaths)
+    // This clock may be behind the leader's. After the lock it is too late to ask for a run alone.
+    return step === 'wait' && this.#isLastChance(deaths) ? 'runAlone' : step
   }
 
   /**
@@ -143,7 +146,11 @@ export class Retries {
       deaths.length >= deathsMax && deaths.some((mark) => wasAlone(this.#session, mark))
     if (isDeadly) return 'bury'
     if (this.#restMs(history) > 0) return 'wait'
-    return deaths.length >= Math.max(deathsMax - 1, 1) ? 'runAlone' : 'run'
+    return this.#isLastChance(deaths) ? 'runAlone' : 'run'
+  }
+
+  #isLastChance(deaths: readonly string[]): boolean {
+    return deaths.length >= Math.max(this.#rules.deaths - 1, 1)
   }
 
   #restMs({ failures, idleMs }: History): number {

@@ -194,7 +194,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-options',
     bug: '`consume` runs one item more than its concurrency',
     file: 'queue-consumption.js',
-    edits: [['this.#running >= concurrency', 'this.#running > concurrency']],
+    edits: [['fewerThan(concurrency)', 'fewerThan(concurrency + 1)']],
   },
   {
     name: 'closed-and-alive',

@@ -4,7 +4,7 @@ import type { Session } from '../../lib/index.js'
 import { Queue } from '../../lib/recipes/index.js'
 import type { ConsumeOptions } from '../../lib/recipes/index.js'
 import type { Ensemble } from '../../lib/testing/index.js'
-import { namesIn, scene } from './support.js'
+import { namesIn, scene, stepClock } from './support.js'
 
 const never = (): Promise<void> => new Promise(() => undefined)
 
@@ -147,4 +147,22 @@ test('counting deaths costs no transaction, and the marks go with their item', a
   t.is(String(await new Queue(two, '/jobs').take()), 'stuck')
   await two.sync()
   t.deepEqual(namesIn(two, '/jobs/begun'), [])
+})
+
+test('a process whose clock is behind gives a failed item its last chance', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [dying = sessions[0], behind = sessions[0]] = sessions.filter(
+    ({ replica }) => replica.status().role !== 'leading',
+  )
+  await new Queue(dying, '/jobs').put('a')
+  const options = { attempts: 3, deaths: 2, concurrency: 2 }
+  let runs = 0
+  const consumer = (): Promise<void> => (++runs === 1 ? Promise.reject(new Error('no')) : never())
+  new Queue(dying, '/jobs').consume(consumer, options).catch(() => undefined)
+  await world.until(() => runs === 2)
+  await world.kill(sessions.indexOf(dying) + 1)
+  stepClock(behind, -3_600_000)
+  new Queue(behind, '/jobs').consume(consumer, options).catch(() => undefined)
+  await world.advance(6000)
+  t.is(runs, 3)
 })

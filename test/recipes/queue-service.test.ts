@@ -155,3 +155,51 @@ test('a drain finishes the items in work and the puts, and takes no further item
   await two.sync()
   for (const path of [...paths, '/new']) t.is(namesIn(two, `${path}/items`).length, 1)
 })
+
+test('a drain waits for the body of a loop whose item was on its way', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const queue = new Queue(one, '/jobs')
+  await queue.put('a')
+  const finished: string[] = []
+  const loop = async (): Promise<void> => {
+    for await (const data of queue) {
+      await world.advance(1000)
+      finished.push(String(data))
+    }
+  }
+  const end = codeOf(loop())
+  await world.advance(0.01)
+  t.true(await one.drain())
+  t.deepEqual(finished, ['a'])
+  t.is(await end, 'SESSION_CLOSED')
+})
+
+test('with `resume` a consumer that outlasts its session occupies only its own place', async (t) => {
+  const world = await ensemble({ seed: 7, sessionTimeout: 4000 })
+  t.teardown(() => world.close())
+  const zk = await world.join(1, { resume: true })
+  const queue = new Queue(zk, '/jobs')
+  await queue.put('slow')
+  const abort = new AbortController()
+  const begun: string[] = []
+  let finish = (): void => undefined
+  const finishing = new Promise<void>((resolve) => (finish = resolve))
+  const consumer = (data: Buffer): Promise<void> => {
+    begun.push(String(data))
+    return begun.length === 2 ? Promise.resolve() : finishing
+  }
+  let hasEnded = false
+  const end = codeOf(queue.consume(consumer, { concurrency: 2, signal: abort.signal }))
+  void end.then(() => (hasEnded = true))
+  await world.until(() => begun.length === 1)
+  await world.expire(zk.current)
+  for (const item of ['a', 'b']) await queue.put(item)
+  await world.advance(5000)
+  t.deepEqual(begun, ['slow', 'slow', 'a'])
+  abort.abort('enough')
+  await world.advance(100)
+  t.false(hasEnded)
+  finish()
+  t.is(await end, 'enough')
+})
