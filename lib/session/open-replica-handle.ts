@@ -72,11 +72,10 @@ export class OpenReplica implements ReplicaHandle {
     this.#warnings = thread instanceof AttachedThread ? undefined : new StallWarnings(thread.dir)
     const stateWarning = this.#warnings && new StateWarning(thread.dir)
     this.#pulse = new PulseWatch(thread.gone, () => this.#onPulse())
+    // The View handles the batches that came early while it is being made, before `#view` is set.
+    let afterBatch: (() => void) | undefined = undefined
     this.#view = new View({
-      port: viewPortOf(thread, port, () => {
-        const limitBytes = this.reported?.counters['treeBytesLimit']
-        stateWarning?.check(this.#view.localState.tree.bytes, limitBytes)
-      }),
+      port: viewPortOf(thread, port, () => afterBatch?.()),
       clock: systemClock,
       gone: thread.gone,
       ...options,
@@ -88,6 +87,10 @@ export class OpenReplica implements ReplicaHandle {
         this.#reports.onFailure()
       },
     })
+    afterBatch = () => {
+      const limitBytes = this.reported?.counters['treeBytesLimit']
+      stateWarning?.check(this.#view.localState.tree.bytes, limitBytes)
+    }
     this.#view.localState.heapBytes = heapRoomBytes()
     bindView(this, this.#view)
     bindThread(this, thread)

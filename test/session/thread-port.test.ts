@@ -1,6 +1,9 @@
 /** Messages of the replica's thread that arrive before this thread has loaded the code of its View. */
 import test from 'ava'
+import type { ViewChannel } from '../../lib/host/view-channel.js'
+import { OpenReplica } from '../../lib/session/open-replica-handle.js'
 import { ThreadPort } from '../../lib/session/thread-port.js'
+import { encodeViewInputs } from '../../lib/wire/port.js'
 
 test('a View that comes late gets every earlier batch, in order', (t) => {
   const port = new ThreadPort()
@@ -11,6 +14,22 @@ test('a View that comes late gets every earlier batch, in order', (t) => {
   port.receive(({ byteLength }) => received.push(byteLength))
   port.batch(third!)
   t.deepEqual(received, [1, 2, 3])
+})
+
+test('a replica whose first batch came before its handle opens as usual', async (t) => {
+  const port = new ThreadPort()
+  port.batch(encodeViewInputs([{ kind: 'creditWanted' }]))
+  const thread = {
+    dir: '/nowhere',
+    gone: new Int32Array(new SharedArrayBuffer(64)),
+    ended: Promise.resolve(),
+    send: () => undefined,
+    free: () => undefined,
+    close: () => Promise.resolve(),
+  }
+  const replica = new OpenReplica(thread as unknown as ViewChannel, port, {}, () => undefined)
+  t.is(replica.status().error, undefined)
+  await replica.close()
 })
 
 test('a closed View gets nothing more', (t) => {
