@@ -11,6 +11,9 @@ import type { ViewSession } from './view-session.js'
 
 type Beat = (heartbeat: number, sessions: readonly SessionId[]) => void
 
+/** With more sessions, the first heartbeat of a new one leaves out the others. Otherwise n sessions would cost n². */
+const FEW_SESSIONS = 32
+
 export class Heartbeats {
   readonly #clock: Clock
   readonly #sessions: ReadonlyMap<SessionId, ViewSession>
@@ -20,6 +23,11 @@ export class Heartbeats {
   #isDue = false
   #nextBeatMono = -Infinity
   #stopped = false
+  /** The sessions that wait for a first heartbeat of their own. */
+  #opened: ViewSession[] = []
+  /** The range of the timeouts at the last common heartbeat. */
+  #shortestMs = Infinity
+  #longestMs = 0
 
   constructor(clock: Clock, sessions: ReadonlyMap<SessionId, ViewSession>, beat: Beat) {
     this.#clock = clock
@@ -32,16 +40,29 @@ export class Heartbeats {
   }
 
   /**
-   * Requests a heartbeat before the next interval, for example for a new session. `tickIfDue` sends one heartbeat for
+   * Requests a heartbeat before the next interval, for example for a new leader. `tickIfDue` sends one heartbeat for
    * any number of these calls.
    */
   sendSoon(): void {
     this.#isDue = true
   }
 
+  /** Requests the first heartbeat of a new session. */
+  onOpened(core: ViewSession): void {
+    const { timeoutMs, leaseUntil } = core
+    const fitsTimer =
+      timeoutMs >= this.#shortestMs &&
+      timeoutMs <= this.#longestMs &&
+      leaseUntil > this.#nextBeatMono
+    if (fitsTimer && this.#sessions.size > FEW_SESSIONS && this.#timer !== undefined)
+      this.#opened.push(core)
+    else this.sendSoon()
+  }
+
   /** Sends a requested heartbeat. Call it after each batch of inputs. */
   tickIfDue(): void {
     if (this.#isDue) this.#tick()
+    else if (this.#opened.length > 0 && !this.#stopped) this.#sendFor(this.#opened, this.now())
   }
 
   confirm(report: SessionReport): void {
@@ -73,14 +94,20 @@ export class Heartbeats {
   }
 
   #send(now: Moment): void {
-    const timeouts = [...this.#sessions.values()].map((core) => core.timeoutMs)
-    const longest = timeouts.reduce((a, b) => Math.max(a, b))
-    const shortest = timeouts.reduce((a, b) => Math.min(a, b))
-    this.#nextBeatMono = now.mono + heartbeatIntervalMs(shortest)
-    const beating = [...this.#sessions.values()].filter((core) => core.takeHeartbeatDue())
+    const cores = [...this.#sessions.values()]
+    const timeouts = cores.map((core) => core.timeoutMs)
+    this.#longestMs = timeouts.reduce((a, b) => Math.max(a, b))
+    this.#shortestMs = timeouts.reduce((a, b) => Math.min(a, b))
+    this.#nextBeatMono = now.mono + heartbeatIntervalMs(this.#shortestMs)
+    this.#sendFor(cores, now)
+  }
+
+  #sendFor(cores: readonly ViewSession[], now: Moment): void {
+    this.#opened = []
+    const beating = cores.filter((core) => this.#sessions.has(core.id) && core.takeHeartbeatDue())
     if (beating.length === 0) return
     this.#beat(
-      this.#log.send(now, longest),
+      this.#log.send(now, this.#longestMs),
       beating.map(({ id }) => id),
     )
   }

@@ -16,7 +16,7 @@ export class ViewSessions {
   /** The View's own sessions, by id. */
   readonly own: Map<SessionId, ViewSession> = new Map()
   readonly requested: PendingSessions = new PendingSessions()
-  readonly #notifyOpened: () => void
+  readonly #notifyOpened: (core: ViewSession) => void
   readonly #send: (requests: readonly Request[]) => void
   #identity: ViewIdentity | undefined
 
@@ -24,7 +24,7 @@ export class ViewSessions {
    * @param onOpened Called when a session has opened in this View and needs its first heartbeat.
    * @param send Sends requests whose results are not needed.
    */
-  constructor(onOpened: () => void, send: (requests: readonly Request[]) => void) {
+  constructor(onOpened: (core: ViewSession) => void, send: (requests: readonly Request[]) => void) {
     this.#notifyOpened = onOpened
     this.#send = send
   }
@@ -128,6 +128,6 @@ export class ViewSessions {
     this.own.set(id, opened.core)
     opened.core.opened(id, attached, opened.sent)
     opened.caller.resolve()
-    this.#notifyOpened()
+    this.#notifyOpened(opened.core)
   }
 }

@@ -81,8 +81,8 @@ export class View implements SessionHost {
   bytesInFlight = 0
   readonly #options: ViewOptions
   readonly #sessions = new ViewSessions(
-    () => {
-      this.#heartbeats.sendSoon()
+    (core) => {
+      this.#heartbeats.onOpened(core)
       // Send an output soon, to tell the replica that this View has applied the txn of the new session. The replica
       // keeps the `createSession` request until that output arrives.
       this.flushLater()

@@ -130,6 +130,18 @@ test('the shortest session timeout sets the interval of the common heartbeat', a
   t.deepEqual(heartbeats[0]?.sessions, [session.id, short.id])
 })
 
+test('each of many new sessions gets a first heartbeat without repeating all the others', async (t) => {
+  const { replica, handle } = await openScene()
+  const ids: number[] = []
+  while (ids.length < 200) ids.push((await handle.openSession()).id)
+  await turn()
+  const beaten = replica.outputs.flatMap((output) =>
+    output.kind === 'heartbeat' ? output.sessions : [],
+  )
+  t.true(ids.every((id) => beaten.includes(id)))
+  t.true(beaten.length < 5 * ids.length, `${beaten.length} heartbeats`)
+})
+
 test('a new leader gets a heartbeat at once, not only at the next interval', async (t) => {
   const { clock, replica, session } = await openScene()
   replica.look()
