@@ -8,6 +8,7 @@ import type { Session } from '../session/session.js'
 import type { WatchMode } from '../session/session-watches.js'
 import { endOf } from './life.js'
 import { observe } from './observe.js'
+import type { WatchCallbacks } from './observe.js'
 
 /** The path to watch for changes. */
 export interface Place {
@@ -15,6 +16,8 @@ export interface Place {
   readonly path: string
   /** Default: 'persistent'. */
   readonly mode?: WatchMode | undefined
+  /** Subscribes to a watch that several calls share, instead of setting one. Returns the function that ends this. */
+  readonly follow?: ((callbacks: WatchCallbacks) => () => void) | undefined
 }
 
 /**
@@ -27,7 +30,7 @@ export interface Place {
  * @throws Any error of `read` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired.
  */
 export function awaitState<T>(
-  { session, path, mode = 'persistent' }: Place,
+  { session, path, mode = 'persistent', follow }: Place,
   read: () => T | undefined,
   signal?: AbortSignal,
 ): Promise<T> {
@@ -54,7 +57,8 @@ export function awaitState<T>(
     const end = endOf(session)
     if (end !== undefined) throw end
     const onEnd = (error: Error): void => settle(() => reject(error))
-    const stop = observe(session, path, mode, { onEvent: check, onState: check, onEnd })
+    const callbacks = { onEvent: check, onState: check, onEnd }
+    const stop = follow?.(callbacks) ?? observe(session, path, mode, callbacks)
     const stopListening = signal && onAbort(signal, () => settle(() => reject(signal.reason)))
     finish = () => {
       stop()

@@ -19,6 +19,7 @@ import type { Decoded, Encoding } from '../session/data.js'
 import { Listeners } from '../session/listeners.js'
 import type { RequestOptions } from '../session/arguments.js'
 import type { Session } from '../session/session.js'
+import { Backlog } from './backlog.js'
 import { quiet } from './endings.js'
 import { ResumingWatch } from './resuming-watch.js'
 import type { Stat, WatchEvent } from './observe.js'
@@ -80,6 +81,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
   readonly #pendingChanges = new Fifo<CacheChange<Decoded[E]>>()
   readonly #watch: ResumingWatch
+  readonly #backlog: Backlog
   #isLive = true
 
   /**
@@ -96,6 +98,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     this.#session = session
     this.#encoding = options?.encoding
     checkReadable(session, path)
+    this.#backlog = new Backlog(path)
     this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
       kind,
       onEvent: (event) => this.#onEvent(event),
@@ -202,10 +205,14 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
 
   #onEvent({ path }: WatchEvent): void {
     this.#tryUpdate(path)
-    // Creating or deleting a child also changes the stat of its parent. A recursive watch has no event for that.
+    this.#tryUpdateParent(path)
+    this.#notify()
+  }
+
+  /** Creating or deleting a child also changes the stat of its parent. A recursive watch has no event for that. */
+  #tryUpdateParent(path: string): void {
     const parent = parentOf(path)
     if (path !== this.path && this.#covers(parent)) this.#tryUpdate(parent)
-    this.#notify()
   }
 
   /** Catches up when the session's state changes: reads that failed during a repair of the replica may work now. */
@@ -248,12 +255,20 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       this.#update(path)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      this.#backlog.reset()
     }
   }
 
   /** Updates all entries to the current state. */
   #catchUp(): void {
     if (!this.#isLive) return
+    const paths = this.#backlog.take(this.#session)
+    if (paths === undefined) return this.#compareAll()
+    for (const path of paths) this.#tryUpdate(path)
+    for (const path of paths) this.#tryUpdateParent(path)
+  }
+
+  #compareAll(): void {
     try {
       if (this.#matchesTree()) return
       const there = this.#walk()
@@ -262,6 +277,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
       for (const path of there) this.#update(path)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. Keep the last known entries.
+      this.#backlog.reset()
     }
   }
 

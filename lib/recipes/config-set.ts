@@ -26,6 +26,8 @@ import type { Session } from '../session/session.js'
 import { warn } from '../session/warning.js'
 import { abortable, toJson } from './requests.js'
 import { awaitState } from './await-state.js'
+import { ConfigCopy, namesOf } from './config-copy.js'
+import type { ConfigValues, Layout } from './config-copy.js'
 import { leave } from './entry.js'
 import { Latest } from './latest.js'
 import { ResumingWatch } from './resuming-watch.js'
@@ -41,9 +43,6 @@ const READY = 'ready'
  */
 const WRITING = 'writing'
 const IN_FLIGHT_MAX = 500
-
-/** The values by name. */
-export type ConfigValues = Readonly<Record<string, unknown>>
 
 export interface ConfigSetOptions {
   /** If true, readers see new values only while `<path>/ready` exists, and `replace` is allowed. Default: false. */
@@ -61,13 +60,6 @@ export type ConfigSetEvents = {
   resume: (session: Session) => void
 }
 
-/** A consistent copy of all values, already parsed from JSON. */
-interface Shown {
-  readonly values: ConfigValues
-  /** The mzxid of each value. An equal mzxid means an equal value. */
-  readonly zxids: ReadonlyMap<string, number>
-}
-
 /**
  * Guarantees: `values` is always a state that the ensemble was in. With `ready` it is a complete one. A partial change
  * never shows, also after catching up by a snapshot. Each state is newer than the one shown before. A value that is not
@@ -83,8 +75,8 @@ export class ConfigSet {
   readonly #listeners = new Listeners<ConfigSetEvents>(['change', 'end', 'resume'])
   readonly #latest: Latest<ConfigValues>
   readonly #watch: ResumingWatch
-  #shown: Shown | undefined
-  #notified: Shown | undefined
+  readonly #layout: Layout
+  readonly #copy: ConfigCopy
   /** The zxid of the latest watch event. */
   #eventZxid = 0
   #isLive = true
@@ -106,8 +98,12 @@ export class ConfigSet {
     this.#latest = new Latest(options?.resume === true)
     const end = endOf(session)
     if (end !== undefined) throw end
+    this.#layout = this.#hasReady
+      ? { path, reserved: [READY, WRITING], ready: this.#at(READY) }
+      : { path, reserved: [], ready: undefined }
+    this.#copy = new ConfigCopy(this.#layout)
     this.#refresh()
-    this.#notified = this.#shown
+    this.#copy.takeChanged()
     this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
       kind: 'config-set',
       onEvent: (event) => this.#onEvent(event),
@@ -121,7 +117,7 @@ export class ConfigSet {
   /** The values of one moment, frozen; `undefined` until this process has seen complete values. */
   get values(): ConfigValues | undefined {
     this.#refresh()
-    return this.#shown?.values
+    return this.#copy.values
   }
 
   /** True while the values are updated. False after `close`, and between the end of a session and `resume`. */
@@ -142,13 +138,15 @@ export class ConfigSet {
     await this.#session.patient.sync(this.path, options)
     const place = { session: this.#session, path: this.path, mode: 'persistentRecursive' } as const
     let isFirst = true
-    const read = (): Shown | undefined => {
-      const shown = this.#read()
-      if (shown === undefined && isFirst) this.#warnIfAbandoned()
+    const read = (): ConfigValues | undefined => {
+      // Without its watch, the object's own copy cannot be updated.
+      const copy = this.#isLive ? this.#copy : new ConfigCopy(this.#layout)
+      const isComplete = copy.update(this.#session)
+      if (!isComplete && isFirst) this.#warnIfAbandoned()
       isFirst = false
-      return shown
+      return isComplete ? copy.values : undefined
     }
-    return (await awaitState(place, read, options?.signal)).values
+    return awaitState(place, read, options?.signal)
   }
 
   /**
@@ -382,53 +380,24 @@ export class ConfigSet {
 
   #notify(): void {
     this.#refresh()
-    const before = this.#notified
-    const shown = this.#shown
-    if (shown === undefined || shown === before) return
-    this.#notified = shown
-    const names = differences(before?.zxids, shown.zxids)
-    this.#latest.push(shown.values)
-    this.#listeners.emit('change', shown.values, names)
+    const names = this.#copy.takeChanged()
+    if (names === undefined || !(this.#latest.hasIterators || this.#listeners.has('change'))) return
+    const values = this.#copy.values ?? {}
+    this.#latest.push(values)
+    this.#listeners.emit('change', values, names)
   }
 
   #refresh(): void {
     if (!this.#isLive) return
     try {
-      this.#shown = this.#read() ?? this.#shown
+      this.#copy.update(this.#session)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
   }
 
-  /** @returns `undefined` if the values are incomplete. */
-  #read(): Shown | undefined {
-    if (this.#hasReady && !this.#isThere(this.#at(READY))) return undefined
-    const names = this.#names()
-    const zxids = new Map(names.map((name) => [name, this.#zxidOf(name)]))
-    const before = this.#shown
-    if (before !== undefined && differences(before.zxids, zxids).length === 0) return before
-    const values = Object.fromEntries(names.map((name) => [name, this.#valueOf(name)]))
-    return { values: Object.freeze(values), zxids }
-  }
-
   #names(): string[] {
-    if (!this.#isThere(this.path)) return []
-    const { children } = this.#session.getChildrenSync(this.path)
-    if (!this.#hasReady) return children
-    return children.filter((name) => name !== READY && name !== WRITING)
-  }
-
-  #zxidOf(name: string): number {
-    return this.#session.existsSync(this.#at(name))?.mzxid ?? 0
-  }
-
-  #valueOf(name: string): unknown {
-    try {
-      return this.#session.getDataSync(this.#at(name), { encoding: 'json' }).data
-    } catch (error) {
-      if (codeOf(error) === 'BAD_DATA') return undefined
-      throw error
-    }
+    return namesOf(this.#session, this.#layout)
   }
 
   #isThere(path: string): boolean {
@@ -451,13 +420,4 @@ export class ConfigSet {
     this.#listeners.emit('resume', session.current)
     this.#notify()
   }
-}
-
-function differences(
-  before: ReadonlyMap<string, number> | undefined,
-  after: ReadonlyMap<string, number>,
-): string[] {
-  const changed = [...after.keys()].filter((name) => before?.get(name) !== after.get(name))
-  const removed = [...(before?.keys() ?? [])].filter((name) => !after.has(name))
-  return [...changed, ...removed]
 }

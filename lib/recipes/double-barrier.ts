@@ -25,16 +25,17 @@ import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 import { abortable } from './requests.js'
 import { awaitState } from './await-state.js'
-import { contendersOf } from './contenders.js'
 import { enter, leave } from './entry.js'
 import type { Entry } from './entry.js'
 import { quiet } from './endings.js'
 import { endOf, inSessions } from './life.js'
+import { Lobby, READY, roundOf } from './lobby.js'
+import type { Round } from './lobby.js'
+import type { WatchCallbacks } from './observe.js'
 import { LABEL } from './znode-names.js'
 
-/** Limits on the members of a round. A round begins with a multi (at most 1,000 operations) that checks each member. */
+/** This many members fit into the multi that begins a round. */
 const SIZE_MAX = 500
-const ROUND_MAX = 990
 
 /** Counts the entries of this thread into temporary barriers. */
 let entries = 0
@@ -47,13 +48,6 @@ export interface DoubleBarrierOptions {
    * Default: true if the session resumes.
    */
   readonly temporary?: boolean | undefined
-}
-
-/** The latest round. Its members may have left since. */
-interface Round {
-  readonly members: readonly string[]
-  /** The version of `ready`; `undefined` if it does not exist. */
-  readonly version: number | undefined
 }
 
 type Step =
@@ -99,7 +93,7 @@ export class DoubleBarrier {
     this.path = path
     this.size = size
     this.#session = session
-    this.#ready = joinPath(path, 'ready')
+    this.#ready = joinPath(path, READY)
   }
 
   /**
@@ -147,7 +141,7 @@ export class DoubleBarrier {
     if (entry === undefined)
       throw badArguments(`cannot leave the double barrier ${this.path}: await enter() first`)
     try {
-      const { members } = this.#round()
+      const { members } = roundOf(this.#session, this.path)
       if (members.includes(entry.name)) await this.#awaitEnd(entry, members, options?.signal)
     } catch (error) {
       this.#deleteEntry().catch(() => undefined)
@@ -180,7 +174,9 @@ export class DoubleBarrier {
   }
 
   async #awaitRound(entry: Entry, signal: AbortSignal | undefined): Promise<void> {
-    const place = { session: this.#session, path: this.path, mode: 'persistentRecursive' } as const
+    const follow = (callbacks: WatchCallbacks): (() => void) =>
+      this.#lobby.follow(entry.name, callbacks)
+    const place = { session: this.#session, path: this.path, follow }
     for (;;) {
       const step = await awaitState(place, () => this.#nextStep(entry), signal)
       if (step.kind === 'in') return
@@ -188,22 +184,19 @@ export class DoubleBarrier {
     }
   }
 
+  get #lobby(): Lobby {
+    return Lobby.of(this.#session, this.path, this.size)
+  }
+
   #nextStep(entry: Entry): Step | undefined {
     const session = this.#session
-    const round = this.#round()
+    const round = roundOf(this.#session, this.path)
     if (round.members.includes(entry.name)) return { kind: 'in' }
     if (session.existsSync(entry.path)?.czxid !== entry.czxid) throw deleted(entry)
-    // Usually too few members are waiting. Then the list of children need not be read.
-    if ((session.existsSync(this.path)?.numChildren ?? 0) < this.size) return undefined
-    if (round.members.some((name) => this.#isThere(name))) return undefined
-    const waiting = contendersOf(session, this.path, [LABEL.member]).flatMap(({ name }) =>
-      round.members.includes(name) ? [] : [name],
-    )
-    if (waiting.length < this.size) return undefined
     // Only the member that arrived last begins the round. If that member dies, a watch event wakes the remaining
     // members, and the last of them begins the round.
-    const members = waiting.slice(0, ROUND_MAX)
-    return members.at(-1) === entry.name ? { kind: 'begin', after: round, members } : undefined
+    const members = this.#lobby.nextRound()
+    return members?.at(-1) === entry.name ? { kind: 'begin', after: round, members } : undefined
   }
 
   /**
@@ -231,31 +224,27 @@ export class DoubleBarrier {
     members: readonly string[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
+    // A member that has left does not return, so the search goes on where it has ended.
+    let [from, to] = [0, members.length - 1]
+    const hasLeft = (index: number): boolean => !this.#isThere(members[index] ?? '')
     for (;;) {
       signal?.throwIfAborted()
-      const there = members.filter((name) => this.#isThere(name))
-      if (there.every((name) => name === own.name)) return
-      const [first] = there
+      // Usually only `ready` is left in the end. Then no member need be looked up.
+      if (this.#session.existsSync(this.path)?.numChildren === 1 && this.#isThere(READY)) return
+      while (from <= to && hasLeft(from)) from += 1
+      if (from > to) return
+      const first = members[from]
       const isFirst = first === own.name
-      if (!isFirst) {
+      if (isFirst) {
+        while (hasLeft(to)) to -= 1
+        if (from === to) return
+      } else {
         await abortable(leave(this.#session, own.path), signal, () => undefined)
       }
-      const path = this.#at((isFirst ? there.at(-1) : first) ?? '')
+      const path = this.#at((isFirst ? members[to] : first) ?? '')
       const isGone = (): true | undefined => this.#session.existsSync(path) === null || undefined
       await awaitState({ session: this.#session, path }, isGone, signal)
     }
-  }
-
-  #round(): Round {
-    const stat = this.#session.existsSync(this.#ready)
-    if (stat === null) return { members: [], version: undefined }
-    const { data } = this.#session.getDataSync(this.#ready, { encoding: 'json' })
-    const isList = Array.isArray(data) && data.every((name) => typeof name === 'string')
-    if (isList) return { members: data, version: stat.version }
-    throw refusalError({
-      code: 'BAD_DATA',
-      message: `the double barrier's znode ${this.#ready} must hold a JSON array of member names`,
-    })
   }
 
   #at(name: string): string {
@@ -279,7 +268,7 @@ export class DoubleBarrier {
   async #removeIfUnused(): Promise<void> {
     try {
       if (this.#session.existsSync(this.path)?.numChildren !== 1) return
-      if (!this.#round().members.every((name) => TEMPORARY.test(name))) return
+      if (!roundOf(this.#session, this.path).members.every((name) => TEMPORARY.test(name))) return
       await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
     } catch {
       // A member has come for the next round, the application has written to the path, or the session has ended.

@@ -23,6 +23,10 @@ export class Latest<T> {
     this.#resumes = resumes
   }
 
+  get hasIterators(): boolean {
+    return this.#iterators.size > 0
+  }
+
   push(value: T): void {
     for (const iterator of this.#iterators) iterator.push(value)
   }

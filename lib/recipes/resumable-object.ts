@@ -5,6 +5,7 @@
  * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
  */
 import type { ReplicaHandle } from '../session/handle.js'
+import type { LocalState } from '../session/local-state.js'
 import type { Session } from '../session/session.js'
 
 /** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
@@ -17,11 +18,13 @@ export interface Place {
   readonly text?: string
 }
 
-const resumable = new WeakMap<ReplicaHandle, Set<ResumableObject>>()
+/** The objects of each replica, by `keyOf` their place. */
+const resumable = new WeakMap<ReplicaHandle, Map<string, Set<ResumableObject>>>()
 
 export class ResumableObject {
   readonly #place: Place
   readonly #replica: ReplicaHandle
+  readonly #state: LocalState
   /**
    * Two zxids: when this object lost its session, and when it resumed. A new recipe object replaces this object if its
    * session was opened in between. (A session's id is the zxid of its creation.)
@@ -37,13 +40,15 @@ export class ResumableObject {
   readonly end: () => void | Promise<void>
 
   /** Call this right after the recipe object's session has ended or its lease has lapsed. */
-  constructor({ replica }: Session, place: Place, end: () => void | Promise<void>) {
+  constructor({ replica, scope }: Session, place: Place, end: () => void | Promise<void>) {
     this.#replica = replica
     this.#place = place
-    this.#after = replica.status().lastZxid
+    this.#state = scope.core.localState
+    this.#after = this.#state.tree.lastZxid
     this.end = end
-    const known = resumable.get(replica) ?? new Set()
-    resumable.set(replica, known.add(this))
+    const known = resumable.get(replica) ?? new Map<string, Set<ResumableObject>>()
+    const key = keyOf(place)
+    resumable.set(replica, known.set(key, (known.get(key) ?? new Set<ResumableObject>()).add(this)))
   }
 
   /**
@@ -53,16 +58,14 @@ export class ResumableObject {
    * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
   static replacedBy(wanted: Place, session: Session, hasEndListener = false): ResumableObject[] {
-    const { kind, path, root, text } = wanted
+    const { text } = wanted
     const { replica } = session
     // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
     const id = session.resumes ? 1 : session.id
-    return [...(resumable.get(replica) ?? [])].filter((object) => {
-      const place = object.#place
-      const isThere = place.kind === kind && place.path === path && place.root === root
-      const isSame = text !== undefined && text === place.text
+    return [...(resumable.get(replica)?.get(keyOf(wanted)) ?? [])].filter((object) => {
+      const isSame = text !== undefined && text === object.#place.text
       const isInTime = id < object.#before || (hasEndListener && object.isEndReported) || isSame
-      return isThere && object.#after < id && isInTime
+      return object.#after < id && isInTime
     })
   }
 
@@ -71,7 +74,7 @@ export class ResumableObject {
    * as its replacement.
    */
   markResumed(): void {
-    this.#before = this.#replica.status().lastZxid
+    this.#before = this.#state.tree.lastZxid
   }
 
   /**
@@ -83,8 +86,15 @@ export class ResumableObject {
   }
 
   forget(): void {
-    resumable.get(this.#replica)?.delete(this)
+    const known = resumable.get(this.#replica)
+    const key = keyOf(this.#place)
+    known?.get(key)?.delete(this)
+    if (known?.get(key)?.size === 0) known.delete(key)
   }
+}
+
+function keyOf({ kind, path, root }: Place): string {
+  return JSON.stringify([kind, path, root])
 }
 
 export function placeOf(session: Session, kind: string, path: string): Place {

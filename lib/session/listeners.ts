@@ -73,6 +73,10 @@ export class Listeners<Events extends Record<keyof Events, Listener>> {
     return registered.length > 0
   }
 
+  has(name: keyof Events & string): boolean {
+    return (this.#of(name)?.inOrder.size ?? 0) > 0
+  }
+
   clear(): void {
     this.#events.clear()
   }

@@ -19,6 +19,8 @@ import type { Firing } from '../tree/watches.js'
 import { notifyWatchers } from './session-watches.js'
 import type { Watcher } from './session-watches.js'
 
+const NO_CHANGES: readonly Change[] = []
+
 export class LocalState {
   /** The state for reads. Only `endSnapshot` replaces it. */
   tree: Tree = new Tree()
@@ -28,6 +30,10 @@ export class LocalState {
   })
   /** The bytes of this thread's heap that the state and the watches can take. */
   heapBytes: number = Infinity
+  /** The changes of the txn whose watches are firing. */
+  firing: readonly Change[] = NO_CHANGES
+  /** Counts the txns that a watch may have missed: they have set an ACL, or an ACL has hidden one of their events. */
+  unreported = 0
   /** The snapshot being loaded. */
   #next: Tree | undefined
   /** False once a part of the snapshot could not be loaded into `#next`. */
@@ -42,6 +48,7 @@ export class LocalState {
   apply(entry: Positioned, isOwn = false): Applied | undefined {
     this.tree.keepsResults = isOwn
     this.tree.sharesStats = isOwn
+    if (entry.txn.body.kind === 'setAcl') this.unreported += 1
     try {
       return this.tree.apply(entry, 'strict')
     } catch {
@@ -55,7 +62,10 @@ export class LocalState {
     for (const change of changes) {
       for (const firing of this.watches.trigger(change, zxid)) firings.push(firing)
     }
-    if (firings.length > 0) notifyWatchers(firings)
+    if (firings.length === 0) return
+    this.firing = changes
+    if (!notifyWatchers(firings)) this.unreported += 1
+    this.firing = NO_CHANGES
   }
 
   /** Fires the watches for the changes named in a txn that could not be applied to this state. */

@@ -92,16 +92,23 @@ export function checkWatchType(type: unknown): asserts type is WatchType | undef
 /**
  * Delivers the events of one txn. Watchers that only store events come first. A callback can already read the state
  * after the txn, so all events must be stored before any callback runs.
+ *
+ * @returns false if an ACL has hidden an event from its watcher.
  */
-export function notifyWatchers(firings: readonly Firing<Watcher>[]): void {
-  for (const firing of firings) if (firing[0].isBuffer) notifyWatcher(firing)
-  for (const firing of firings) if (!firing[0].isBuffer) notifyWatcher(firing)
+export function notifyWatchers(firings: readonly Firing<Watcher>[]): boolean {
+  let isComplete = true
+  for (const firing of firings) if (firing[0].isBuffer && !notifyWatcher(firing)) isComplete = false
+  for (const firing of firings)
+    if (!firing[0].isBuffer && !notifyWatcher(firing)) isComplete = false
+  return isComplete
 }
 
-/** A watcher gets no event about a znode that it may not read (CVE-2024-23944). */
-function notifyWatcher([watcher, event, readers]: Firing<Watcher>): void {
-  if (readers === undefined || mayDo(readers, PERMS.READ, watcher.auth)) watcher.notify(event)
+/** A watcher gets no event about a znode that it may not read (CVE-2024-23944). Returns false in that case. */
+function notifyWatcher([watcher, event, readers]: Firing<Watcher>): boolean {
+  const mayRead = readers === undefined || mayDo(readers, PERMS.READ, watcher.auth)
+  if (mayRead) watcher.notify(event)
   else watcher.withhold?.()
+  return mayRead
 }
 
 export class SessionWatches {

@@ -46,8 +46,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'not-ready',
     recipe: 'config-ready',
     bug: 'values are shown although the ready znode is missing',
-    file: 'config-set.js',
-    edits: [['if (this.#hasReady && !this.#isThere(this.#at(READY)))', 'if (false)']],
+    file: 'config-copy.js',
+    edits: [['=== null && ready !== undefined)', '=== null && false)']],
   },
   {
     name: 'ready-unseen',
@@ -91,10 +91,10 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'one-missing',
     recipe: 'double-barrier',
     bug: 'a round begins with one member too few',
-    file: 'double-barrier.js',
+    file: 'lobby.js',
     edits: [
-      ['numChildren ?? 0) < this.size', 'numChildren ?? 0) < this.size - 1'],
-      ['if (waiting.length < this.size)', 'if (waiting.length < this.size - 1)'],
+      ['numChildren ?? 0) < this.#size', 'numChildren ?? 0) < this.#size - 1'],
+      ['if (waiting.length < this.#size)', 'if (waiting.length < this.#size - 1)'],
     ],
   },
   {
@@ -102,14 +102,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'double-barrier',
     bug: '`leave` does not wait for the other members',
     file: 'double-barrier.js',
-    edits: [['if (there.every((name) => name === own.name))', 'if (there.length >= 0)']],
+    edits: [['if (from > to)', 'if (true)']],
   },
   {
     name: 'next-round-early',
     recipe: 'double-barrier',
     bug: 'a round begins before the members of the previous round have left',
-    file: 'double-barrier.js',
-    edits: [['if (round.members.some((name) => this.#isThere(name)))', 'if (false)']],
+    file: 'lobby.js',
+    edits: [['.members.some(isThere))', '.members.length < 0)']],
   },
   {
     name: 'blind-count',
