@@ -40,17 +40,17 @@ export function quantile(values: readonly number[], at: number): number {
 
 /** The first column is text, the others are figures. */
 export function printTable(columns: readonly Column[], rows: readonly (readonly string[])[]): void {
-  const line = (cells: readonly string[]): string =>
-    cells
-      .map((cell, index) => {
-        const width = columns[index]?.width ?? 0
-        return index === 0 ? cell.padEnd(width) : cell.padStart(width)
-      })
-      .join('  ')
-      .trimEnd()
-  console.log(line(columns.map(({ title }) => title)))
-  console.log(line(columns.map(({ width }) => '-'.repeat(width))))
-  for (const row of rows) console.log(line(row))
+  const titles = columns.map(({ title }) => title)
+  const rules = columns.map(({ width }) => '-'.repeat(width))
+  for (const row of [titles, rules, ...rows]) printRow(columns, row)
+}
+
+export function printRow(columns: readonly Column[], cells: readonly string[]): void {
+  const padded = cells.map((cell, index) => {
+    const width = columns[index]?.width ?? 0
+    return index === 0 ? cell.padEnd(width) : cell.padStart(width)
+  })
+  console.log(padded.join('  ').trimEnd())
 }
 
 function versionOf(name: string): string {

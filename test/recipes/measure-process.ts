@@ -1,6 +1,6 @@
 /** One process of measure.ts. It is a replica, gets its tasks as messages, and reports the results. */
 import { join } from 'vivarium'
-import type { Session, WatchEvent } from 'vivarium'
+import type { Session } from 'vivarium'
 import { Lock } from 'vivarium/recipes'
 import type { LockHandle } from 'vivarium/recipes'
 
@@ -17,8 +17,6 @@ export type Task =
   | { readonly kind: 'stop' }
   /** Acquire and release the lock this many times. A third of the calls are aborted while they wait. */
   | { readonly kind: 'cycle'; readonly path: string; readonly times: number }
-  /** Let this many contenders wait in a row. Each releases the lock at once. */
-  | { readonly kind: 'chain'; readonly path: string; readonly waiters: number }
   /** Block the thread for this time while it holds the lock. */
   | { readonly kind: 'block'; readonly path: string; readonly ms: number }
 
@@ -28,8 +26,6 @@ export interface Answer {
   readonly ns: string
   readonly [name: string]: unknown
 }
-
-type WatchListener = (event: WatchEvent) => void
 
 const [, , dir = '', size = '3', timeout = '10000'] = process.argv
 const zk = await join({ dir, size: Number(size), sessionTimeout: Number(timeout) })
@@ -56,8 +52,6 @@ async function run(task: Task): Promise<void> {
       return tell('stop')
     case 'cycle':
       return cycle(task.path, task.times)
-    case 'chain':
-      return chain(task.path, task.waiters)
     case 'block':
       return block(task.path, task.ms)
   }
@@ -106,47 +100,6 @@ async function cycle(path: string, times: number): Promise<void> {
   await zk.sync()
   const { children } = zk.getChildrenSync(path)
   tell('cycle', { before, after: zk.replica.status().watches, aborted, children: children.length })
-}
-
-async function chain(path: string, waiters: number): Promise<void> {
-  const { counts, stop } = countDeletions(zk)
-  const lock = new Lock(zk, path)
-  const first = await lock.acquire()
-  const passing = Array.from({ length: waiters }, async () => (await lock.acquire()).release())
-  await zk.sync()
-  counts.woken = 0
-  await first.release()
-  await Promise.all(passing)
-  stop()
-  tell('chain', { releases: waiters + 1, woken: counts.woken })
-}
-
-/** Counts how many listeners get an event that a znode was deleted. */
-function countDeletions(session: Session): { counts: { woken: number }; stop: () => void } {
-  const counts = { woken: 0 }
-  const counted = new Map<unknown, WatchListener>()
-  const existsSync = session.existsSync.bind(session)
-  const removeWatches = session.removeWatches.bind(session)
-  session.existsSync = (path, options) => {
-    const watch = options?.watch
-    if (typeof watch !== 'function') return existsSync(path, options)
-    const known =
-      counted.get(watch) ??
-      ((event) => {
-        if (event.type === 'NodeDeleted') counts.woken += 1
-        watch(event)
-      })
-    counted.set(watch, known)
-    return existsSync(path, { ...options, watch: known })
-  }
-  session.removeWatches = (path, listener, options) => {
-    return removeWatches(path, counted.get(listener) ?? listener, options)
-  }
-  const stop = (): void => {
-    session.existsSync = existsSync
-    session.removeWatches = removeWatches
-  }
-  return { counts, stop }
 }
 
 /** Reads `held` at the first instruction after the block, before any callback has run. */

@@ -1,6 +1,6 @@
 /**
  * Measures locks between real processes on this machine: how fast the next process gets the lock when a holder is
- * killed, how many processes wake, what is left behind, and what a blocked thread reads.
+ * killed, what is left behind, and what a blocked thread reads.
  *
  *   node dist/test/recipes/measure.js [--kills 50] [--waiters 100] [--cycles 10000]
  */
@@ -92,10 +92,6 @@ async function measure(): Promise<void> {
   const cycle = await one.ask({ kind: 'cycle', path: '/cycle', times: Number(values.cycles) })
   say(
     `${values.cycles} cycles of acquire, ${String(cycle['aborted'])} of them given up: watches before ${String(cycle['before'])}, after ${String(cycle['after'])}; znodes left ${String(cycle['children'])}`,
-  )
-  const chain = await one.ask({ kind: 'chain', path: '/chain', waiters: Number(values.waiters) })
-  say(
-    `${String(chain['releases'])} releases with ${values.waiters} waiters woke ${String(chain['woken'])}`,
   )
   await killHolders('a follower', (role) => role !== 'leading', Number(values.kills))
   await killHolders('the leader', (role) => role === 'leading', Math.ceil(Number(values.kills) / 5))
