@@ -27,6 +27,8 @@ export interface Rule {
   admits(next: Contender, count: number, latest: Contender): boolean
 }
 
+type News = Pick<WatchEvent, 'type' | 'path'>
+
 const lines = new PerPath<Line>()
 
 export class Line {
@@ -122,13 +124,26 @@ export class Line {
     const isSameQueue = seen !== undefined && seen?.czxid === stat?.czxid
     const changes = isSameQueue ? (stat?.cversion ?? 0) - (seen?.cversion ?? 0) : Infinity
     if (changes === 0) return
-    const gone = (changes === 1 ? this.#apply(event) : undefined) ?? this.#read(stat)
+    const applied = changes === 1 ? this.#apply(event ?? this.#comingEvent()) : undefined
+    const gone = applied ?? this.#read(stat)
     this.#seen = stat
     this.#wake([...gone, ...this.#admit()])
   }
 
+  /** Another watch of the same txn may read the line before the line has got its own event. */
+  #comingEvent(): News | undefined {
+    const { scope } = this.#session
+    const queue = scope.toTreePath(this.#path)
+    const change = scope.core.localState.firing.find(
+      ({ kind, parent }) => kind !== 'data' && parent === queue,
+    )
+    if (change === undefined) return undefined
+    const type = change.kind === 'created' ? 'NodeCreated' : 'NodeDeleted'
+    return { type, path: scope.toClientPath(change.path) }
+  }
+
   /** @returns The names of the contenders that have left; `undefined` if the line must be read again. */
-  #apply(event: WatchEvent | undefined): string[] | undefined {
+  #apply(event: News | undefined): string[] | undefined {
     if (event === undefined || parentOf(event.path) !== this.#path) return undefined
     if (this.#waiting.length > 2 * this.#present.size + DEPARTED_MAX) return undefined
     const name = nameOf(event.path)
