@@ -130,3 +130,13 @@ test('patient writes beyond the limits wait in their order, and do not make othe
   t.true(stats.every(({ version }, index) => version === index + 1))
   t.is(view.bytesInFlight, 0)
 })
+
+test('a patient write waits when other writes are refused', async (t) => {
+  const { session } = await openScene()
+  await session.create('/a')
+  const large = Buffer.alloc(2 ** 20)
+  const writes = Array.from({ length: 64 }, () => session.setData('/a', large))
+  const patient = session.patient.setData('/a', large)
+  await t.throwsAsync(Promise.all(writes), { code: 'OVERLOADED' })
+  t.is((await patient).version, 64)
+})

@@ -213,7 +213,8 @@ async function downgradeOnce(user: User, lock: ReadWriteLock, holders: Holders):
   const wasHeld = handle.held
   holders.remove(holding)
   const reader = await handle.downgrade().catch((error: unknown) => {
-    if (wasHeld) throw error
+    // A handle belongs to one session, also if the user's session resumes.
+    if (wasHeld && handle.session.state !== 'expired') throw error
   })
   if (reader === undefined) return
   await keep(user, { role: 'shared', process, handle: reader }, dice.integer(200), holders, false)
