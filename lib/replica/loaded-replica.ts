@@ -43,11 +43,6 @@ import { Traces } from './traces.js'
 import type { ReplicaStatus } from './view-message.js'
 import type { Views } from './views.js'
 
-/** Thrown if a leader's snapshot breaks off after the replica has dropped its tree for it. The disk still has that tree. */
-export class DroppedTreeError extends Error {
-  override readonly name = 'DroppedTreeError'
-}
-
 export class LoadedReplica {
   readonly #options: ReplicaOptions
   readonly #journal = new Journal<Write>()
@@ -267,6 +262,14 @@ export class LoadedReplica {
     return this.#removal !== undefined && this.#journal.isDurable(this.#removal)
   }
 
+  /**
+   * True if the leader's snapshot for which this replica dropped its tree has broken off. The disk still has that tree. A
+   * load discards pending writes, so they must be durable first: one of them may give up this database's vote.
+   */
+  get needsReload(): boolean {
+    return this.#isTreeDropped && !this.#snapshots.isReceiving && this.#journal.isIdle
+  }
+
   /** Ends a batch of inputs and returns its effects. `carryOut` must have been called after each input. */
   finish(now: Instant): Effect[] {
     this.carryOut(now)
@@ -342,7 +345,6 @@ export class LoadedReplica {
       case 'snapshotInstalled':
         return this.#installSnapshot(now)
       case 'snapshotVoid':
-        if (this.#isTreeDropped) throw new DroppedTreeError()
         return this.#snapshots.discard()
       default:
         return unreachable(effect)

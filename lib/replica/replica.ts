@@ -21,7 +21,7 @@ import { voterIdsOf } from '../zab/registry-log.js'
 import { verifyUnappliedLog } from './apply-decided.js'
 import type { Effect } from './effect.js'
 import type { Input, Instant, LinkNumber } from './input.js'
-import { DroppedTreeError, LoadedReplica } from './loaded-replica.js'
+import { LoadedReplica } from './loaded-replica.js'
 import type { Recovered } from './load.js'
 import type { Message } from './message.js'
 import { unloaded } from './status.js'
@@ -109,9 +109,11 @@ export class Replica {
     try {
       const loaded = this.#loaded
       const effects = loaded?.finish(now) ?? NO_EFFECTS
-      return loaded?.isRemoved === true && this.#options.areVotersSlots !== true
-        ? [...effects, ...this.#fail(REMOVED, 'MEMBER_REMOVED')]
-        : effects
+      if (loaded?.isRemoved === true && this.#options.areVotersSlots !== true)
+        return [...effects, ...this.#fail(REMOVED, 'MEMBER_REMOVED')]
+      if (loaded?.needsReload !== true) return effects
+      const reason = 'the leader’s snapshot broke off'
+      return [...effects, ...this.#unload('loading', reason), { kind: 'reload', reason }]
     } catch (error) {
       return this.#onError(error)
     }
@@ -119,10 +121,7 @@ export class Replica {
 
   #onError(error: unknown): readonly Effect[] {
     if (error instanceof DivergenceError) return this.#diverged(error)
-    if (!(error instanceof DroppedTreeError)) throw error
-    const reason = 'the leader’s snapshot broke off'
-    const given = this.#loaded?.unsentToViews ?? []
-    return [...given, ...this.#unload('loading', reason), { kind: 'reload', reason }]
+    throw error
   }
 
   #start(now: Instant, recovered: Recovered): readonly Effect[] {

@@ -63,6 +63,10 @@ export class Snapshots {
     return this.#taker.taken
   }
 
+  get isReceiving(): boolean {
+    return this.#receiving !== undefined
+  }
+
   /**
    * Takes a snapshot if it is due, or continues the running one, and trims the log before it.
    *

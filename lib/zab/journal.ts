@@ -72,4 +72,9 @@ export class Journal<W> implements JournalWriter<W> {
   isDurable(ticket: Ticket): boolean {
     return ticket <= this.#durable
   }
+
+  /** True if all requested writes are durable. */
+  get isIdle(): boolean {
+    return this.#writes.length === 0 && this.isDurable(this.#next - 1)
+  }
 }

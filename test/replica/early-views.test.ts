@@ -1,9 +1,11 @@
 /** Views that load the state from the disk of their replica while it does so too. */
 import test from 'ava'
 import { DATA_BYTES_MAX, REPLACED_BYTES_MAX } from '../../lib/base/limits.js'
+import { Random } from '../../lib/base/random.js'
 import { loadTree } from '../../lib/replica/load.js'
 import type { ViewInput } from '../../lib/replica/view-message.js'
 import { LocalState } from '../../lib/session/local-state.js'
+import { Disk } from '../../lib/testing/disk.js'
 import { Story } from './story.js'
 
 function give(state: LocalState, input: ViewInput): void {
@@ -159,6 +161,37 @@ test('a starting replica has its old state again if the leader’s snapshot brea
   story.heal()
   const own = await story.open(id)
   t.is(own.existsSync('/0')?.version, 1)
+})
+
+test('a large database that was replaced and comes back gives up its vote, and starts', async (t) => {
+  const bounds = { logBytesBeforeSnapshot: 2000, logBytesRetained: 0 }
+  const story = await Story.begin(3, { bounds, areViewsWaiting: true })
+  const session = await story.open(story.theLeader)
+  const [id = 0] = story.followers
+  const data = Buffer.alloc(DATA_BYTES_MAX)
+  const count = REPLACED_BYTES_MAX / DATA_BYTES_MAX + 1
+  for (let name = 0; name < count; name++) await story.settled(session.create(`/${name}`, data))
+  await story.run(1000)
+  const machine = story.world.machine(id)
+  const old = machine.disk
+  const { databaseId } = old.meta
+  story.kill(id)
+  machine.disk = new Disk(new Random(7))
+  story.start(id)
+  for (let name = 0; name < count; name++) await story.settled(session.setData(`/${name}`, data))
+  await story.until(() => machine.disk.meta.voter, 'vote for the new database')
+  await story.run(1000)
+
+  story.kill(id)
+  machine.disk = old
+  let reloads = 0
+  story.world.listener.failed = (what, message) => {
+    if (what !== 'reload' || ++reloads > 3) throw new Error(message)
+  }
+  story.start(id)
+  const own = await story.open(id)
+  t.is(own.existsSync('/0')?.version, 1)
+  t.not(old.meta.databaseId, databaseId)
 })
 
 test('a View gets the long log of a fuzzy snapshot in parts', async (t) => {
