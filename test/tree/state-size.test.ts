@@ -1,5 +1,6 @@
 /** The leader refuses writes that grow the state past its limit, and no others. */
 import test from 'ava'
+import { CONTAINER, SCAFFOLD } from '../../lib/protocol/retention.js'
 import { refusingLimitOf } from '../../lib/protocol/state-refusal.js'
 import { ZNODE_BYTES } from '../../lib/tree/state-size.js'
 import type { TxnBody } from '../../lib/tree/txn.js'
@@ -43,6 +44,29 @@ test('above the limit, sessions open and close, and writes work that do not grow
   t.like(leader.submit(session, multi(create('/b'), remove('/a'))), { kind: 'multi' })
   t.like(leader.submit(session, remove('/b')), { kind: 'delete' })
   t.like(leader.submit(session, { kind: 'closeSession' }), { kind: 'closeSession' })
+})
+
+test('above the limit, the znodes of a lock can be created, but only within a reserve', (t) => {
+  const { leader, session } = withRoom(0)
+  // The state is far above the limit, as after an upgrade.
+  const { limitBytes } = leader
+  leader.limitBytes = Infinity
+  for (const name of 'xyz') leader.submit(session, create(`/${name}`, { data: Buffer.alloc(1e6) }))
+  leader.commit()
+  leader.limitBytes = limitBytes
+  const before = leader.tree.bytes
+  const ephemeral = create('/s/c/lock-', { ephemeral: true, sequential: true })
+  t.like(leader.submit(session, create('/s', { retention: SCAFFOLD })), { kind: 'create' })
+  t.like(leader.submit(session, create('/s/c', { retention: CONTAINER })), { kind: 'create' })
+  t.like(leader.submit(session, multi(ephemeral, create('/mark'))), { kind: 'multi' })
+  t.is(limitIn(leader.submit(session, multi(create('/b')))), limitBytes)
+  t.is(limitIn(leader.submit(session, create('/b', { retention: 1000 }))), limitBytes)
+  for (let count = 0; count < 5000; count++) {
+    leader.submit(session, ephemeral)
+    leader.commit()
+  }
+  t.is(limitIn(leader.submit(session, ephemeral)), limitBytes)
+  t.is(Math.round((leader.tree.bytes - before) / 2 ** 12), 2 ** 8, 'the reserve is 1 MiB')
 })
 
 test('a multi that grows the state too much is refused as a whole, at its first growing operation', (t) => {
