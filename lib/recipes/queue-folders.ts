@@ -6,7 +6,7 @@
  * a zxid instead. So the folders that are created for such items can go away when they are empty.
  */
 import { codeOf, isError } from '../base/kind.js'
-import { joinPath, parentOf } from '../protocol/path.js'
+import { joinPath, nameOf, parentOf } from '../protocol/path.js'
 import type { OperationResult } from '../protocol/request.js'
 import { handled } from '../session/deferred.js'
 import { op } from '../session/op.js'
@@ -14,7 +14,7 @@ import type { Op } from '../session/op.js'
 import type { Data, Session } from '../session/session.js'
 import { createScaffolds } from './parents.js'
 import { PerQueue } from './per-queue.js'
-import { folderOf, itemLabel } from './znode-names.js'
+import { ITEMS, folderOf, itemLabel } from './znode-names.js'
 import type { ItemName } from './znode-names.js'
 
 const creating = new PerQueue<Promise<unknown>>()
@@ -60,8 +60,13 @@ function createLasting(session: Session, path: string): Promise<unknown>[] {
   } catch {
     // The session refuses reads. The create tells whether the folder exists.
   }
+  // A full state still has room for scaffolds. So consumers can shrink it, although they lack a folder.
+  const inFullState = (error: unknown): Promise<unknown> => {
+    if (codeOf(error) !== 'QUOTA_EXCEEDED' || nameOf(path) === ITEMS) throw error
+    return Promise.all(createScaffolds(session, path))
+  }
   const make = (forget: () => void): Promise<unknown> =>
-    handled(session.patient.createPath(path, '').finally(forget))
+    handled(session.patient.createPath(path, '').catch(inFullState).finally(forget))
   return [creating.get(session, path, make)]
 }
 

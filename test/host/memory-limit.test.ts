@@ -9,7 +9,9 @@ import { STATE_BYTES_DEFAULT_MIN } from '../../lib/base/limits.js'
 import { MemoryLimit, fittingBytes } from '../../lib/host/memory-limit.js'
 import { ownProcess } from '../../lib/host/process-identity.js'
 import { join } from '../../lib/index.js'
+import { Queue } from '../../lib/recipes/index.js'
 import { Tree } from '../../lib/tree/tree.js'
+import { temporaryDirectory } from '../system/support.js'
 
 const MIB = 1024 * 1024
 const DATA = { bytes: 1000, dataBytes: 950 }
@@ -75,4 +77,21 @@ test('a process warns before the limit, and a refusal names the limit, the size 
   })
   await zk.delete('/large')
   await zk.setData('/small', Buffer.alloc(200_000))
+})
+
+test('consumers can empty a queue that has filled the state', async (t) => {
+  t.timeout(120_000)
+  await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 65_536 })
+  const queue = new Queue(zk, '/jobs')
+  const puts = await Promise.allSettled(Array.from({ length: 150 }, () => queue.put('')))
+  let left = puts.filter(({ status }) => status === 'fulfilled').length
+  t.true(left > 0 && left < puts.length)
+  const done = new AbortController()
+  const work = (): void => {
+    left -= 1
+    if (left === 0) done.abort(new Error('empty'))
+  }
+  await t.throwsAsync(queue.consume(work, { attempts: 1, signal: done.signal }), {
+    message: 'empty',
+  })
 })
