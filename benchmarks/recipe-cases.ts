@@ -291,7 +291,8 @@ export const CASES: Readonly<Record<string, Case>> = {
         throw new Error('try again')
       }
       return async () => {
-        await Promise.race([done, queue.consume(fail, { attempts: 2, retryDelay: 600_000 })])
+        const consumers = all(8, () => queue.consume(fail, { attempts: 2, retryDelay: 600_000 }))
+        await Promise.race([done, consumers])
         queue.close()
         await stage.zk.close()
       }
@@ -306,7 +307,13 @@ export const CASES: Readonly<Record<string, Case>> = {
   'RateLimiter, keys': atOnce(({ recipes, zk, path }, key) =>
     new recipes.RateLimiter(zk, `${path}/${key}`, { limit: 10, interval: 1000 }).acquire(),
   ),
-  'PersistentEphemeral, objects': {
+  'PersistentEphemeral, objects made at once': atOnce(async ({ recipes, zk, path }, key) => {
+    const options = { sessionTimeout: zk.timeout }
+    const znode = new recipes.PersistentEphemeral(zk.replica, `${path}/${key}`, '', options)
+    await znode.ready()
+    await znode.close()
+  }),
+  'PersistentEphemeral, objects made in turn': {
     size: 300,
     prepare:
       ({ recipes, zk, path, size }) =>

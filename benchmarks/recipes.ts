@@ -1,9 +1,11 @@
 /**
  * The cost of every recipe at its usual size and at ten times that.
  *
- *   node dist/benchmarks/recipes.js [--checkout <a built checkout>] [--seconds 120] [beginnings of rows]
+ *   node dist/benchmarks/recipes.js [--checkout <a built checkout>] [--seconds 60] [beginnings of rows]
+ *
+ * `seconds` limits the processor time of each row.
  */
-import { fork } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,6 +17,7 @@ import type { Cost, Result } from './recipe-process.js'
 import { machineLine, printRow, printTable } from './report.js'
 
 const PROGRAM = fileURLToPath(new URL('recipe-process.js', import.meta.url))
+const HANG_MS = 600_000
 const COLUMNS = [
   { title: 'recipe, and what grows', width: 44 },
   { title: 'usual', width: 5 },
@@ -27,21 +30,27 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     checkout: { type: 'string', default: fileURLToPath(new URL('../..', import.meta.url)) },
-    seconds: { type: 'string', default: '120' },
+    seconds: { type: 'string', default: '60' },
   },
 })
 
 /** Returns the results of both sizes, as far as the process gets within its time. */
 async function resultsOf(title: string): Promise<Result[]> {
   const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
-  const timeout = Number(values.seconds) * 1000
-  const args = [resolve(values.checkout), dir, title]
-  const child = fork(PROGRAM, args, { timeout, killSignal: 'SIGKILL' })
+  const command = [process.execPath, PROGRAM, resolve(values.checkout), dir, title]
+  const child = spawn('sh', ['-c', 'ulimit -t "$0" && exec "$@"', values.seconds, ...command], {
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+    timeout: HANG_MS,
+    killSignal: 'SIGKILL',
+  })
   const results: Result[] = []
   child.on('message', (result: Result) => results.push(result))
   await once(child, 'close')
   await rm(dir, { recursive: true, force: true })
-  return [...results, child.killed ? 'timeout' : 'crash']
+  return [
+    ...results,
+    child.killed ? 'hangs' : child.signalCode === 'SIGKILL' ? 'over the limit' : 'crash',
+  ]
 }
 
 function cellsOf([usual, large]: readonly Result[]): string[] {
