@@ -9,6 +9,7 @@ import type { Worker } from 'node:cluster'
 import { randomInt } from 'node:crypto'
 import { ownFile } from '../host/own-file.js'
 import type { Status } from '../session/handle.js'
+import { closeUntakenConnections } from './handoffs.js'
 import type { Program } from './options.js'
 import { NO_REPLICA, reportIn } from './report.js'
 import type { Report } from './report.js'
@@ -315,7 +316,9 @@ function forkWorker({ exec, args, execArgv, env, stopMs }: Program, number: numb
     execArgv: [...execArgv, '--import', preload.href],
   })
   try {
-    return cluster.fork({ NODE_APP_INSTANCE: String(number - 1), ...env })
+    const worker = cluster.fork({ NODE_APP_INSTANCE: String(number - 1), ...env })
+    closeUntakenConnections(worker.process)
+    return worker
   } finally {
     cluster.setupPrimary(before)
   }

@@ -3,13 +3,15 @@
  * without a vote, and then sends the reports that the test chooses.
  */
 import cluster from 'node:cluster'
+import { once } from 'node:events'
 import { writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../lib/cluster/index.js'
 import type { Workers, WorkersOptions, WorkerState } from '../../lib/cluster/index.js'
 import type { Report } from '../../lib/cluster/report.js'
-import { codeOf, eventually, temporaryDirectory } from '../system/support.js'
+import { codeOf, eventually, freePorts, pause, temporaryDirectory } from '../system/support.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -252,4 +254,20 @@ test('close restarts no worker', async (t) => {
   t.is(workers.status()[1]?.state, 'stopped')
   process.kill(first, 'SIGKILL')
   await closed
+})
+
+test.serial('a connection that a killed worker has not taken yet is closed', async (t) => {
+  const port = await freePorts(1)
+  const listen = `require('node:net').createServer().listen(${port}, '127.0.0.1', () => { ${SAYS_IN_SYNC} })`
+  const { workers } = await start(t, 1, listen, { stallTimeout: Infinity })
+  const pid = workers.status()[0]?.pid ?? NaN
+  process.kill(pid, 'SIGSTOP')
+  const socket = connect(port, '127.0.0.1').on('error', () => undefined)
+  t.teardown(() => void socket.destroy())
+  await once(socket.resume(), 'connect')
+  // In these turns of the event loop the primary accepts the connection and sends it to the worker.
+  await pause(50)
+  process.kill(pid, 'SIGKILL')
+  await eventually('the connection is closed', () => socket.closed, 20_000)
+  t.pass()
 })
