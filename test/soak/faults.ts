@@ -5,8 +5,8 @@ import type { Fleet } from './fleet.js'
 import { nowMs } from './journal.js'
 import type { Failure } from './load.js'
 
-/** A killed process takes its connections with it. `node:cluster` leaves one open that it was handing to that process. */
-const BROKEN = ['ECONNRESET', 'EPIPE', 'NOT_ACCEPTED']
+/** A killed process takes its connections with it. */
+const BROKEN = ['ECONNRESET', 'EPIPE']
 /** A write may be lost with its session. A request that only waits through a pause must succeed. */
 const EXPIRED = ['OUTCOME_UNKNOWN']
 

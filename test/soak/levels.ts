@@ -30,7 +30,7 @@ const GAUGES: readonly Gauge[] = [
     { title: `${role} descriptors`, read: (sample) => sample[role].descriptors, slack: 4 },
   ]),
   { title: 'znodes', read: ({ voter }) => voter.znodes, slack: 50 },
-  { title: 'disk MB', read: ({ diskBytes }) => diskBytes / MB, slack: 16, followsLog: true },
+  { title: 'disk MB', read: ({ diskBytes }) => diskBytes / MB, slack: 8, followsLog: true },
 ]
 
 export const TITLES: string = GAUGES.map(({ title }) => title).join('  ')

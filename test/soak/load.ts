@@ -1,6 +1,5 @@
 /** Sends requests at a steady rate, each over a new connection. It never repeats a request. */
 import { get } from 'node:http'
-import type { ClientRequest } from 'node:http'
 import { codeOf } from '../../lib/base/kind.js'
 import { nowMs } from './journal.js'
 import { ROUTES } from './routes.js'
@@ -24,8 +23,6 @@ export class Load {
   readonly #port: number
   readonly #timer: NodeJS.Timeout
   readonly #open = new Set<Promise<void>>()
-  /** The requests that no worker has confirmed yet, with the times at which they were sent. */
-  readonly #unaccepted = new Map<ClientRequest, number>()
 
   /** @param pick Returns a random integer below its argument. */
   constructor(port: number, perSecond: number, pick: (count: number) => number) {
@@ -39,15 +36,9 @@ export class Load {
     }, 1000 / perSecond)
   }
 
-  /**
-   * Resolves when every request has its answer or has failed.
-   *
-   * @param lastEndMs The time at which a fault has last ended a process. No worker will accept an earlier request now.
-   */
-  async stop(lastEndMs: number): Promise<void> {
+  /** Resolves when every request has its answer or has failed. */
+  async stop(): Promise<void> {
     clearInterval(this.#timer)
-    for (const [request, fromMs] of this.#unaccepted)
-      if (fromMs <= lastEndMs) request.emit('timeout')
     await Promise.all(this.#open)
   }
 
@@ -71,11 +62,8 @@ export class Load {
         response.on('end', () => resolve(response.statusCode === 200 ? undefined : body))
         response.on('error', onError)
       })
-      const forget = (): void => void this.#unaccepted.delete(request)
-      this.#unaccepted.set(request, nowMs())
-      request.on('information', forget).on('close', forget).on('error', onError)
-      request.on('timeout', () => {
-        resolve(this.#unaccepted.has(request) ? 'NOT_ACCEPTED' : 'NO_ANSWER')
+      request.on('error', onError).on('timeout', () => {
+        resolve('NO_ANSWER')
         request.destroy()
       })
     })

@@ -33,7 +33,7 @@ import type { Journal } from './journal.js'
 const SHARED_KEY_MS = 5000
 const HOLD_MS = 100
 /** With this data the log is trimmed every few minutes. */
-const PAYLOAD = 'x'.repeat(12_000)
+const PAYLOAD = 'x'.repeat(48_000)
 
 export interface Call {
   readonly zk: Session

@@ -80,7 +80,7 @@ async function soak(): Promise<string[]> {
   } catch (error) {
     problems.push(`the service did not recover: ${String(error)}`)
   }
-  await load.stop(windows.findLast(({ causes }) => causes.includes('NOT_ACCEPTED'))?.toMs ?? 0)
+  await load.stop()
   problems.push(...unexcused(load), ...(await finalProblems(load)), ...fleet.crashes)
   if (listed !== undefined || minutes < VERDICT_MINUTES_MIN) {
     console.log(`A verdict on growth needs a run of ${VERDICT_MINUTES_MIN} minutes.`)

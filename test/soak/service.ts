@@ -59,8 +59,6 @@ const endless = new Endless(zk, journal)
 
 const health = createServer(admin(zk)).listen({ host: '127.0.0.1', port: 0, exclusive: true })
 const web = createServer(({ url = '' }, response) => {
-  // This tells a request that hangs from a connection that no worker has got.
-  response.writeProcessing()
   const [, name = '', key = ''] = url.split('/')
   ROUTES[name]?.({ zk, journal, key, path: `/keys/${key}/${name}` }).then(
     () => response.end(),

@@ -1,6 +1,6 @@
 import test from 'ava'
 import { fileURLToPath } from 'node:url'
-import { Child } from '../system/support.js'
+import { Child, temporaryDirectory } from '../system/support.js'
 import { idleJobs, leftovers, miscounts, overlaps, repetitions, undoneItems } from './checks.js'
 import { excuseOf } from './faults.js'
 import type { Fact, Hold } from './journal.js'
@@ -11,7 +11,8 @@ test('a service that uses every recipe fails no request outside its faults, and 
   // This only guards against a hang. Beside many busy programs each of the nine processes takes long to start.
   t.timeout(300_000)
   const faults = 'pause of an observer,kill of the voter,deployment'
-  const { code, stdout, stderr } = await Child.start(t, RUN, ['--faults', faults]).ended
+  const env = { TMPDIR: temporaryDirectory(t) }
+  const { code, stdout, stderr } = await Child.start(t, RUN, ['--faults', faults], { env }).ended
   t.is(code, 0, stdout + stderr)
   t.regex(stdout, /^failed requests outside the faults: 0$/m)
   t.regex(stdout, /^ +\d+ {2}resume$/m)
