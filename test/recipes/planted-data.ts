@@ -3,11 +3,11 @@ import type { PlantedBug } from './planted-list.js'
 
 export const DATA_PLANTED: readonly PlantedBug[] = [
   {
-    name: 'children-not-counted',
+    name: 'backlog-ignored',
     recipe: 'cache',
-    bug: 'a cache ignores numChildren, so it misses new children',
-    file: 'cache.js',
-    edits: [['if (stat.numChildren !== (this.#children.get(path) ?? 0))', 'if (false)']],
+    bug: 'the size and the iteration of a cache lack the txn whose watches are firing',
+    file: 'backlog.js',
+    edits: [['if (!isNew || firing.length === 0)', 'if (true)']],
   },
   {
     name: 'get-what-was-told',

@@ -100,7 +100,7 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
     name: 'told-to-everybody',
     bug: 'a session gets events of a znode that it may not read',
     file: 'session/session-watches.js',
-    edits: [['if (readers === undefined || mayDo(', 'if (readers !== null || mayDo(']],
+    edits: [['mayRead = readers === undefined || mayDo(', 'mayRead = readers !== null || mayDo(']],
   },
   {
     name: 'lives-since-birth',
