@@ -180,7 +180,7 @@ test('the smallest items of many are kept in sorted order', (t) => {
   t.deepEqual(first.all(), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9])
 })
 
-test('iterating over a large collection does not block the event loop', async (t) => {
+test.serial('iterating over a large collection does not block the event loop', async (t) => {
   let turns = 0
   const count = setInterval(() => (turns += 1), 0)
   const end = performance.now() + 10_000

@@ -79,7 +79,7 @@ test('a process warns before the limit, and a refusal names the limit, the size 
   await zk.setData('/small', Buffer.alloc(200_000))
 })
 
-test('consumers can empty a queue that has filled the state', async (t) => {
+test.serial('consumers can empty a queue that has filled the state', async (t) => {
   t.timeout(120_000)
   await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 65_536 })
   const queue = new Queue(zk, '/jobs')

@@ -1,4 +1,4 @@
-/** A replica whose thread is out of memory reports it with a solution, and loses no data. */
+/** Without a limit on the state, a replica's thread can run out of memory. It reports that, and loses no data. */
 import { spawnSync } from 'node:child_process'
 import test from 'ava'
 import { temporaryDirectory } from './support.js'
@@ -14,7 +14,7 @@ const PROGRAM = `
   const name = 'n'.repeat(2000)
   let [found, resolved, reason] = [0, 0]
   try {
-    const zk = await join({ dir })
+    const zk = await join({ dir, maxStateBytes: Infinity })
     found = (await zk.getChildren('/')).children.filter((each) => each.startsWith(name)).length
     for (resolved = found; resolved < Number(count); resolved += 100) {
       const paths = Array.from({ length: 100 }, (_, index) => '/' + name + (resolved + index))
