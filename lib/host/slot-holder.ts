@@ -1,6 +1,6 @@
 /**
  * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock does not
- * tell its owner. The file serves only for messages: the lock alone decides who has the slot.
+ * tell its owner. The file serves only for messages: the lock alone decides which process has the slot.
  */
 import { closeSync, readFileSync, rmSync, writeSync } from 'node:fs'
 import { hostname } from 'node:os'
