@@ -226,7 +226,9 @@ const doubleBarrier: Property = {
           const pass = (signal: AbortSignal): Promise<true> => {
             signal.addEventListener('abort', () => (part.state = 'gaveUp'))
             return it.enter({ signal }).then(() => {
-              round = entered(session.current)
+              // The round may have begun with this member just before its session expired.
+              const wasCounted = session.alive && members(session).includes(part.session.id)
+              round = entered(wasCounted ? part.session : session.current)
               part.state = 'inside'
               return true
             })

@@ -1,6 +1,7 @@
 /**
  * `RateLimiter`: within any interval, callers get at most `limit` permits. With some seeds the wall clocks differ and
  * are set by an hour. Then a limiter that has not seen the latest permits being taken may end one interval too early.
+ * Any limiter may do so when the leader's clock is set forward.
  */
 import { RateLimiter } from '../../../lib/recipes/index.js'
 import type { Session } from '../../../lib/index.js'
@@ -23,7 +24,7 @@ export const rateLimiterProperty: Property = {
     const permits: number[] = []
     /** The time of each limiter's latest permit. */
     const usedAt = new Map<RateLimiter, number>()
-    /** The latest time at which a limiter began to go by the wall clocks. */
+    /** The latest time at which a limiter began to go by the wall clocks, or the leader's clock was set forward. */
     let newAt = -Infinity
     const limiterOf = (session: Session): RateLimiter => {
       const known = limiters.get(session.replica)
@@ -62,7 +63,9 @@ export const rateLimiterProperty: Property = {
           count(limiter)
           user.achieved += 1
           if (hasSteps && user.dice.chance(0.01)) {
-            stepClock(user.session, user.dice.range(-1, 1) * 3_600_000)
+            const stepMs = user.dice.range(-1, 1) * 3_600_000
+            stepClock(user.session, stepMs)
+            if (stepMs > 0 && user.session.replica.status().role === 'leading') newAt = trial.now()
           }
           if (user.dice.chance(0.3)) await user.sleep(user.dice.integer(300))
         }
