@@ -10,6 +10,7 @@ import type { Output } from './output.js'
 import { integerOf } from './serve-plan.js'
 import { fields } from './table.js'
 import { timeText } from './times.js'
+import { DIRECTORY_MS, waitOf } from './wait.js'
 import { hexText } from './znode-text.js'
 
 const NO_SERVER =
@@ -29,10 +30,11 @@ export async function writeBackup(
   if (dir === undefined) throw usageFailure('backup needs --dir DIRECTORY')
   const idText = textOf(given, 'id')
   const id = idText === undefined ? undefined : integerOf('--id', idText)
+  const wait = waitOf(given, DIRECTORY_MS)
   const since = performance.now()
   return unlessInterrupted(async (signal, progress) => {
     const onProgress = (bytes: number): void => progress.show(`${mebibytes(bytes)} written`)
-    const made = await backup(dir, file, { id, signal, onProgress })
+    const made = await backup(dir, file, { id, signal, onProgress, ...wait })
     progress.end()
     if (made.zxid > made.decided) {
       output.note(`txns after ${hexText(made.decided)} may never have been decided`)

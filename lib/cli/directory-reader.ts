@@ -1,9 +1,12 @@
 /** Reads znodes from a directory. If a replica runs there, it is asked. Otherwise the files are read. */
 import { existsSync } from 'node:fs'
+import { codeOf, reasonOf } from '../base/kind.js'
 import { readState } from '../session/inspect.js'
 import { openLiveState } from '../session/live-state.js'
+import { EXIT, Failure } from './failure.js'
 import type { Output } from './output.js'
 import { integerOf } from './serve-plan.js'
+import type { Wait } from './wait.js'
 import type { ZnodeReader } from './znode-reader.js'
 import { hexText } from './znode-text.js'
 
@@ -11,10 +14,11 @@ export async function openDirectory(
   dir: string,
   idText: string | undefined,
   output: Output,
+  wait: Wait,
 ): Promise<ZnodeReader> {
   const id = idText === undefined ? undefined : integerOf('--id', idText)
   // If the directory is missing, `readState` reports that.
-  const live = existsSync(dir) ? await openLiveState(dir, id) : undefined
+  const live = existsSync(dir) ? await openLiveState(dir, id, wait).catch(held) : undefined
   if (live !== undefined) {
     return {
       stat: async (of) => (await live.children(of)).stat,
@@ -39,4 +43,10 @@ export async function openDirectory(
     settings: async (of) => state.data(of),
     close: async () => undefined,
   }
+}
+
+/** A silent replica still holds its files, so they cannot be read in its place. */
+function held(error: unknown): never {
+  if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+  throw new Failure(EXIT.refused, 'SLOT_TAKEN', reasonOf(error))
 }

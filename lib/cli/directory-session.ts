@@ -1,27 +1,59 @@
 /** A session for one command. This process joins the replicas of a directory as an observer. */
 import { join } from '../session/join.js'
 import type { JoinOptions } from '../session/join-options.js'
-import { openLiveState } from '../session/live-state.js'
 import type { Session } from '../session/session.js'
+import type { Given } from './command.js'
 import { EXIT, Failure } from './failure.js'
+import { openLive } from './members.js'
+import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from './wait.js'
+import type { Wait } from './wait.js'
 
-/** @throws Failure if no replica runs there, or if its replica was configured with `peers` instead of `size`. */
+const CHECK_MS = 100
+
+/**
+ * If the session later has no leader for the time of `--timeout`, it is closed. Its unsettled writes then reject.
+ *
+ * @throws Failure if no replica runs there, if its replica was configured with `peers` instead of `size`, or if no
+ *   leader opens the session in time.
+ */
 export async function joinDirectory(
   dir: string,
   options: Pick<JoinOptions, 'superDigest'> = {},
+  given: Given = {},
 ): Promise<Session> {
-  return join({ dir, size: await sizeOf(dir), observer: true, ...options })
+  const wait = waitOf(given, DIRECTORY_MS)
+  const size = await sizeOf(dir, wait)
+  const signal = AbortSignal.timeout(wait.timeout)
+  try {
+    const session = await join({ dir, size, observer: true, signal, ...options })
+    closeWithoutLeader(session, wait)
+    return session
+  } catch (error) {
+    if (error !== signal.reason) throw error
+    const message = `no leader in ${dir} has opened a session within ${wait.timeout} ms, so nothing was changed (vivarium status --dir shows what the replicas wait for)`
+    throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
+  }
 }
 
 /** Returns the ensemble's `size`: how many of the processes that share the directory vote. */
-async function sizeOf(dir: string): Promise<number> {
-  const live = await openLiveState(dir)
-  if (live === undefined) {
-    throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', `no replica runs in ${dir}`)
-  }
+async function sizeOf(dir: string, wait: Wait): Promise<number> {
+  const live = await openLive(dir, wait)
   live.close()
   const size = live.size()
   if (size !== undefined) return size
   const message = `${dir} belongs to a member of a list of peers: use --connect, at a gateway`
   throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
+}
+
+function closeWithoutLeader(session: Session, { timeout, onWait }: Wait): void {
+  let leaderlessMs = 0
+  const timer = setInterval(() => {
+    const { established, waitingFor = 'a leader' } = session.replica.status()
+    // Checks are counted and not time, so that a pause of this process does not end its session.
+    leaderlessMs = established ? 0 : leaderlessMs + CHECK_MS
+    if (leaderlessMs === NOTE_AFTER_MS) onWait(waitingFor)
+    if (leaderlessMs >= timeout) void session.close({ timeout: 0 })
+    if (session.state === 'closed') clearInterval(timer)
+  }, CHECK_MS)
+  timer.unref()
 }

@@ -44,7 +44,7 @@ export async function importTree(
     const isTrial = isSet(given, 'dry-run')
     if (isTrial || steps.length === 0) printSteps(steps, output)
     else if (remote !== undefined) await write(steps, serverWriter(remote), output)
-    else await write(steps, await directoryWriter(dir ?? ''), output)
+    else await write(steps, await directoryWriter(dir ?? '', given), output)
     const made = isTrial ? 'would be made' : 'made'
     output.note(`${wanted.length} znodes read, ${steps.length} changes ${made}`)
   } finally {
@@ -190,10 +190,10 @@ function serverWriter({ client, toServer }: Remote): TreeWriter {
  * Joins the ensemble of the directory without a vote. This writer may change everything, because access to the
  * directory gives access to all data.
  */
-async function directoryWriter(dir: string): Promise<TreeWriter> {
+async function directoryWriter(dir: string, given: Given): Promise<TreeWriter> {
   const password = randomBytes(16).toString('hex')
   const { id: superDigest } = digestIdentity('super', password)
-  const session = await joinDirectory(dir, { superDigest })
+  const session = await joinDirectory(dir, { superDigest }, given)
   await session.addAuth('digest', `super:${password}`)
   return {
     create: (path, { data, acl, retention }) => {

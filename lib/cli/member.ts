@@ -15,6 +15,7 @@ import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
 import { openRemote } from './remote.js'
 import { table } from './table.js'
+import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from './wait.js'
 import { openReader } from './znode-reader.js'
 
 export async function member(
@@ -40,7 +41,7 @@ async function votersAfter(
       return list(given, output)
     case 'size': {
       const size = sizeOf(words)
-      if (dir !== undefined) return resize(dir, size)
+      if (dir !== undefined) return resize(given, dir, size)
       const ids = Array.from({ length: size }, (_, index) => index + 1)
       const newMembers = ids.map((id) => encodeVoter({ id, address: '' })).join()
       return change(given, { newMembers })
@@ -72,11 +73,14 @@ async function list(given: Given, output: Output): Promise<readonly ListedVoter[
   }
 }
 
-async function resize(dir: string, size: number): Promise<readonly ListedVoter[]> {
-  const session = await joinDirectory(dir)
+async function resize(given: Given, dir: string, size: number): Promise<readonly ListedVoter[]> {
+  const { timeout, onWait } = waitOf(given, DIRECTORY_MS)
+  const session = await joinDirectory(dir, {}, given)
+  const timer = setTimeout(() => onWait(`${size} voters to be in sync`), NOTE_AFTER_MS)
   try {
-    return await session.replica.reconfigure({ size })
+    return await session.replica.reconfigure({ size, timeout })
   } finally {
+    clearTimeout(timer)
     await session.close()
   }
 }

@@ -4,6 +4,7 @@ import { openLiveState } from '../session/live-state.js'
 import type { LiveState, LiveStatus } from '../session/live-state.js'
 import { EXIT, Failure } from './failure.js'
 import { table } from './table.js'
+import type { Wait } from './wait.js'
 import { hexText } from './znode-text.js'
 
 export interface MemberState {
@@ -11,7 +12,7 @@ export interface MemberState {
   readonly member: string
   /**
    * `leader`, `follower`, `observer`, `looking` … A member that does not run in this directory has `elsewhere` if it is
-   * connected, and `no link` otherwise.
+   * connected, and `no link` otherwise. One that runs here but is silent has `no answer`.
    */
   readonly mode: string
   /** The newest txn of the member. */
@@ -31,25 +32,31 @@ const MODES = {
   looking: 'looking',
 } as const
 
-/** @throws Failure (unreachable) if no replica of the directory runs. */
-export async function openLive(dir: string): Promise<LiveState> {
-  const live = existsSync(dir) ? await openLiveState(dir) : undefined
+/** @throws An error with the code `CONNECTION_LOSS` if no replica of the directory runs, or none answers in time. */
+export async function openLive(dir: string, wait: Wait): Promise<LiveState> {
+  const live = existsSync(dir) ? await openLiveState(dir, undefined, wait) : undefined
   if (live !== undefined) return live
-  const message = `no replica answers in ${dir} (vivarium inspect reads the files of stopped ones)`
+  const message = `no replica runs in ${dir} (vivarium inspect reads the files of stopped ones)`
   throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
 }
 
 /** Returns the replicas that run in this directory, and the other members that they know, ordered by id. */
-export function membersOf(statuses: readonly LiveStatus[]): readonly MemberState[] {
+export function membersOf(
+  statuses: readonly LiveStatus[],
+  silent: ReturnType<LiveState['silent']>,
+): readonly MemberState[] {
   const [best] = [...statuses].sort((a, b) => rankOf(b) - rankOf(a))
   const peers = new Map((best?.peers ?? []).map((peer) => [peer.id, peer]))
   const here = new Map(statuses.map((status) => [status.id, status]))
-  const ids = [...new Set([...here.keys(), ...peers.keys()])].sort((a, b) => a - b)
+  const pids = new Map(silent.map(({ id, pid }) => [id, pid]))
+  const ids = [...new Set([...here.keys(), ...peers.keys(), ...pids.keys()])].sort((a, b) => a - b)
   return ids.map((id): MemberState => {
     const peer = peers.get(id)
     const status = here.get(id)
     const member = String(id)
     const lag = peer?.lagTxns
+    if (pids.has(id))
+      return { member, mode: 'no answer', zxid: peer?.acked, lag, pid: pids.get(id) }
     if (status === undefined) {
       const mode = peer?.connected === true ? 'elsewhere' : 'no link'
       return { member, mode, zxid: peer?.acked, lag }

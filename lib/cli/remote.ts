@@ -4,14 +4,14 @@
  */
 import type { Answer, ConnectOptions, Credential, ZooKeeperClient } from './client.js'
 import { isTurnedAway } from './client.js'
-import { textOf, textsOf } from './command.js'
+import { textsOf } from './command.js'
 import type { Given } from './command.js'
 import { underChroot, withoutChroot } from './connect-string.js'
 import type { Server } from './connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from './failure.js'
 import { connectOnce, PAUSE_MS } from './reconnect.js'
 import { targetsOf } from './server-socket.js'
-import { durationOf } from './times.js'
+import { ANSWER_MS, NOTE_AFTER_MS, waitOf } from './wait.js'
 import type { ZnodeReader } from './znode-reader.js'
 
 export interface Remote extends ZnodeReader {
@@ -39,7 +39,7 @@ export async function openRemote(
   onEvent?: ConnectOptions['onEvent'],
 ): Promise<Remote> {
   const { servers, chroot, tls } = targetsOf(given)
-  const timeoutMs = durationOf('--timeout', textOf(given, 'timeout') ?? '5000')
+  const { timeout: timeoutMs, onWait } = waitOf(given, ANSWER_MS)
   const auth = textsOf(given, 'auth').map(credentialOf)
   let onEnd: ConnectOptions['onEnd']
   const ended = new Promise<never>((_resolve, reject) => {
@@ -47,7 +47,10 @@ export async function openRemote(
   })
   // Most commands do not use this promise. It is marked as handled, so that its rejection does not end the process.
   ended.catch(() => undefined)
-  const client = await connectToAny(servers, { tls, timeoutMs, auth, onEvent, onEnd })
+  const names = servers.map(({ name }) => name).join(' or ')
+  const timer = setTimeout(() => onWait(`a session at ${names}`), NOTE_AFTER_MS)
+  const options = { tls, timeoutMs, auth, onEvent, onEnd }
+  const client = await connectToAny(servers, options).finally(() => clearTimeout(timer))
   const toServer = (path: string): string => {
     if (!path.startsWith('/'))
       throw usageFailure(`${path}: invalid znode path; a path starts with /`)

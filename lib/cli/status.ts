@@ -9,7 +9,7 @@ import type { Output } from './output.js'
 import { openSocket, targetsOf } from './server-socket.js'
 import type { ClientTls } from './server-socket.js'
 import { table } from './table.js'
-import { durationOf } from './times.js'
+import { ANSWER_MS, NOTE_AFTER_MS, waitOf } from './wait.js'
 
 interface ServerStatus {
   readonly server: string
@@ -31,8 +31,13 @@ export async function status(given: Given, output: Output): Promise<ExitCode> {
   const dir = textOf(given, 'dir')
   if (dir !== undefined) return directoryStatus(dir, given, output)
   const { servers, tls } = targetsOf(given)
-  const timeoutMs = durationOf('--timeout', textOf(given, 'timeout') ?? '5000')
-  const found = await Promise.all(servers.map((server) => statusOf(server, timeoutMs, tls)))
+  const { timeout, onWait } = waitOf(given, ANSWER_MS)
+  const found = await Promise.all(
+    servers.map((server) => {
+      const timer = setTimeout(() => onWait(`an answer of ${server.name}`), NOTE_AFTER_MS)
+      return statusOf(server, timeout, tls).finally(() => clearTimeout(timer))
+    }),
+  )
   if (output.isJson) for (const each of found) output.result(each, () => '')
   else output.result(undefined, () => textOfAll(found, isSet(given, 'all')))
   if (found.every(({ error }) => error !== undefined)) return EXIT.unreachable
@@ -42,12 +47,15 @@ export async function status(given: Given, output: Output): Promise<ExitCode> {
 /** Shows the replicas that run in a directory. */
 async function directoryStatus(dir: string, given: Given, output: Output): Promise<ExitCode> {
   if (given['connect'] !== undefined) throw usageFailure('--dir cannot be used with --connect')
-  const live = await openLive(dir)
+  const live = await openLive(dir, waitOf(given, ANSWER_MS))
   try {
     const statuses = await live.statuses()
+    const silent = live.silent()
+    for (const { reason } of silent) output.note(reason)
     if (output.isJson) for (const each of statuses) output.result(each, () => '')
-    else output.result(undefined, () => memberTable(membersOf(statuses)))
-    return statuses.every(({ established }) => established) ? EXIT.ok : EXIT.refused
+    else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
+    const isWell = silent.length === 0 && statuses.every(({ established }) => established)
+    return isWell ? EXIT.ok : EXIT.refused
   } finally {
     live.close()
   }

@@ -12,6 +12,8 @@ import type { Output } from './output.js'
 import { targetsOf } from './server-socket.js'
 import { statusOf } from './status.js'
 import { durationOf } from './times.js'
+import { ANSWER_MS, waitOf } from './wait.js'
+import type { Wait } from './wait.js'
 
 const CLEAR = '\u001b[H\u001b[J'
 
@@ -53,10 +55,7 @@ export async function top(given: Given, output: Output): Promise<ExitCode> {
 
 async function sourceOf(given: Given): Promise<Source> {
   const dir = textOf(given, 'dir')
-  if (dir !== undefined) {
-    const live = await openLive(dir)
-    return { members: async () => membersOf(await live.statuses()), close: () => live.close() }
-  }
+  if (dir !== undefined) return directorySource(dir, waitOf(given, ANSWER_MS))
   const { servers, tls } = targetsOf(given)
   const timeoutMs = durationOf('--timeout', textOf(given, 'timeout') ?? '5000')
   return {
@@ -67,6 +66,22 @@ async function sourceOf(given: Given): Promise<Source> {
       })
     },
     close: () => undefined,
+  }
+}
+
+async function directorySource(dir: string, wait: Wait): Promise<Source> {
+  let live = await openLive(dir, wait)
+  return {
+    members: async () => {
+      const members = membersOf(await live.statuses(), live.silent())
+      // The connection to a silent replica has ended. A new one shows when its process continues.
+      if (live.silent().length > 0) {
+        live.close()
+        live = await openLive(dir, wait)
+      }
+      return members
+    },
+    close: () => live.close(),
   }
 }
 

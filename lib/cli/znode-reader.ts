@@ -4,6 +4,7 @@ import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { usageFailure } from './failure.js'
 import type { Output } from './output.js'
+import { DIRECTORY_MS, waitOf } from './wait.js'
 
 /** Reads znodes. The promises reject with ZooKeeperError `NO_NODE`, `NO_AUTH` … */
 export interface ZnodeReader {
@@ -36,7 +37,7 @@ export async function openReader(given: Given, output: Output): Promise<ZnodeRea
       )
     }
     const { openDirectory } = await import('./directory-reader.js')
-    return openDirectory(dir, textOf(given, 'id'), output)
+    return openDirectory(dir, textOf(given, 'id'), output, waitOf(given, DIRECTORY_MS))
   }
   if (given['id'] !== undefined)
     throw usageFailure('--id is for --dir only: add --dir, or remove --id')

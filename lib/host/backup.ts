@@ -11,15 +11,13 @@ import { votersIn } from '../storage/recovery.js'
 import type { Contents } from '../storage/recovery.js'
 import { StorageError } from '../storage/storage-error.js'
 import { decidedIn, readNewest, realDirectory } from './inspect.js'
-import { LiveDirectory } from './query-client.js'
-import type { QueryClient } from './query-client.js'
+import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
+import type { Patience, QueryClient } from './query-client.js'
 import type { StatusAnswer } from './query-message.js'
 
-/** The time that a replica gets to catch up with the others before its state is read. */
-const CATCH_UP_MS_MAX = 30_000
 const PAUSE_MS = 20
 
-export interface BackupOptions {
+export interface BackupOptions extends Patience {
   /** Id of the replica to read. Default: one that does not lead. */
   readonly id?: number | undefined
   readonly signal?: AbortSignal | undefined
@@ -53,7 +51,7 @@ export async function backupDirectory(
 ): Promise<Backup> {
   options.signal?.throwIfAborted()
   const real = realDirectory(dir)
-  const live = await LiveDirectory.open(real)
+  const live = await LiveDirectory.open(real, options)
   try {
     const chosen = await choose(live.replicas, options)
     if (chosen !== undefined) return await backupLive(chosen, file, options)
@@ -73,8 +71,9 @@ export async function backupDirectory(
  */
 async function choose(
   clients: readonly QueryClient[],
-  { id, signal }: BackupOptions,
+  options: BackupOptions,
 ): Promise<QueryClient | undefined> {
+  const { id } = options
   const found = await Promise.all(
     clients.map(async (client) => ({ client, status: await statusOf(client) })),
   )
@@ -82,18 +81,32 @@ async function choose(
   const usable = found.filter(({ client }) => id === undefined || client.id === id)
   const [best] = usable.sort((a, b) => rankOf(b.status) - rankOf(a.status))
   if (best === undefined) return undefined
-  const end = performance.now() + CATCH_UP_MS_MAX
-  while (((await statusOf(best.client))?.state?.zxid ?? -1) < newest) {
-    if (performance.now() > end) {
-      throw new ZooKeeperError(
-        'CONNECTION_LOSS',
-        `replica ${best.client.id} did not catch up with the other replicas within ${CATCH_UP_MS_MAX / 1000} s, so no backup was made`,
-      )
+  await catchUp(best.client, newest, options)
+  return best.client
+}
+
+/** Waits until the state of the replica contains the txn `newest`. */
+async function catchUp(
+  client: QueryClient,
+  newest: Zxid,
+  { timeout = TIMEOUT_MS_DEFAULT, onWait, signal }: BackupOptions,
+): Promise<void> {
+  const since = performance.now()
+  let isReported = false
+  while (((await statusOf(client))?.state?.zxid ?? -1) < newest) {
+    const waitedMs = performance.now() - since
+    if (client.silence !== undefined || waitedMs > timeout) {
+      const late = `replica ${client.id} did not catch up with the other replicas within ${timeout} ms`
+      const message = `${client.silence?.reason ?? late}, so no backup was made`
+      throw new ZooKeeperError('CONNECTION_LOSS', message)
+    }
+    if (!isReported && waitedMs > REPORT_AFTER_MS) {
+      isReported = true
+      onWait?.(`replica ${client.id} to catch up with the other replicas`)
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
     signal?.throwIfAborted()
   }
-  return best.client
 }
 
 /** Asks a replica for its status. Returns `undefined` while it loads its database, or if it has just ended. */

@@ -2,7 +2,7 @@
 import type { Backup, BackupOptions } from '../host/backup.js'
 import type { CheckedBackup, RestoreOptions, Restored } from '../host/restore.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import { badArguments, checkOptions, checkSignal, describe } from './arguments.js'
+import { badArguments, checkDuration, checkOptions, checkSignal, describe } from './arguments.js'
 import type { ReplicaHandle } from './handle.js'
 
 /** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
@@ -31,7 +31,8 @@ export async function backup(
   file: string,
   options: BackupOptions = {},
 ): Promise<Backup> {
-  checkOptions(options, ['id', 'signal', 'onProgress'])
+  checkOptions(options, ['id', 'signal', 'onProgress', 'timeout', 'onWait'])
+  if (options.timeout !== undefined) checkDuration('timeout', options.timeout, 1, 2 ** 31 - 1)
   checkSignal(options.signal)
   checkText('file', file)
   const { backupDirectory } = await import('../host/backup.js')

@@ -7,9 +7,11 @@ import { realpathSync } from 'node:fs'
 import { statusOf } from '../host/backup.js'
 import { sizeOf } from '../host/ensemble-file.js'
 import { LiveDirectory } from '../host/query-client.js'
+import type { Patience } from '../host/query-client.js'
 import type { StatusAnswer } from '../host/query-message.js'
 import type { Stat } from '../protocol/stat.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import type { StalledVoter } from '../replica/view-message.js'
 import { checkPath } from './arguments.js'
 import type { StoredZnode } from './inspect.js'
 
@@ -26,6 +28,8 @@ export interface LiveState {
   size(): number | undefined
   /** The status of each replica that answers, ascending by id. */
   statuses(): Promise<readonly LiveStatus[]>
+  /** The replicas that run, but have not answered within the timeout. */
+  silent(): readonly StalledVoter[]
   znode(path: string): Promise<StoredZnode>
   children(path: string): Promise<{ readonly children: readonly string[]; readonly stat: Stat }>
   close(): void
@@ -35,10 +39,16 @@ export interface LiveState {
  * Connects to the replica `id`, or without `id` to the replica with the newest state.
  *
  * @returns `undefined` if no replica of the directory runs, or none that can be read.
+ * @throws ZooKeeperError `CONNECTION_LOSS` if replicas run, but none answers within the timeout.
  */
-export async function openLiveState(dir: string, id?: number): Promise<LiveState | undefined> {
-  const live = await LiveDirectory.open(realpathSync(dir))
+export async function openLiveState(
+  dir: string,
+  id?: number,
+  patience?: Patience,
+): Promise<LiveState | undefined> {
+  const live = await LiveDirectory.open(realpathSync(dir), patience)
   const { replicas } = live
+  const silent = (): StalledVoter[] => replicas.flatMap(({ silence }) => silence ?? [])
   const statuses = async (): Promise<readonly LiveStatus[]> => {
     const found = await Promise.all(replicas.map(statusOf))
     return found.filter((status) => status !== undefined)
@@ -48,12 +58,15 @@ export async function openLiveState(dir: string, id?: number): Promise<LiveState
   const client = replicas.find((each) => each.id === best?.id)
   if (client === undefined) {
     live.close()
-    return undefined
+    const meant = silent().filter((each) => id === undefined || each.id === id)
+    if (meant.length === 0) return undefined
+    throw new ZooKeeperError('CONNECTION_LOSS', meant.map(({ reason }) => reason).join('; '))
   }
   return {
     id: client.id,
     size: () => sizeOf(realpathSync(dir)),
     statuses,
+    silent,
     znode: async (path) => {
       checkPath(path)
       const answer = await client.ask({ ask: 'znode', path })

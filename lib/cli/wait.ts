@@ -1,0 +1,28 @@
+/** How long a command waits (`--timeout`), and the note that says for what. */
+import { isSet, textOf } from './command.js'
+import type { Given } from './command.js'
+import { Output } from './output.js'
+import { durationOf } from './times.js'
+
+/** The default timeout of a server's answer, and of a status. */
+export const ANSWER_MS = 5000
+/** The default timeout of work in a directory. A replica cannot answer while it writes to its disk. */
+export const DIRECTORY_MS = 30_000
+/** A command says what it waits for after this time. */
+export const NOTE_AFTER_MS = 2000
+
+export interface Wait {
+  /** In ms. */
+  readonly timeout: number
+  /** Prints a note. */
+  readonly onWait: (what: string) => void
+}
+
+export function waitOf(given: Given, defaultMs: number): Wait {
+  const timeout = durationOf('--timeout', textOf(given, 'timeout') ?? String(defaultMs))
+  const output = new Output(isSet(given, 'json'))
+  return {
+    timeout,
+    onWait: (what) => output.note(`waits at most ${timeout} ms (--timeout) for ${what}`),
+  }
+}
