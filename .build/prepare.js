@@ -6,9 +6,8 @@ import { execSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-
-const root = fileURLToPath(new URL('..', import.meta.url))
+import { buildAddon } from './addon.js'
+import { root } from './shared.js'
 
 function isInstalled(name) {
   try {
@@ -19,6 +18,7 @@ function isInstalled(name) {
   }
 }
 
+buildAddon()
 if (['typescript', 'esbuild'].every(isInstalled)) {
   // Deletes old output, so that renamed files are not published. The next `npm run build` compiles everything again.
   for (const old of ['lib', '.tsbuildinfo'])

@@ -12,7 +12,8 @@ import type { Socket } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads'
-import Database from 'better-sqlite3'
+import { SQLITE_PACKAGE } from './report.js'
+import { connect } from '../lib/storage/sqlite.js'
 import { drive } from './run.js'
 import type { Run, RunResult, Writer } from './run.js'
 
@@ -25,7 +26,7 @@ const SIGNAL = Buffer.alloc(20, 's')
 export function startFloorMs(): number {
   const thread = `
     for (const name of ['msgpackr/index-no-eval', 'debug', 'node-ipc', 'node:crypto']) require(name)
-    new (require('better-sqlite3'))(':memory:').close()
+    new (require('${SQLITE_PACKAGE}'))(':memory:').close()
     require('node:worker_threads').parentPort.postMessage('ready')`
   const main = `
     const begun = performance.now()
@@ -97,7 +98,7 @@ function runMain(): void {
 
 /** Returns a function that stores a txn durably. */
 function openLog(path: string): () => void {
-  const database = new Database(path)
+  const database = connect(path)
   database.pragma('locking_mode = EXCLUSIVE')
   database.pragma('journal_mode = WAL')
   database.pragma('synchronous = FULL')

@@ -8,13 +8,17 @@ export interface Column {
   readonly width: number
 }
 
+/** The name under which the better-sqlite3 of this Node is installed. */
+export const SQLITE_PACKAGE: string =
+  Number(process.versions['napi']) < 10 ? 'better-sqlite3' : 'better-sqlite3-13'
+
 /** Figures without the machine, its load and the versions mean nothing. */
 export function machineLine(): string {
   const [cpu] = cpus()
   const memory = `${Math.round(totalmem() / 2 ** 30)} GiB`
   const [load = 0] = loadavg()
   const warning = load > cpus().length ? ' (busy: the figures may mislead)' : ''
-  const names = ['better-sqlite3', 'msgpackr', 'node-ipc']
+  const names = [SQLITE_PACKAGE, 'msgpackr', 'node-ipc']
   const versions = names.map((name) => `${name} ${versionOf(name)}`).join(', ')
   return (
     `${cpus().length} × ${cpu?.model.trim() ?? 'unknown CPU'}, ${memory}, load ${load.toFixed(1)} at the start${warning}\n` +

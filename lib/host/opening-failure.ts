@@ -15,8 +15,8 @@ const BY_TRANSPORT_CODE: Readonly<Record<string, ErrorCode>> = {
   LISTEN_FAILED: 'BAD_ARGUMENTS',
 }
 
-/** Error codes of a module or native addon that could not be loaded. */
-const NOT_LOADED = new Set(['ERR_DLOPEN_FAILED', 'MODULE_NOT_FOUND', 'ERR_MODULE_NOT_FOUND'])
+/** Error codes of a module that could not be loaded. */
+const NOT_LOADED = new Set(['MODULE_NOT_FOUND', 'ERR_MODULE_NOT_FOUND'])
 
 export interface OpeningFailure {
   readonly code: ErrorCode
@@ -40,13 +40,10 @@ export function openingFailureOf(error: unknown): OpeningFailure {
  */
 function missingPartOf(error: unknown): string | undefined {
   if (!isError(error)) return undefined
-  const isAddon = /bindings file|\.node'?\b/.test(error.message)
-  if (!NOT_LOADED.has(nameOf(error)) && !isAddon) return missingPartOf(error.cause)
+  if (nameOf(error) === 'INSTALLATION') return error.message
+  if (!NOT_LOADED.has(nameOf(error))) return missingPartOf(error.cause)
   const [what] = error.message.split('\n')
-  const advice = isAddon
-    ? 'its install script did not run, or ran for another version of Node: npm rebuild better-sqlite3'
-    : 'install it beside vivarium; a bundler must leave vivarium out (mark it as external)'
-  return `${what ?? ''} (${advice})`
+  return `${what ?? ''} (install it beside vivarium; a bundler must leave vivarium out: mark it as external)`
 }
 
 /**

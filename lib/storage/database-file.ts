@@ -16,12 +16,13 @@ import {
   statSync,
 } from 'node:fs'
 import { dirname } from 'node:path'
-import Database from 'better-sqlite3'
+import type Database from 'better-sqlite3'
 import { assert } from '../base/assert.js'
 import { createFile } from './file-access.js'
 import { writeMeta } from './meta-row.js'
 import type { MetaRow } from './meta-row.js'
 import { writePosition } from './position-row.js'
+import { connect } from './sqlite.js'
 import { StorageError } from './storage-error.js'
 
 /** The letters 'vivr'. They distinguish Vivarium's files from other SQLite databases. */
@@ -147,7 +148,7 @@ export function createDatabase(path: string, meta: MetaRow): void {
 
 function writeEmptyDatabase(path: string, meta: MetaRow): void {
   createFile(path)
-  const database = new Database(path, { timeout: 0 })
+  const database = connect(path, { timeout: 0 })
   try {
     database.pragma(`page_size = ${PAGE_BYTES}`)
     database.pragma('locking_mode = EXCLUSIVE')
@@ -226,7 +227,7 @@ export function inspectHeader(path: string): HeaderFinding {
 export function openDatabase(path: string): Database.Database {
   // The WAL is created here because SQLite would give it the database file's permissions, but not that file's group.
   createFile(walPathOf(path))
-  const database = new Database(path, { timeout: 0, fileMustExist: true })
+  const database = connect(path, { timeout: 0, fileMustExist: true })
   try {
     // EXCLUSIVE comes before WAL. Then there is no shared-memory file, and no other process can open the
     // database.
@@ -332,7 +333,7 @@ export function withCopy<T>(path: string, look: (database: Database.Database) =>
   removeDatabase(copy)
   try {
     copyDatabase(path, copy)
-    const database = new Database(copy, { timeout: 0, fileMustExist: true })
+    const database = connect(copy, { timeout: 0, fileMustExist: true })
     try {
       database.pragma('locking_mode = EXCLUSIVE')
       return look(database)

@@ -6,7 +6,8 @@
  * readers can hold one at the same time.
  */
 import { existsSync } from 'node:fs'
-import Database from 'better-sqlite3'
+import type Database from 'better-sqlite3'
+import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
 
 /**
@@ -32,7 +33,7 @@ export function whileUnowned<T>(lockPath: string, look: () => T): T {
 function acquire(lockPath: string): Database.Database {
   let database: Database.Database | undefined
   try {
-    database = new Database(lockPath, { readonly: true, fileMustExist: true, timeout: 0 })
+    database = connect(lockPath, { readonly: true, fileMustExist: true, timeout: 0 })
     // The first read takes the lock, and the transaction keeps it.
     database.exec('BEGIN')
     database.prepare('SELECT count(*) FROM sqlite_schema').get()

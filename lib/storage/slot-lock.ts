@@ -6,10 +6,11 @@
  * to open this lock file, and Vivarium opens it only through SQLite. The kernel releases the lock at process exit.
  */
 import { randomInt } from 'node:crypto'
-import Database from 'better-sqlite3'
+import type Database from 'better-sqlite3'
 import { accessErrorOf, createFile } from './file-access.js'
 import { whileUnowned } from './inspect-lock.js'
 import { sleep } from './disk-retries.js'
+import { connect } from './sqlite.js'
 import { StorageError, codeOf, storageErrorOf } from './storage-error.js'
 
 const ATTEMPTS = 6
@@ -52,7 +53,7 @@ export class SlotLock {
   #acquire(): void {
     try {
       createFile(this.#path)
-      const database = new Database(this.#path, { timeout: 0 })
+      const database = connect(this.#path, { timeout: 0 })
       this.#database = database
       // Needs no journal file: the transaction only holds the lock and is never committed.
       database.pragma('journal_mode = MEMORY')

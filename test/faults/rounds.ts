@@ -24,7 +24,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import { Random } from '../../lib/base/random.js'
 import type { JoinOptions } from '../../lib/session/join-options.js'
 import { eventually, freePorts, pause } from '../system/support.js'
@@ -359,7 +359,7 @@ export class Rounds {
     const path = join(this.#directory, `${this.#random.range(1, SIZE)}.db`)
     if (!existsSync(path)) return
     this.#count(isVacuumed ? 'database vacuumed' : 'database looked into')
-    const database = new Database(path)
+    const database = connect(path)
     database.prepare('SELECT count(*) FROM log').get()
     if (isVacuumed) database.exec('VACUUM')
     database.close()

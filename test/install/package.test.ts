@@ -21,6 +21,7 @@ import { rootPath, temporaryDirectory } from '../system/support.js'
 import { ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
 import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.js'
 import { MISUSED, TYPED, WHOLE_API } from './programs.js'
+import { SQLITE_PACKAGE } from './sqlite-package.js'
 
 const run = promisify(execFile)
 
@@ -28,7 +29,7 @@ const project = mkdtempSync(join(tmpdir(), 'vivarium-package-'))
 const own = join(project, 'node_modules/vivarium')
 const manifest = JSON.parse(readFileSync(rootPath('package.json'), 'utf8'))
 /** The unbundled dependencies, which a test project takes from this checkout. */
-const LENT = Object.keys(manifest.dependencies).filter((name) => {
+const LENT = [...Object.keys(manifest.dependencies), SQLITE_PACKAGE].filter((name) => {
   return !manifest.bundleDependencies.includes(name)
 })
 let tarballBytes = 0
@@ -160,17 +161,24 @@ test('a missing part of the installation is named, with a solution', async (t) =
   rmSync(join(bundled, 'node_modules/vivarium/dist/module/host/replica-thread.bundle.cjs'))
   const expected = /^INSTALLATION .*replica-thread\.bundle\.cjs.*--external:vivarium/
   t.regex(await attempt(bundled), expected)
-  t.regex(await attempt(otherProject(t, 'better-sqlite3')), /^INSTALLATION .*better-sqlite3/)
+  t.regex(
+    await attempt(otherProject(t, SQLITE_PACKAGE)),
+    /^INSTALLATION .*better-sqlite3.*do not omit the optional/,
+  )
 })
 
-test('an addon that was never built (installed without scripts) is named, with a solution', async (t) => {
-  const dir = otherProject(t, 'better-sqlite3')
-  cpSync(rootPath('node_modules/better-sqlite3'), join(dir, 'node_modules/better-sqlite3'), {
+test('an addon without a binary is named, with a solution', async (t) => {
+  const dir = otherProject(t, SQLITE_PACKAGE)
+  const folder = `node_modules/${SQLITE_PACKAGE}`
+  cpSync(rootPath(folder), join(dir, folder), {
     recursive: true,
-    filter: (path) => !/better-sqlite3\/(build|deps|prebuilds)/.test(path),
+    filter: (path) => !/better-sqlite3(-13)?\/(build|deps|prebuilds)/.test(path),
   })
   for (const name of ['bindings', 'file-uri-to-path']) lend(name, dir)
-  t.regex(await attempt(dir), /^INSTALLATION .*npm rebuild better-sqlite3/s)
+  const advice = SQLITE_PACKAGE.endsWith('13')
+    ? 'npm run build-release'
+    : 'npm rebuild better-sqlite3'
+  t.regex(await attempt(dir), new RegExp(`^INSTALLATION .*${advice}`, 's'))
 })
 
 test('tools without support for `exports` find a file and types for each entry point', (t) => {

@@ -1,11 +1,12 @@
 /** Today's build of the library, and those of released commits, which are made from the repository's own history. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { copyFile, mkdir, mkdtemp, rename, rm } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { build } from 'esbuild'
+import { SQLITE_PACKAGE } from '../install/sqlite-package.js'
 import { rootPath } from '../system/support.js'
 
 /**
@@ -48,7 +49,7 @@ class MissingCommit extends Error {}
 
 async function releasedBuild(commit: string): Promise<Build> {
   const name = commit.slice(0, 7)
-  const folder = join(CACHE, commit)
+  const folder = join(CACHE, `${commit}-${SQLITE_PACKAGE}`)
   if (!existsSync(folder)) {
     const git = ['-C', rootPath(), 'cat-file', '-e', `${commit}^{commit}`]
     await run('git', git).catch(() => {
@@ -81,6 +82,9 @@ async function compile(commit: string, folder: string): Promise<void> {
       format: 'esm',
     })
     await copyFile(join(source, 'package.json'), join(output, 'package.json'))
+    // Releases know only this name, and the package of that name has no binary on a newer Node.
+    await mkdir(join(output, 'node_modules'))
+    await symlink(`../../../../${SQLITE_PACKAGE}`, join(output, 'node_modules/better-sqlite3'))
     await Promise.all([source, archive].map((path) => rm(path, { recursive: true })))
     await rename(output, folder).catch((error: unknown) => {
       if (!existsSync(folder)) throw error

@@ -13,7 +13,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
-import Database from 'better-sqlite3'
+import type Database from 'better-sqlite3'
+import { sqlite } from '../../lib/storage/sqlite.js'
 import { PAGE_BYTES } from '../../lib/storage/database-file.js'
 import { StorageError } from '../../lib/storage/storage-error.js'
 import { append, copyFiles, sqliteIn, temporaryDirectory, zxids, zxidsOf } from './support.js'
@@ -89,7 +90,7 @@ for (const [end, file, at] of [
 test('if SQLite misreads a byte of the WAL once and stops there, no later commit is lost', (t) => {
   const directory = leftBy(t, 'killed')
   const wal = join(directory, '1.db-wal')
-  const { prototype } = Database
+  const { prototype } = sqlite()
   const pragma = Reflect.get(prototype, 'pragma') as (...args: unknown[]) => unknown
   try {
     // The storage calls this function after it has checked the WAL, and before SQLite reads it.

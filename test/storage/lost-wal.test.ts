@@ -6,7 +6,7 @@
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import { PAGE_BYTES } from '../../lib/storage/database-file.js'
 import { Random } from '../../lib/base/random.js'
 import { makeZxid } from '../../lib/protocol/zxid.js'
@@ -32,7 +32,7 @@ const WRITES = 50
 
 /** Opens and closes the database, like a tool. SQLite then moves the WAL into the database and removes it. */
 function run(directory: string, sql: string): unknown {
-  const database = new Database(join(directory, '1.db'))
+  const database = connect(join(directory, '1.db'))
   const statement = database.prepare(sql)
   const found = statement.reader ? statement.pluck().get() : statement.run()
   database.close()

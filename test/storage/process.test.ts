@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import { Random } from '../../lib/base/random.js'
 import { claimPath } from '../../lib/host/claim.js'
 import { StorageError } from '../../lib/storage/storage-error.js'
@@ -81,7 +81,7 @@ test('a process can lock a path only once, until it is released', (t) => {
 
 /** SQLite moves the write-ahead log into the database and removes it. */
 function look(directory: string): void {
-  const database = new Database(join(directory, '1.db'))
+  const database = connect(join(directory, '1.db'))
   database.prepare('SELECT count(*) FROM log').get()
   database.close()
 }

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import { join } from '../../lib/index.js'
 
 test('a damaged database of the only voter is refused and not changed', async (t) => {
@@ -14,7 +14,7 @@ test('a damaged database of the only voter is refused and not changed', async (t
   await zk.create('/a', 'precious')
   await zk.close()
   const path = joinPath(dir, '1.db')
-  const database = new Database(path)
+  const database = connect(path)
   database.exec('UPDATE log SET crc = crc + 1')
   database.close()
   const before = readFileSync(path)

@@ -1,7 +1,7 @@
 /** The SQLite storage fulfils the contract of storage, and refuses files that it cannot use. */
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import test from 'ava'
 import { makeZxid } from '../../lib/protocol/zxid.js'
 import { FORMAT_VERSION } from '../../lib/storage/database-file.js'
@@ -107,7 +107,7 @@ test('the damaged database of an only voter stays, even if the options name more
 test('a file that is not a database of Vivarium is refused and not changed', (t) => {
   const directory = temporaryDirectory(t)
   const path = join(directory, '1.db')
-  const other = new Database(path)
+  const other = connect(path)
   other.exec('CREATE TABLE theirs (x)')
   other.close()
   const sqlite = readFileSync(path)
@@ -165,7 +165,7 @@ test('a database opens without the decided position, which older releases lack, 
     const entries = entriesOf(1, 3 * index + 1, 3 * index + 3)
     storage.write([{ kind: 'append', entries, decided }])
     storage.close()
-    const database = new Database(join(directory, '1.db'))
+    const database = connect(join(directory, '1.db'))
     database.exec(change)
     database.close()
     const later = sqliteIn(directory)
@@ -252,7 +252,7 @@ test('under steady load the files stop growing, and exactly the trimmed rows are
   t.true(sizes.at(-1)! < 1.5 * sizes[0]!, sizes.join())
   while (storage.maintain(1));
   storage.close()
-  const database = new Database(join(directory, '1.db'))
+  const database = connect(join(directory, '1.db'))
   t.deepEqual(database.prepare('SELECT zxid FROM log').pluck().all(), zxids(1, last - 99, last))
   database.close()
 })
@@ -316,7 +316,7 @@ function fill(directory: string): void {
 }
 
 function edit(path: string, sql: string): void {
-  const database = new Database(path)
+  const database = connect(path)
   database.exec(sql)
   database.pragma('wal_checkpoint(TRUNCATE)')
   database.close()

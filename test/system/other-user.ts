@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 /** It reads what such programs read: the checkout, its packages, and the folder of temporary files. */
 const PROBE = `
 const [program, temporary] = process.argv.slice(1)
-require('node:module').createRequire(program)('better-sqlite3')
+require('node:module').createRequire(program)('debug')
 require('node:fs').accessSync(program, require('node:fs').constants.R_OK)
 require('node:fs').accessSync(temporary, require('node:fs').constants.X_OK)`
 

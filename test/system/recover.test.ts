@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { join as joinPath } from 'node:path'
 import test from 'ava'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import type { ExecutionContext } from 'ava'
 import { join } from '../../lib/index.js'
 import type { JoinOptions, Session, ZooKeeperError } from '../../lib/index.js'
@@ -160,7 +160,7 @@ test('a backup records the current voters, and a restore uses the voters that it
 })
 
 function damage(dir: string, id: number): void {
-  const database = new Database(joinPath(dir, `${id}.db`))
+  const database = connect(joinPath(dir, `${id}.db`))
   database.exec('UPDATE log SET crc = crc + 1')
   database.close()
 }

@@ -10,7 +10,7 @@ import {
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import type { JoinOptions } from '../../lib/session/join-options.js'
 import { listed } from './listed.js'
 import { Remote, RemoteError, ensemble } from './remote.js'
@@ -146,7 +146,7 @@ test('a file that is not a database, or belongs to another program, is refused a
   t.is(readFileSync(path, 'utf8'), text)
 
   const other = temporaryDirectory(t)
-  const database = new Database(join(other, '1.db'))
+  const database = connect(join(other, '1.db'))
   database.exec('CREATE TABLE t (a); INSERT INTO t VALUES (1)')
   database.close()
   const bytes = readFileSync(join(other, '1.db'))
@@ -156,12 +156,12 @@ test('a file that is not a database, or belongs to another program, is refused a
 
 test('a newer format is refused and not changed', async (t) => {
   const dir = await filled(t)
-  const database = new Database(join(dir, '1.db'))
+  const database = connect(join(dir, '1.db'))
   const format = Number(database.pragma('user_version', { simple: true }))
   database.pragma(`user_version = ${format + 1}`)
   database.close()
   t.regex(await refusalOf(t, { dir }), new RegExp(`^NEWER_FORMAT: .*${format}.*${format + 1}`))
-  const back = new Database(join(dir, '1.db'))
+  const back = connect(join(dir, '1.db'))
   back.pragma(`user_version = ${format}`)
   back.close()
   await expectKept(t, dir)

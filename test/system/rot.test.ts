@@ -6,7 +6,7 @@ import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
-import Database from 'better-sqlite3'
+import { connect } from '../../lib/storage/sqlite.js'
 import { listed } from './listed.js'
 import { Remote, agreed, ensemble, sorted } from './remote.js'
 import { eventually, pause, temporaryDirectory } from './support.js'
@@ -22,7 +22,7 @@ function flipBit(path: string, offset: number): void {
 
 /** Changes a stored txn and leaves its checksum. */
 function rotLogRow(path: string): void {
-  const database = new Database(path)
+  const database = connect(path)
   const zxid = database.prepare('SELECT max(zxid) FROM log').pluck().get()
   const txn = database.prepare('SELECT txn FROM log WHERE zxid = ?').pluck().get(zxid) as Buffer
   txn[txn.length - 1] = txn.at(-1)! ^ 1
@@ -106,7 +106,7 @@ test('damaged data of an only voter is refused with a solution, and not changed'
     const error = await t.throwsAsync(Remote.join(t, { dir }))
     t.regex(error.message, /wrong checksum.*only voter.*remove it/)
   }
-  const damaged = new Database(join(dir, '1.db'))
+  const damaged = connect(join(dir, '1.db'))
   t.true((damaged.prepare('SELECT count(*) FROM log').pluck().get() as number) > 2)
   damaged.close()
 })

@@ -4,6 +4,7 @@ import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
+import { SQLITE_PACKAGE } from '../install/sqlite-package.js'
 import type { ExecutionContext } from 'ava'
 import { NPM_ENV } from '../npm.js'
 import { shownFile, testFor, titles } from '../testing/guide.js'
@@ -62,7 +63,7 @@ function unpack(dir: string): void {
   execFileSync('tar', ['-xzf', join(dir, tarball), '--strip-components=1', '-C', own])
   const manifest: unknown = JSON.parse(readFileSync(join(own, 'package.json'), 'utf8'))
   const { dependencies } = manifest as { dependencies: Record<string, string> }
-  for (const name of Object.keys(dependencies)) {
+  for (const name of [...Object.keys(dependencies), SQLITE_PACKAGE]) {
     const target = join(own, 'node_modules', name)
     if (existsSync(target)) continue
     mkdirSync(dirname(target), { recursive: true })
