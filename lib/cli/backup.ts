@@ -1,6 +1,7 @@
 /** `vivarium backup` and `vivarium restore`. */
 import type { CheckedBackup } from '../host/restore.js'
 import { backup, checkBackup, restore } from '../session/backup.js'
+import { afterTokenOf } from './after-token.js'
 import { isSet, textOf } from './command.js'
 import type { Given } from './command.js'
 import { Interruption } from './interruption.js'
@@ -82,6 +83,7 @@ export async function restoreBackup(
   if ((dir === undefined) !== isCheck)
     throw usageFailure('restore needs --dir DIRECTORY, or --check')
   const voterIds = votersIn(given)
+  const afterToken = afterTokenOf(given)
   return unlessInterrupted(async (signal, progress) => {
     const onProgress = (read: number, size: number): void => {
       progress.show(read < size ? `${mebibytes(read)} of ${mebibytes(size)} read` : 'writing')
@@ -91,12 +93,17 @@ export async function restoreBackup(
       progress.end()
       return output.result(checked, () => fields(fieldsOf(checked)))
     }
-    const restored = await restore(file, dir, { voterIds, signal, onProgress })
+    const restored = await restore(file, dir, { voterIds, afterToken, signal, onProgress })
     progress.end()
     output.result({ ...restored, dir }, () => {
-      const { clusterId } = restored
+      const { clusterId, tokensAbove } = restored
       const voters = restored.voterIds.join(', ')
-      return fields([...fieldsOf(restored), ['new cluster', clusterId], ['voters', voters]])
+      return fields([
+        ...fieldsOf(restored),
+        ['new cluster', clusterId],
+        ['voters', voters],
+        ['tokens above', tokensAbove],
+      ])
     })
   })
 }

@@ -36,6 +36,10 @@ const LIVE: OptionTable = {
   dir: { value: 'DIR', help: 'ask the replicas that run in this directory, not servers' },
 }
 
+const AFTER_TOKEN: OptionTable = {
+  'after-token': { value: 'N', help: 'the greatest fencing token seen; new ones will be greater' },
+}
+
 const GATEWAY: OptionTable = {
   'client-port': { value: 'PORT', help: 'where clients connect (2181); 0 lets the system choose' },
   'client-address': { value: 'ADDRESS', help: 'address that clients connect to (127.0.0.1)' },
@@ -149,6 +153,7 @@ is lost then.`,
       dir: { value: 'DIR', help: 'directory of the member that is left' },
       id: { value: 'N', help: 'its id' },
       lost: { value: 'ID,…', help: 'all members whose disks are lost for good' },
+      ...AFTER_TOKEN,
       ...JSON_OPTION,
     },
     words: [0, 0],
@@ -354,6 +359,7 @@ are printed only if they are set. Ephemerals are omitted.`,
       dir: { value: 'DIR', help: 'directory of the new ensemble' },
       size: { value: 'N', help: 'number of voters (as in the backup)' },
       voters: { value: 'ID,…', help: 'or the ids of its members, if they are listed' },
+      ...AFTER_TOKEN,
       check: { help: 'only read the backup and compare its digest' },
       ...JSON_OPTION,
     },

@@ -51,14 +51,28 @@ interface EnsembleFile {
   readonly inside: boolean
 }
 
+/** The beginning of the name of the folder in which a recovery builds the new database. */
+export const FRESH_PREFIX = 'recovering-'
+
+/** The progress of a recovery that exchanges the databases of a directory. */
+export interface Exchange {
+  /** The name of the folder that takes the old files. */
+  readonly former: string
+  /** The name of the folder that has the new files. */
+  readonly fresh: string
+  /** True if all old files have left the directory, so that any database in it is new. */
+  readonly isCleared: boolean
+}
+
 /**
  * Prevents replicas from starting until `markComplete` is called, also after this process was killed. Replaces the file
  * of an earlier ensemble whose databases are gone, because the new one may have another size.
  *
  * @param ids  The replicas whose databases will be written.
+ * @param exchange  Set by a recovery, so that the next one can undo its work.
  */
-export function markIncomplete(dir: string, ids: readonly number[]): void {
-  write(dir, { version: INCOMPLETE_VERSION, ids }, renameSync)
+export function markIncomplete(dir: string, ids: readonly number[], exchange?: Exchange): void {
+  write(dir, { version: INCOMPLETE_VERSION, ids, ...exchange }, renameSync)
   syncDirectory(join(dir, FILE))
 }
 
@@ -82,34 +96,66 @@ export function markComplete(
   syncDirectory(join(dir, FILE))
 }
 
-/** Remembers the current content of `ensemble.json`, and returns a function that restores it. */
-export function saveEnsembleFile(dir: string): () => void {
+/** Copies `ensemble.json` into another folder, if it exists. */
+export function copyEnsembleFile(dir: string, to: string): void {
   const found = read(dir)
-  return () => {
-    if (found === undefined) rmSync(join(dir, FILE), { force: true })
-    else write(dir, formatted(found), renameSync)
-    syncDirectory(join(dir, FILE))
-  }
+  if (found !== undefined) write(to, formatted(found), renameSync)
+}
+
+/** Undoes `copyEnsembleFile`, and so removes the mark of `markIncomplete`. */
+export function putEnsembleFileBack(dir: string, from: string): void {
+  if (isShared(from)) renameSync(join(from, FILE), join(dir, FILE))
+  else unshare(dir)
+  syncDirectory(join(dir, FILE))
 }
 
 /** Returns the ids of the replicas whose databases may be incomplete. */
 export function incompleteIn(dir: string): readonly number[] {
+  const { ids } = markIn(dir)
+  return Array.isArray(ids) ? ids.map(Number) : []
+}
+
+/** Returns how far a recovery has exchanged the files of the directory; `undefined` if none has left a mark. */
+export function exchangeIn(dir: string): Exchange | undefined {
+  const { former, fresh, isCleared } = markIn(dir)
+  if (typeof former !== 'string' || typeof fresh !== 'string') return undefined
+  return { former: basename(former), fresh: basename(fresh), isCleared: isCleared === true }
+}
+
+function markIn(dir: string): Record<string, unknown> {
   try {
-    const value: unknown = JSON.parse(readFileSync(join(dir, FILE), 'utf8'))
-    const { version, ids } = value as { version?: unknown; ids?: unknown }
-    return version === INCOMPLETE_VERSION && Array.isArray(ids) ? ids.map(Number) : []
+    const value = JSON.parse(readFileSync(join(dir, FILE), 'utf8')) as Record<string, unknown>
+    return value['version'] === INCOMPLETE_VERSION ? value : {}
   } catch {
     // There is no such file, or it is damaged. `read` reports the damage.
-    return []
+    return {}
   }
 }
 
-/** @throws ZooKeeperError DAMAGED if a restore into the directory has not finished. */
+/** @throws ZooKeeperError DAMAGED if a restore or a recovery in the directory has not finished. */
 export function checkComplete(dir: string): void {
   if (incompleteIn(dir).length === 0) return
+  checkNoRecovery(dir)
   throw new ZooKeeperError(
     'DAMAGED',
     `${dir} is incomplete: a restore into it still runs or was interrupted. Run the same restore again`,
+  )
+}
+
+/** @throws ZooKeeperError DAMAGED if a recovery may not have finished. A restore would delete the survivor's files. */
+export function checkNoRecovery(dir: string): void {
+  if (incompleteIn(dir).length === 0) return
+  if (exchangeIn(dir) !== undefined) {
+    const message = `${dir} is incomplete: a recovery in it still runs or was interrupted. Run the same \`vivarium recover\` again`
+    throw new ZooKeeperError('DAMAGED', message)
+  }
+  // The recovery of an earlier release leaves the same mark as a restore.
+  const folder = readdirSync(dir).find((name) => name.startsWith(FRESH_PREFIX))
+  if (folder === undefined) return
+  throw new ZooKeeperError(
+    'DAMAGED',
+    `${dir} is incomplete and contains ${folder}, so a recovery may have been interrupted. Its databases may be in the directory and in before-recovery-…: ` +
+      'copy them all into a new directory, the latter last, and look at it with `vivarium inspect`',
   )
 }
 

@@ -1,25 +1,32 @@
 /** Makes the databases of a new ensemble from a backup. */
-import { randomBytes } from 'node:crypto'
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { InvariantError } from '../base/assert.js'
 import { isError, reasonOf } from '../base/kind.js'
 import { SNAPSHOT_SLICE_BYTES } from '../base/limits.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import { epochOf, makeZxid } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { Write } from '../replica/effect.js'
+import { firstEpoch } from '../replica/first-epoch.js'
 import type { Recovered } from '../replica/load.js'
 import { Restoration } from '../replica/restoration.js'
 import { readBackup } from '../storage/backup-file.js'
 import type { BackupEnd, BackupOrigin } from '../storage/backup-format.js'
 import { walPathOf } from '../storage/database-file.js'
-import { mintDatabaseId } from '../storage/identity.js'
 import { SlotLock } from '../storage/slot-lock.js'
 import { SqliteStorage } from '../storage/sqlite-storage.js'
 import { coded } from './backup.js'
 import { claimDirectory } from './claim.js'
 import { makeDirectory } from './data-directory.js'
-import { incompleteIn, isInhabited, markComplete, markIncomplete } from './ensemble-file.js'
+import {
+  checkNoRecovery,
+  incompleteIn,
+  isInhabited,
+  markComplete,
+  markIncomplete,
+} from './ensemble-file.js'
+import { recordRestore, recordedEpochNear, successorIdOf } from './restore-record.js'
 
 /** The event loop runs at least this often, unless a single step takes longer. */
 const TURN_MS = 20
@@ -29,6 +36,8 @@ const SLICES_PER_WRITE = 16
 export interface RestoreOptions {
   /** Ids of the new ensemble's voters, ascending. Default: those of the old one. */
   readonly voterIds?: readonly number[] | undefined
+  /** The greatest fencing token that was seen anywhere. All tokens of the new ensemble are greater. */
+  readonly afterToken?: Zxid | undefined
   /** Called with the number of bytes that were read, and the size of the backup. */
   readonly onProgress?: ((read: number, size: number) => void) | undefined
   readonly signal?: AbortSignal | undefined
@@ -50,6 +59,20 @@ export interface CheckedBackup {
 export interface Restored extends CheckedBackup {
   readonly clusterId: string
   readonly voterIds: readonly number[]
+  /** All fencing tokens of the new ensemble are greater than this one. */
+  readonly tokensAbove: Zxid
+}
+
+/** The member from whose files a recovery has made the backup. */
+export interface Survivor {
+  readonly dir: string
+  readonly acceptedEpoch: Epoch
+}
+
+/** The identity and the epoch with which the new ensemble begins. */
+interface Beginning {
+  readonly clusterId: string
+  readonly epoch: Epoch
 }
 
 type Loaded = CheckedBackup & { readonly restoration: Restoration }
@@ -79,6 +102,7 @@ export async function restoreBackup(
   file: string,
   dir: string,
   options: RestoreOptions,
+  survivor?: Survivor,
 ): Promise<Restored> {
   if (existsSync(dir)) checkEmpty(makeDirectory(dir))
   const { restoration, ...checked } = await load(file, options)
@@ -87,9 +111,19 @@ export async function restoreBackup(
   try {
     checkUnused(real)
     const voterIds = options.voterIds ?? checked.origin.voterIds
-    const epoch = restoration.endSessions(Date.now(), checked.origin.time)
-    const clusterId = await writeDatabases(real, voterIds, restoration.tree, epoch, options.signal)
-    return { ...checked, clusterId, voterIds }
+    const { clusterId: formerId, time } = checked.origin
+    const wall = Date.now()
+    const epoch = firstEpoch({
+      epoch: Math.max(epochOf(checked.zxid), survivor?.acceptedEpoch ?? 0),
+      ageMs: wall - (survivor === undefined ? time : (restoration.lastTime ?? time)),
+      isRecovery: survivor !== undefined,
+      earlierEpoch: recordedEpochNear(survivor?.dir ?? real, formerId),
+      afterToken: options.afterToken,
+    })
+    restoration.endSessions(wall, epoch)
+    const clusterId = successorIdOf(formerId)
+    await writeDatabases(real, voterIds, restoration.tree, { clusterId, epoch }, options.signal)
+    return { ...checked, clusterId, voterIds, tokensAbove: makeZxid(epoch, 0) }
   } catch (error) {
     throw coded(error)
   } finally {
@@ -99,13 +133,14 @@ export async function restoreBackup(
 
 /** Throws NOT_EMPTY if the directory contains a database, unless an interrupted restore left that database. */
 function checkEmpty(dir: string): void {
+  checkNoRecovery(dir)
   const incomplete = incompleteIn(dir)
   const found = readdirSync(dir).find((name) => {
     const id = databaseIdOf(name)
     return !Number.isNaN(id) && !incomplete.includes(id)
   })
   if (found === undefined) return
-  const message = `${dir} contains an ensemble already: ${found} exists`
+  const message = `${dir} contains an ensemble already: ${found} exists. To replace it, end all its members and move the directory aside`
   throw new ZooKeeperError('NOT_EMPTY', message)
 }
 
@@ -172,15 +207,15 @@ interface NewDatabase {
 
 /**
  * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts on partly written
- * data. The files of an interrupted restore are replaced. Returns the id of the new cluster.
+ * data. The files of an interrupted restore are replaced.
  */
 async function writeDatabases(
   dir: string,
   voterIds: readonly number[],
   tree: Restoration['tree'],
-  epoch: Epoch,
+  beginning: Beginning,
   signal: AbortSignal | undefined,
-): Promise<string> {
+): Promise<void> {
   const ids = [...new Set([...voterIds, ...incompleteIn(dir)])]
   const locks = new Map(ids.map((id) => [id, new SlotLock(join(dir, `${id}.lock`))]))
   const databases: NewDatabase[] = []
@@ -192,12 +227,12 @@ async function writeDatabases(
       markIncomplete(dir, ids)
       removeDatabases(dir, ids)
       for (const id of voterIds) databases.push(createDatabase(dir, id, voterIds, locks.get(id)))
-      const clusterId = await fill(databases, tree, epoch, signal)
+      await fill(databases, tree, beginning, signal)
+      recordRestore(dir, beginning.clusterId, beginning.epoch)
       // Voters with the ids 1 to N can share the directory. N is then recorded as its size, so that a process with
       // another `size` option is refused.
       const areSlots = voterIds.every((id) => id <= voterIds.length)
       markComplete(dir, areSlots ? voterIds.length : undefined)
-      return clusterId
     } catch (error) {
       for (const { storage } of databases) storage.close()
       removeDatabases(dir, ids)
@@ -233,14 +268,13 @@ function databaseIdOf(name: string): number {
   return Number(/^(\d+)\.db/.exec(name)?.[1])
 }
 
-/** Writes the same state into all databases and closes them. Returns the id of the new cluster. */
+/** Writes the same state into all databases and closes them. */
 async function fill(
   databases: readonly NewDatabase[],
   tree: Restoration['tree'],
-  epoch: Epoch,
+  { clusterId, epoch }: Beginning,
   signal: AbortSignal | undefined,
-): Promise<string> {
-  const clusterId = mintDatabaseId(() => randomBytes(4).readUInt32LE(0))
+): Promise<void> {
   const voters = databases.map(({ id, opened }) => {
     const { meta, incarnation, incarnationKey } = opened
     return { replica: id, databaseId: meta.databaseId, incarnation, incarnationKey }
@@ -255,7 +289,6 @@ async function fill(
     storage.close()
     checkWalMerged(path)
   }
-  return clusterId
 }
 
 /** Throws if the write-ahead log still exists. Closing merges that log into the database, unless the disk is full. */

@@ -21,6 +21,13 @@ export const EPOCH_MAX: Epoch = 2 ** 21
 /** Last counter of an epoch; a leader that reaches it resigns instead of proposing. */
 export const COUNTER_MAX: number = COUNTERS - 1
 
+/** The greatest fencing token that a restored ensemble can exceed. It leaves about 65,000 epochs for elections. */
+export const TOKEN_MAX: Zxid = (EPOCH_MAX - 2 ** 16) * COUNTERS - 1
+
+export function isToken(value: unknown): value is Zxid {
+  return Number.isInteger(value) && Number(value) >= 0 && Number(value) <= TOKEN_MAX
+}
+
 export function makeZxid(epoch: Epoch, counter: number): Zxid {
   assert(
     Number.isInteger(epoch) && epoch >= 0 && epoch < EPOCH_MAX,

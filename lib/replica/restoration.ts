@@ -4,7 +4,7 @@
  */
 import { assert } from '../base/assert.js'
 import { CONFIG_PATH } from '../protocol/voter-list.js'
-import { epochOf, makeZxid } from '../protocol/zxid.js'
+import { makeZxid } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import { applyBody, nextVersion } from '../tree/apply.js'
 import { Overlay } from '../tree/overlay.js'
@@ -13,20 +13,10 @@ import type { SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import { Tree } from '../tree/tree.js'
 import type { Positioned } from '../tree/tree.js'
 
-/**
- * A new ensemble begins this many epochs after the backup. So its zxids, which clients may use as fencing tokens, are
- * greater than those of the old ensemble, unless the old ensemble used even more epochs after the backup.
- */
-const EPOCHS_SKIPPED = 1000
-/**
- * The new ensemble skips one more epoch for each minute since the backup, up to a year. So if the same backup is
- * restored twice, the second ensemble has greater zxids than the first.
- */
-const MINUTE_MS = 60_000
-const MINUTES_MAX = 365 * 24 * 60
-
 export class Restoration {
   readonly tree: Tree = new Tree()
+  /** The time of the newest txn, in ms since 1970; `undefined` if the log is empty. */
+  lastTime: number | undefined
   #tail: SnapshotTail | undefined
 
   znodes(nodes: readonly ZnodeRecord[]): void {
@@ -47,6 +37,7 @@ export class Restoration {
     const { start, end } = this.#tail ?? { start: 0, end: 0 }
     for (const entry of entries) {
       if (entry.zxid > start) this.tree.apply(entry, entry.zxid <= end ? 'fuzzy' : 'strict')
+      this.lastTime = entry.txn.time
     }
   }
 
@@ -55,14 +46,11 @@ export class Restoration {
    * the list of voters in `/zookeeper/config`.
    *
    * @param wall Now, ms since 1970.
-   * @param taken The time of the backup.
-   * @returns The epoch that the new ensemble has adopted.
+   * @param epoch The epoch that the new ensemble adopts.
    */
-  endSessions(wall: number, taken: number): Epoch {
+  endSessions(wall: number, epoch: Epoch): void {
     const { tree } = this
     assert(!tree.isFuzzy, 'the log of a backup must reach the end of its snapshot')
-    const minutes = Math.min(Math.max(0, Math.floor((wall - taken) / MINUTE_MS)), MINUTES_MAX)
-    const epoch = epochOf(tree.lastZxid) + EPOCHS_SKIPPED + minutes
     const overlay = new Overlay(tree)
     let zxid: Zxid = makeZxid(epoch, 0)
     for (const session of tree.sessions.keys()) {
@@ -72,7 +60,6 @@ export class Restoration {
       overlay.prune(zxid)
     }
     this.#forgetVoters(overlay, zxid + 1, wall)
-    return epoch
   }
 
   /** Empties the list of voters, because the list describes the old ensemble. */

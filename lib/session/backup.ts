@@ -2,6 +2,7 @@
 import type { Backup, BackupOptions } from '../host/backup.js'
 import type { CheckedBackup, RestoreOptions, Restored } from '../host/restore.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import { TOKEN_MAX, isToken } from '../protocol/zxid.js'
 import { badArguments, checkDuration, checkOptions, checkSignal, describe } from './arguments.js'
 import type { ReplicaHandle } from './handle.js'
 
@@ -90,13 +91,21 @@ export async function checkBackup(
 
 function checkRestoreOptions(file: string, options: RestoreOptions): void {
   checkText('file', file)
-  checkOptions(options, ['voterIds', 'signal', 'onProgress'])
+  checkOptions(options, ['voterIds', 'afterToken', 'signal', 'onProgress'])
   checkSignal(options.signal)
+  checkToken(options.afterToken)
   const { voterIds } = options
   if (voterIds === undefined) return
   const isList = Array.isArray(voterIds) && voterIds.length > 0
   if (isList && voterIds.every((id, index) => isNext(id, voterIds[index - 1]))) return
   throw badArguments("option 'voterIds' must be a list of ids from 1 to 65535, ascending")
+}
+
+function checkToken(token: unknown): void {
+  if (token === undefined || isToken(token)) return
+  throw badArguments(
+    `option 'afterToken' must be an integer from 0 to ${TOKEN_MAX}, not ${describe(token)}`,
+  )
 }
 
 function isNext(id: unknown, before: number = 0): boolean {

@@ -1,18 +1,46 @@
-/** The first epochs of an ensemble that was restored from a backup. */
+/** The first epoch of an ensemble that was restored or recovered. */
 import test from 'ava'
-import { EPOCH_MAX } from '../../lib/protocol/zxid.js'
-import { Restoration } from '../../lib/replica/restoration.js'
+import { Random } from '../../lib/base/random.js'
+import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../../lib/protocol/zxid.js'
+import { firstEpoch } from '../../lib/replica/first-epoch.js'
+import type { Predecessors } from '../../lib/replica/first-epoch.js'
 
 const MINUTE = 60_000
-const YEAR = 365 * 24 * 60 * MINUTE
+const DAY = 24 * 60 * MINUTE
+const YEAR = 365 * DAY
 
-test('if a backup is restored twice, the second ensemble begins with later epochs than the first', (t) => {
-  const first = new Restoration().endSessions(10 * MINUTE, 0)
-  const second = new Restoration().endSessions(40 * MINUTE, 0)
-  t.true(second >= first + 30)
+function epochAfter(before: Partial<Predecessors>): number {
+  const plain = { epoch: 7, ageMs: 0, isRecovery: false, earlierEpoch: 0, afterToken: undefined }
+  return firstEpoch({ ...plain, ...before })
+}
+
+test('a restore skips a thousand epochs, and one for each minute since the backup', (t) => {
+  t.is(epochAfter({}), 1007)
+  t.is(epochAfter({ ageMs: 40 * MINUTE }), 1047)
+  t.is(epochAfter({ isRecovery: true }), 45_207)
 })
 
 test('neither a very old backup nor one with a future time uses up the epochs', (t) => {
-  t.true(new Restoration().endSessions(50 * YEAR, 0) < EPOCH_MAX / 2)
-  t.is(new Restoration().endSessions(0, YEAR), new Restoration().endSessions(0, 0))
+  t.true(epochAfter({ ageMs: 50 * YEAR }) < EPOCH_MAX / 2)
+  t.is(epochAfter({ ageMs: -YEAR }), epochAfter({}))
+})
+
+test('a recovery begins after any restore of a backup that is up to 30 days older than the survivor', (t) => {
+  const random = new Random(1)
+  for (let round = 0; round < 1000; round += 1) {
+    const ageMs = random.integer(500 * 24 * 60) * MINUTE
+    const olderMs = round === 0 ? 30 * DAY : random.integer(30 * 24 * 60) * MINUTE
+    const restored = epochAfter({ ageMs: ageMs + olderMs })
+    t.true(epochAfter({ ageMs, isRecovery: true }) >= restored + 1000)
+  }
+})
+
+test('no sequence of restores and no token leaves an ensemble without epochs', (t) => {
+  let earlierEpoch = 0
+  for (let round = 0; round < 5000; round += 1) earlierEpoch = epochAfter({ earlierEpoch })
+  t.true(earlierEpoch < EPOCH_MAX * 0.51)
+  const last = epochAfter({ afterToken: TOKEN_MAX })
+  t.true(last > epochOf(TOKEN_MAX) && last < EPOCH_MAX - 60_000)
+  const next = epochAfter({ epoch: last, ageMs: YEAR, isRecovery: true })
+  t.true(next > last && next < EPOCH_MAX - 30_000)
 })

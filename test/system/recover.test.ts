@@ -8,7 +8,7 @@ import type { ExecutionContext } from 'ava'
 import { join } from '../../lib/index.js'
 import type { JoinOptions, Session, ZooKeeperError } from '../../lib/index.js'
 import { backup, checkBackup, restore } from '../../lib/admin/index.js'
-import { inspect } from '../../lib/session/inspect.js'
+import { inspect, readState } from '../../lib/session/inspect.js'
 import { recover } from '../../lib/session/recover.js'
 import { Remote } from './remote.js'
 import { codeOf, temporaryDirectory } from './support.js'
@@ -113,12 +113,14 @@ test('after a recovery, processes start with every size that the directory had',
 })
 
 test.serial(
-  'a recovery that is killed leaves no directory in which a replica would start empty',
+  'a recovery that is killed at any step can be run again, and neither a replica nor a restore starts before',
   async (t) => {
     const ground = place(t)
     const members = await grown(t, ground)
     await Promise.all(members.map((member) => member.close()))
     const dir = joinPath(ground.dir, '2')
+    const file = joinPath(ground.dir, 'backup')
+    await backup(dir, file)
     // Each copy is what a kill at that moment leaves.
     const copies: string[] = []
     const { renameSync } = fs
@@ -140,6 +142,13 @@ test.serial(
     for (const copy of copies) {
       const found = await inspect(copy, { id: 2 }).catch((error: unknown) => error)
       voters.push(Array.isArray(found) ? found[0]?.voters : (found as ZooKeeperError).code)
+      if (Array.isArray(found)) continue
+      const refusal = { code: 'DAMAGED', message: /Run the same `vivarium recover` again/ }
+      await t.throwsAsync(join({ ...ground.optionsOf(2, [2]), dir: copy }), refusal)
+      await t.throwsAsync(restore(file, copy, { voterIds: [2] }), refusal)
+      const { former } = await recover(copy, 2, [1, 3])
+      t.deepEqual((await inspect(former))[0]?.voters, [1, 2, 3], 'the old files are kept')
+      t.is((await readState(copy)).stat('/kept').dataLength, 'it is'.length)
     }
     t.deepEqual([...new Set(voters.map(String))], ['1,2,3', 'DAMAGED'])
   },
