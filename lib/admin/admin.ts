@@ -7,13 +7,13 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../session/arguments.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle, Status } from '../session/handle.js'
 import { JSON_TYPE, send } from './answer.js'
 import type { Answer } from './answer.js'
 import { Console } from './console.js'
-import { Durations } from './durations.js'
+import { Directory, hostsLeader } from './directory.js'
 import { refusedClient, refusedMethod } from './guard.js'
-import { metricsLines } from './metrics-text.js'
+import { Metrics } from './metrics.js'
 import { obstacleOf } from './readiness.js'
 
 export interface AdminOptions {
@@ -40,26 +40,32 @@ export interface AdminHandler {
   close(): void
 }
 
-type Page = (replica: ReplicaHandle, durations: Durations) => Answer
+interface Sources {
+  readonly replica: ReplicaHandle
+  readonly directory: Directory
+  readonly metrics: Metrics
+}
+
+type Page = (sources: Sources, request: IncomingMessage) => Answer | Promise<Answer>
 
 const READS = ['GET', 'HEAD']
-const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 
 const PUBLIC: Readonly<Record<string, Page>> = {
-  '/livez': (replica) => health(replica.status().error?.message),
-  '/readyz': (replica) => health(obstacleOf(replica)),
-  '/metrics': (replica, durations) => {
-    const lines = [...metricsLines(replica.metrics()), ...durations.lines()]
-    return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
-  },
+  '/livez': ({ replica }) => health(replica.status().error?.message),
+  '/readyz': ({ replica }) => health(obstacleOf(replica)),
+  '/metrics': ({ metrics }, request) => metrics.answerTo(request),
 }
 
 const PRIVATE: Readonly<Record<string, Page>> = {
-  '/status': (replica) => {
-    const { error, ...status } = replica.status()
-    const shown = error === undefined ? status : { ...status, error: error.message }
-    return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(shown, undefined, 2)}\n` }
+  '/status': ({ replica, directory }) => {
+    const own = replica.status()
+    return hostsLeader(own) ? directory.status().then(statusAnswer) : statusAnswer(own)
   },
+}
+
+function statusAnswer({ error, ...status }: Status): Answer {
+  const shown = error === undefined ? status : { ...status, error: error.message }
+  return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(shown, undefined, 2)}\n` }
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) for wrong options. */
@@ -77,7 +83,8 @@ export function admin(
   checkBoolean('write', write)
   const { replica } = from
   const prefix = path.replace(/\/+$/, '')
-  const durations = new Durations()
+  const directory = new Directory(replica)
+  const metrics = new Metrics(replica, directory)
   const console = new Console(from, { token, write })
   const answerTo = (
     name: string,
@@ -90,7 +97,7 @@ export function admin(
     const refusal =
       refusedMethod(request, READS) ??
       (open === undefined ? refusedClient(request, token) : undefined)
-    return refusal ?? page(replica, durations)
+    return refusal ?? page({ replica, directory, metrics }, request)
   }
   const handler = (request: IncomingMessage, response: ServerResponse, next?: () => void): void => {
     const [url = ''] = (request.url ?? '').split('?')
@@ -110,7 +117,7 @@ export function admin(
     })
   }
   const close = (): void => {
-    durations.close()
+    metrics.close()
     console.close()
   }
   return Object.assign(handler, { close })

@@ -10,6 +10,12 @@ const WRITES = new Set(['create', 'delete', 'setData', 'setACL', 'multi', 'sync'
 /** The interval of the timer that measures the delay of the event loop. */
 const PROBE_MS = 200
 
+export interface HistogramCounts {
+  /** For each bound in seconds, the number of durations up to it. The last bound is `+Inf`. */
+  readonly buckets: readonly (readonly [bound: string, count: number])[]
+  readonly sum: number
+}
+
 export class Durations {
   readonly #writes = new Histogram()
   readonly #fsyncs = new Histogram()
@@ -33,14 +39,13 @@ export class Durations {
     clearInterval(this.#probe)
   }
 
-  /** Returns the measurements in the text format of Prometheus. */
-  lines(): string[] {
-    return [
-      ...family('write', 'Time until a write or sync was settled.', this.#writes),
-      ...family('fsync', 'Time that one transaction on the disk took.', this.#fsyncs),
-      ...family('election', 'Time without a leader.', this.#elections),
-      ...family('event_loop_delay', 'How late a timer of the application fired.', this.#delays),
-    ]
+  histograms(): Readonly<Record<string, HistogramCounts>> {
+    return {
+      write: this.#writes.counts(),
+      fsync: this.#fsyncs.counts(),
+      election: this.#elections.counts(),
+      event_loop_delay: this.#delays.counts(),
+    }
   }
 
   #onProbe(): void {
@@ -67,11 +72,6 @@ export class Durations {
   readonly #onElection = (message: unknown): void => this.#elections.observe(secondsOf(message))
 }
 
-function family(of: string, help: string, histogram: Histogram): string[] {
-  const name = `vivarium_${of}_seconds`
-  return [`# HELP ${name} ${help}`, `# TYPE ${name} histogram`, ...histogram.lines(name)]
-}
-
 function isWrite(context: unknown): context is RequestContext {
   return WRITES.has((context as RequestContext).operation)
 }
@@ -88,7 +88,7 @@ const BOUNDS = [
 
 /** A histogram as in Prometheus: for each bucket, it reports the number of durations up to the bucket's bound. */
 class Histogram {
-  /** The number of durations in each bucket; the last bucket is `+Inf`. `lines` makes the counts cumulative. */
+  /** The number of durations in each bucket; the last bucket is `+Inf`. `counts` makes them cumulative. */
   readonly #counts: number[] = Array.from({ length: BOUNDS.length + 1 }, () => 0)
   #sum = 0
 
@@ -99,13 +99,12 @@ class Histogram {
     this.#sum += seconds
   }
 
-  /** Returns the lines in the text format of Prometheus, without help and type. */
-  lines(name: string): string[] {
+  counts(): HistogramCounts {
     let count = 0
     const buckets = this.#counts.map((inBucket, index) => {
       count += inBucket
-      return `${name}_bucket{le="${BOUNDS[index] ?? '+Inf'}"} ${count}`
+      return [String(BOUNDS[index] ?? '+Inf'), count] as const
     })
-    return [...buckets, `${name}_sum ${this.#sum}`, `${name}_count ${count}`]
+    return { buckets, sum: this.#sum }
   }
 }

@@ -1,4 +1,5 @@
-/** Formats `replica.metrics()` in the text format of Prometheus. */
+/** Formats the figures of members in the text format of Prometheus. */
+import type { HistogramCounts } from './durations.js'
 
 type Kind = 'counter' | 'gauge'
 
@@ -92,29 +93,71 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   ephemerals: ['ephemerals', 'gauge', 'Ephemeral znodes in the tree.'],
   treeBytesLimit: ['tree_limit_bytes', 'gauge', 'Limit on the memory of one copy of the state.'],
   treeBytes: ['tree_bytes', 'gauge', 'Memory of one copy of the state.'],
+  answers: ['member_answers', 'gauge', '0 if the process of this member lives and is silent.'],
+}
+
+const HISTOGRAMS: Readonly<Record<string, string>> = {
+  write: 'Time until a write or sync was settled.',
+  fsync: 'Time that one transaction on the disk took.',
+  election: 'Time without a leader.',
+  event_loop_delay: 'How late a timer of the application fired.',
 }
 
 const REFUSED = 'refused.'
 const REFUSED_NAME = 'vivarium_connections_refused_total'
+const REFUSED_HELP = 'Connections that were refused, or closed because of invalid input.'
 
-/** Returns one line for each metric, with help and type before it. */
-export function metricsLines(metrics: Readonly<Record<string, number>>): string[] {
-  const lines = Object.entries(METRICS).flatMap(([key, [suffix, kind, help]]) => {
-    const value = metrics[key]
-    if (value === undefined) return []
-    const name = `vivarium_${suffix}`
-    // Prometheus uses seconds, the replica ms.
-    const shown = suffix.includes('seconds') ? value / 1000 : value
-    return [`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`, `${name} ${shown}`]
-  })
-  const reasons = Object.entries(metrics).filter(([key]) => key.startsWith(REFUSED))
-  if (reasons.length === 0) return lines
+/** The figures of one member. */
+export interface Figures {
+  /** The value of the label `member`. Absent: no such label. */
+  readonly member?: number
+  readonly metrics: Readonly<Record<string, number>>
+  readonly histograms?: Readonly<Record<string, HistogramCounts>> | undefined
+}
+
+/** Returns one line for each metric of each member. Help and type come once before the lines of a metric. */
+export function metricsLines(members: readonly Figures[]): string[] {
+  const family = (name: string, kind: string, help: string, of: Samples): string[] => {
+    const lines = members.flatMap((figures) => {
+      const own = figures.member === undefined ? [] : [`member="${figures.member}"`]
+      return of(figures).map(([suffix, value, ...others]) => {
+        const labels = [...own, ...others].join()
+        return `${name}${suffix}${labels && `{${labels}}`} ${value}`
+      })
+    })
+    return lines.length === 0 ? [] : [`# HELP ${name} ${help}`, `# TYPE ${name} ${kind}`, ...lines]
+  }
   return [
-    ...lines,
-    `# HELP ${REFUSED_NAME} Connections that were refused, or closed because of invalid input.`,
-    `# TYPE ${REFUSED_NAME} counter`,
-    ...reasons.map(([key, value]) => {
-      return `${REFUSED_NAME}{reason="${key.slice(REFUSED.length)}"} ${value}`
-    }),
+    ...Object.entries(METRICS).flatMap(([key, [name, kind, help]]) =>
+      family(`vivarium_${name}`, kind, help, ({ metrics: { [key]: value } }) => {
+        // Prometheus uses seconds, the replica ms.
+        return value === undefined ? [] : [['', name.includes('seconds') ? value / 1000 : value]]
+      }),
+    ),
+    ...family(REFUSED_NAME, 'counter', REFUSED_HELP, refusalSamples),
+    ...Object.entries(HISTOGRAMS).flatMap(([key, help]) =>
+      family(`vivarium_${key}_seconds`, 'histogram', help, ({ histograms }) => {
+        return histogramSamples(histograms?.[key])
+      }),
+    ),
+  ]
+}
+
+type Sample = readonly [suffix: string, value: number, ...labels: string[]]
+type Samples = (figures: Figures) => readonly Sample[]
+
+function refusalSamples({ metrics }: Figures): readonly Sample[] {
+  return Object.entries(metrics)
+    .filter(([key]) => key.startsWith(REFUSED))
+    .map(([key, value]) => ['', value, `reason="${key.slice(REFUSED.length)}"`])
+}
+
+function histogramSamples(counts: HistogramCounts | undefined): readonly Sample[] {
+  if (counts === undefined) return []
+  const { buckets, sum } = counts
+  return [
+    ...buckets.map(([bound, count]): Sample => ['_bucket', count, `le="${bound}"`]),
+    ['_sum', sum],
+    ['_count', buckets.at(-1)?.[1] ?? 0],
   ]
 }

@@ -10,12 +10,13 @@ import type { Retention } from '../protocol/retention.js'
 import type { Stat } from '../protocol/stat.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { ReplicaStatus } from '../replica/view-message.js'
+import type { Ensemble } from './thread-options.js'
 
 /** The greatest size of a query in bytes. It is enough for the longest path with each byte escaped. */
 export const QUERY_BYTES_MAX: number = 32 * 1024
 
 export type Query =
-  | { readonly ask: 'status' }
+  | { readonly ask: 'status'; readonly withNote?: boolean }
   | { readonly ask: 'znode'; readonly path: string }
   | { readonly ask: 'children'; readonly path: string }
   /** The frames of a backup follow the answer. */
@@ -24,6 +25,14 @@ export type Query =
 export interface StatusAnswer extends ReplicaStatus {
   /** The pid of the replica's process. */
   readonly pid: number
+  /** The name of its machine. This field and the next three are absent in the answers of earlier releases. */
+  readonly host?: string | undefined
+  /** The ensemble as the options of that process describe it. */
+  readonly ensemble?: Ensemble | undefined
+  /** The id of the replica whose process hosts this one. */
+  readonly adopter?: number | undefined
+  /** With `withNote`: the newest note of the application (application-note.ts). */
+  readonly note?: unknown
   /** Describes the committed state of this replica; absent while it has none. */
   readonly state?:
     | {

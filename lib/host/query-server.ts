@@ -4,6 +4,7 @@
  * replica works without it.
  */
 import type { Socket } from 'node:net'
+import { hostname } from 'node:os'
 import { join } from 'node:path'
 import createDebug from 'debug'
 import { isError } from '../base/kind.js'
@@ -11,11 +12,13 @@ import type { ViewInput } from '../replica/view-message.js'
 import { groupOf } from '../storage/file-access.js'
 import { listen } from '../transport/ipc.js'
 import type { Listener } from '../transport/ipc.js'
+import { NoteReader } from './application-note.js'
 import { BackupFeed, isCounted } from './backup-feed.js'
 import type { Host } from './host.js'
 import { QUERY_BYTES_MAX, querySocketNameOf } from './query-message.js'
 import type { Answer, Query, StatusAnswer } from './query-message.js'
 import { SharedDirectory } from './shared-directory.js'
+import type { ThreadOptions } from './thread-options.js'
 
 const log = createDebug('vivarium:query')
 
@@ -30,18 +33,22 @@ const STEP_BYTES = 32 * 1024
 
 export class QueryServer {
   readonly #host: Host
+  readonly #options: ThreadOptions
   readonly #sockets = new Set<Socket>()
   readonly #backups = new Map<number, BackupStream>()
   #next = FIRST_BACKUP_VIEW
   #opening: Promise<void> | undefined
   #listener: Listener | undefined
+  #notes: NoteReader | undefined
   #isClosed = false
 
-  constructor(host: Host) {
+  constructor(host: Host, options: ThreadOptions) {
     this.#host = host
+    this.#options = options
   }
 
   start(dir: string, id: number): void {
+    this.#notes = new NoteReader(this.#options.dir, id)
     this.#opening = this.#open(dir, id).catch((error: unknown) => {
       log('replica %d cannot be queried: %o', id, error)
     })
@@ -54,6 +61,7 @@ export class QueryServer {
   /** Closes all connections and the listener. The socket file, if any, is removed before the call returns. */
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#notes?.close()
     for (const socket of this.#sockets) socket.destroy()
     const listener = this.#listener
     this.#listener = undefined
@@ -123,7 +131,7 @@ export class QueryServer {
   #answerTo(query: Query): Answer {
     const tree = this.#host.state
     if (query.ask === 'status') {
-      const status = this.#status()
+      const status = this.#status(query.withNote === true)
       return status === undefined
         ? { error: 'the replica is still loading its database' }
         : { status }
@@ -141,7 +149,7 @@ export class QueryServer {
     return { znode: { stat, data, acl, retention } }
   }
 
-  #status(): StatusAnswer | undefined {
+  #status(withNote: boolean): StatusAnswer | undefined {
     const { status, state: tree } = this.#host
     if (status === undefined) return undefined
     const state = tree && {
@@ -151,7 +159,9 @@ export class QueryServer {
       sessions: tree.sessions.size,
       bytes: tree.bytes,
     }
-    return { ...status, pid: process.pid, state }
+    const { ensemble, hosted } = this.#options
+    const place = { pid: process.pid, host: hostname(), ensemble, adopter: hosted?.adopter }
+    return { ...status, ...place, state, note: withNote ? this.#notes?.note : undefined }
   }
 
   /**
@@ -234,8 +244,9 @@ function written(socket: Socket, bytes: string | Uint8Array): Promise<void> {
 function queryOf(line: string): Query | undefined {
   try {
     const value = JSON.parse(line) as Partial<Record<string, unknown>> | null
-    const { ask, path } = value ?? {}
-    if (ask === 'status' || ask === 'backup') return { ask }
+    const { ask, path, withNote } = value ?? {}
+    if (ask === 'status') return { ask, withNote: withNote === true }
+    if (ask === 'backup') return { ask }
     if ((ask === 'znode' || ask === 'children') && typeof path === 'string') return { ask, path }
   } catch {
     // The line is not JSON. The caller answers with an error.

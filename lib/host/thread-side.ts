@@ -64,7 +64,7 @@ export class ThreadSide {
       const { id, host, slots } = await this.#opening
       if (this.#isEnding) return
       this.#host = host
-      this.#queryServer = new QueryServer(host)
+      this.#queryServer = new QueryServer(host, this.#options)
       this.#queryServer.start(slots.dir, id)
       // The replica of an adopted slot has no View.
       if (this.#options.hosted === undefined) {

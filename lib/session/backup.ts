@@ -13,6 +13,11 @@ export function bindDirectory(replica: ReplicaHandle, dir: string): void {
   directories.set(replica, dir)
 }
 
+/** `undefined` for a replica in memory. */
+export function directoryOf(replica: ReplicaHandle): string | undefined {
+  return directories.get(replica)
+}
+
 /**
  * Writes the whole state at one zxid into a file. The ensemble accepts writes meanwhile. The file gets its name only
  * when it is complete and on the disk. It then replaces an older file of that name.

@@ -113,6 +113,15 @@ export function metricsOf(
     ephemerals: status.ephemerals,
     treeBytes: status.bytes,
     treeBytesLimit: status.bytesLimit,
+    ...roleMetricsOf(status),
+  }
+}
+
+type Role = Pick<ReplicaStatus, 'epoch' | 'established' | 'role' | 'connected' | 'peers'>
+
+/** Returns the gauges that describe a replica's place in the ensemble. */
+export function roleMetricsOf(status: Role): Record<string, number> {
+  return {
     epoch: status.epoch,
     established: status.established ? 1 : 0,
     leading: status.role === 'leading' && status.established ? 1 : 0,
@@ -122,7 +131,7 @@ export function metricsOf(
 }
 
 /** The greatest lag of a voter, in txns; 0 if unknown. */
-function lagTxnsMaxOf({ peers }: Status): number {
+function lagTxnsMaxOf({ peers }: Role): number {
   return peers.reduce((max, { voter, lagTxns = 0 }) => (voter ? Math.max(max, lagTxns) : max), 0)
 }
 

@@ -1,0 +1,149 @@
+/**
+ * Decides for which members `/metrics` answers. By default these are the processes behind the port that was asked. So
+ * a monitor that scrapes every port counts each member once. With `scope=directory` they are all of the directory.
+ */
+import type { IncomingMessage } from 'node:http'
+import type { StatusAnswer } from '../host/query-message.js'
+import { openNoteWriter } from '../session/directory-members.js'
+import type { DirectoryMember, NoteWriter } from '../session/directory-members.js'
+import type { ReplicaHandle } from '../session/handle.js'
+import { roleMetricsOf } from '../session/status.js'
+import type { Answer } from './answer.js'
+import type { Directory } from './directory.js'
+import { Durations } from './durations.js'
+import { Endpoints } from './endpoints.js'
+import { metricsLines } from './metrics-text.js'
+import type { Figures } from './metrics-text.js'
+
+const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
+const NOTE_INTERVAL_MS = 1000
+
+/**
+ * The figures that only a leader has. For a vote that a process hosts, only these are added to the default answer. The
+ * others would change sums that count processes.
+ */
+const OF_LEADERS: ReadonlySet<string> = new Set([
+  'leading',
+  'lagTxnsMax',
+  'proposals',
+  'forwardsReceived',
+  'commitsBeforeOwnDisk',
+  'expiries',
+  'containersDeleted',
+  'ttlDeleted',
+  'knownDeaths',
+  'establishments',
+  'resignations',
+  'rollovers',
+  'snapshotsSent',
+  'learnerDivergences',
+])
+
+/** What a process tells the others of its directory. They may run another release, so any field may be missing. */
+interface Note extends Partial<Pick<Figures, 'metrics' | 'histograms'>> {
+  readonly endpoints?: readonly string[]
+  /** The number of the worker. A worker and its replacement have the same one. */
+  readonly instance?: string | undefined
+}
+
+export class Metrics {
+  readonly #replica: ReplicaHandle
+  readonly #directory: Directory
+  readonly #durations = new Durations()
+  readonly #endpoints = new Endpoints(() => this.#writeNote())
+  readonly #notes: NoteWriter | undefined
+  readonly #timer: NodeJS.Timeout
+  /** The endpoints that were found shared. They stay so, or the series would change their labels at each restart. */
+  readonly #shared = new Set<string>()
+
+  constructor(replica: ReplicaHandle, directory: Directory) {
+    this.#replica = replica
+    this.#directory = directory
+    this.#notes = openNoteWriter(replica)
+    this.#timer = setInterval(() => this.#writeNote(), NOTE_INTERVAL_MS).unref()
+    this.#writeNote()
+  }
+
+  close(): void {
+    clearInterval(this.#timer)
+    this.#durations.close()
+    this.#endpoints.close()
+    this.#notes?.close()
+  }
+
+  answerTo(request: IncomingMessage): Answer | Promise<Answer> {
+    const scope = new URLSearchParams(request.url?.split('?')[1]).get('scope')
+    if (scope !== null && scope !== 'directory') {
+      return { status: 400, body: "the parameter 'scope' must be 'directory', or be left out\n" }
+    }
+    const endpoint = this.#endpoints.of(request)
+    const isAlone = endpoint === undefined && this.#replica.status().adopted.length === 0
+    if (scope === null && isAlone) return answerOf([this.#own()])
+    return this.#directory.members().then((members) => {
+      return answerOf(scope === null ? this.#behind(endpoint, members) : this.#all(members))
+    })
+  }
+
+  #own(): Figures {
+    return { metrics: this.#replica.metrics(), histograms: this.#durations.histograms() }
+  }
+
+  #all(members: readonly DirectoryMember[]): readonly Figures[] {
+    if (members.length > 0) return members.map(figuresOf)
+    return [{ ...this.#own(), member: this.#replica.status().id }]
+  }
+
+  /** The figures of the processes that listen at the endpoint, and of the votes that they host. */
+  #behind(endpoint: string | undefined, members: readonly DirectoryMember[]): readonly Figures[] {
+    const { id: ownId } = this.#replica.status()
+    const listeners = members.filter(({ id, status }) => {
+      return id === ownId || noteOf(status).endpoints?.some((each) => each === endpoint) === true
+    })
+    const instance = process.env['NODE_APP_INSTANCE']
+    const isOther = ({ id, status }: DirectoryMember): boolean =>
+      id !== ownId && (instance === undefined || noteOf(status).instance !== instance)
+    if (endpoint !== undefined && listeners.some(isOther)) this.#shared.add(endpoint)
+    const isShared = endpoint !== undefined && this.#shared.has(endpoint)
+    const hosts = isShared ? listeners.map(({ id }) => id) : [ownId]
+    const hosted = members.filter(({ status }) => hosts.some((id) => id === status?.adopter))
+    // This process is asked like the others. Its own figures are newer, so a counter would go down at the next worker.
+    return [...(isShared ? this.#all(listeners) : [this.#own()]), ...hosted.map(leadersFiguresOf)]
+  }
+
+  #writeNote(): void {
+    if (this.#notes === undefined) return
+    const { ownSessions: sessions, watches, ephemerals } = this.#replica.status()
+    this.#notes.write({
+      endpoints: this.#endpoints.all,
+      instance: process.env['NODE_APP_INSTANCE'],
+      metrics: { sessions, watches, ephemerals },
+      histograms: this.#durations.histograms(),
+    } satisfies Note)
+  }
+}
+
+function answerOf(figures: readonly Figures[]): Answer {
+  return { status: 200, type: PROMETHEUS, body: `${metricsLines(figures).join('\n')}\n` }
+}
+
+function noteOf(status: StatusAnswer | undefined): Note {
+  return status?.note ?? {}
+}
+
+function figuresOf({ id: member, status }: DirectoryMember): Figures {
+  if (status === undefined) return { member, metrics: { answers: 0 } }
+  const { metrics, histograms } = noteOf(status)
+  const { counters, state } = status
+  const tree = state && {
+    ensembleSessions: state.sessions,
+    znodes: state.znodes,
+    treeBytes: state.bytes,
+  }
+  const all = { ...counters, ...tree, ...roleMetricsOf(status), ...metrics, answers: 1 }
+  return { member, metrics: all, histograms }
+}
+
+function leadersFiguresOf(member: DirectoryMember): Figures {
+  const entries = Object.entries(figuresOf(member).metrics).filter(([key]) => OF_LEADERS.has(key))
+  return { member: member.id, metrics: Object.fromEntries(entries) }
+}
