@@ -6,6 +6,7 @@
  *   this is one file.
  * - `host/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also for `dist/commonjs`, and in `dist/lib`. Node
  *   starts a thread faster if its file is CommonJS.
+ * - `dist/module/cli/lock-guard.js`: the program that `vivarium lock` starts.
  */
 import { build } from 'esbuild'
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -22,6 +23,7 @@ const commonjs = {
 
 await writeModules()
 await writeThread()
+await writeGuard()
 await writeCommonjs(join(root, 'dist/commonjs'))
 
 async function writeThread() {
@@ -36,6 +38,12 @@ async function writeThread() {
   const copy = join(root, 'dist/module', file)
   mkdirSync(dirname(copy), { recursive: true })
   copyFileSync(join(from, file), copy)
+}
+
+function writeGuard() {
+  const file = 'cli/lock-guard.js'
+  const outfile = join(root, 'dist/module', file)
+  return build({ ...common, format: 'esm', entryPoints: [join(from, file)], outfile })
 }
 
 async function writeCommonjs(to) {

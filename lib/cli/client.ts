@@ -16,6 +16,8 @@ import type { Notification, Reply, ReplyBodyOf, ReplyHeader } from '../gateway/j
 import { writeRequest } from '../gateway/jute/requests.js'
 import type { ClientRequest, RequestKind } from '../gateway/jute/requests.js'
 import { JuteWriter } from '../gateway/jute/writer.js'
+import type { Moment } from '../session/lease.js'
+import { now } from './lock-lease.js'
 import { openSocket } from './server-socket.js'
 import type { ClientTls } from './server-socket.js'
 
@@ -78,8 +80,12 @@ export interface ConnectOptions {
   readonly port: number
   /** The options of TLS. Default: no TLS. */
   readonly tls?: ClientTls | undefined
-  /** The requested session timeout in ms. The client waits for the connection at most this long, too. */
+  /** Opens the connection, instead of `host`, `port` and `tls`. */
+  readonly dial?: (() => Socket) | undefined
+  /** The longest wait for the connection in ms. */
   readonly timeoutMs: number
+  /** The requested session timeout in ms. Default: `timeoutMs`. */
+  readonly sessionTimeoutMs?: number | undefined
   /** Also accept a server that has no quorum and therefore serves only reads. */
   readonly readOnly?: boolean | undefined
   /** A session to continue. Default: a new one. */
@@ -148,6 +154,8 @@ export class ZooKeeperClient {
   readonly options: ConnectOptions
   /** Resolves when the server has confirmed the session. */
   readonly connected: Promise<void>
+  /** A moment before the session was requested. */
+  readonly openedAt: Moment = now()
   readonly #socket: Socket
   readonly #cutter: FrameCutter
   readonly #writer: JuteWriter = new JuteWriter()
@@ -179,8 +187,9 @@ export class ZooKeeperClient {
     this.#timer = setTimeout(() => {
       this.#fail(connectionLoss(`no answer within ${options.timeoutMs} ms`))
     }, options.timeoutMs)
-    const { host, port, tls } = options
-    this.#socket = openSocket(host, port, tls, () => this.#greet())
+    const { host, port, tls, dial } = options
+    this.#socket = dial?.() ?? openSocket(host, port, tls, () => this.#greet())
+    if (dial !== undefined) this.#greet()
     this.#listen()
   }
 
@@ -220,7 +229,7 @@ export class ZooKeeperClient {
 
   /**
    * Ends the session and the connection. Resolves when the server has answered or the connection is lost, at the latest
-   * after the requested session timeout.
+   * after `timeoutMs`.
    */
   async close(): Promise<void> {
     if (this.#end !== undefined) return
@@ -245,23 +254,25 @@ export class ZooKeeperClient {
   }
 
   #listen(): void {
-    const { host, port } = this.options
+    const { host, port, dial } = this.options
+    const name = dial === undefined ? `${host}:${port}` : `the ensemble in ${host}`
+    const closed = dial === undefined ? 'has closed the connection' : 'has no leader'
     this.#socket.on('data', (chunk) => this.#onChunk(chunk))
     this.#socket.on('error', (error) => {
-      this.#fail(connectionLoss(`${host}:${port}: ${error.message}`, error))
+      this.#fail(connectionLoss(`${name}: ${error.message}`, error))
     })
     this.#socket.once('close', () => {
-      this.#fail(connectionLoss(`${host}:${port} has closed the connection`))
+      this.#fail(connectionLoss(`${name} ${closed}`))
     })
   }
 
   #greet(): void {
-    const { timeoutMs, session, readOnly } = this.options
+    const { timeoutMs, sessionTimeoutMs = timeoutMs, session, readOnly } = this.options
     this.#socket.write(
       encodeConnectRequest({
         protocolVersion: 0,
         lastZxidSeen: this.#lastZxid,
-        timeoutMs,
+        timeoutMs: sessionTimeoutMs,
         sessionId: session?.id ?? 0,
         password: session?.password ?? new Uint8Array(16),
         readOnly: readOnly ?? false,

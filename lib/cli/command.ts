@@ -5,7 +5,6 @@
 import { parseArgs } from 'node:util'
 import type { ParseArgsConfig } from 'node:util'
 import { failureOf, usageFailure } from './failure.js'
-import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
 import { fields } from './table.js'
 
@@ -34,8 +33,10 @@ export interface Command {
   readonly options: OptionTable
   /** The least and the greatest number of arguments that are not options. */
   readonly words: readonly [number, number]
+  /** All arguments after the first are a program to run. `--` must come before them, so that they keep their options. */
+  readonly runsProgram?: boolean
   /** Loads the command's module and runs the command. Resolves with the exit code, or throws. */
-  run(given: Given, words: readonly string[], output: Output): Promise<ExitCode>
+  run(given: Given, words: readonly string[], output: Output): Promise<number>
 }
 
 export const JSON_OPTION: OptionTable = {
@@ -60,12 +61,19 @@ export function parseCommand(command: Command, args: readonly string[]): Parsed 
   try {
     const parsed = parseArgs({ args: [...args], options, allowPositionals: true, strict: true })
     const given: Given = { ...(parsed.values as Given) }
+    if (command.runsProgram === true) checkProgram(args, parsed.positionals, given)
     if (given['help'] !== true) checkWords(command, parsed.positionals)
     return { given, words: parsed.positionals }
   } catch (error) {
     const hint = `try vivarium ${command.name} --help`
     throw usageFailure(`${command.name}: ${failureOf(error).message} (${hint})`)
   }
+}
+
+function checkProgram(args: readonly string[], words: readonly string[], given: Given): void {
+  const after = args.includes('--') ? args.length - args.indexOf('--') - 1 : 0
+  if (words.length === after + 1 || (given['help'] === true && words.length === 0)) return
+  throw usageFailure('expected one path, then --, then the command')
 }
 
 function checkWords({ words: [least, most], usage }: Command, found: readonly string[]): void {

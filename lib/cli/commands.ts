@@ -4,6 +4,7 @@
 import { CONNECT_DEFAULT } from './connect-string.js'
 import { JSON_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
+import { lockCommand } from './lock-usage.js'
 
 const CONNECT: OptionTable = {
   connect: {
@@ -30,6 +31,10 @@ const FILES: OptionTable = {
     help: 'read the replicas of this directory, not a server',
   },
   id: { value: 'N', help: 'with --dir: this replica (else the one with the newest state)' },
+}
+
+const SESSION: OptionTable = {
+  dir: { value: 'DIR', help: 'join the replicas that run in this directory, not a server' },
 }
 
 const LIVE: OptionTable = {
@@ -242,6 +247,7 @@ is lost then.`,
       acl: { value: 'ACL', help: 'as in world:anyone:r,auth::cdrwa' },
       hold: { help: 'keep the session until interrupted' },
       ...CLIENT,
+      ...SESSION,
       ...JSON_OPTION,
     },
     words: [1, 2],
@@ -259,6 +265,7 @@ is lost then.`,
       version: { short: 'v', value: 'N', help: 'only if this is its version' },
       stat: { short: 's', help: 'print its stat afterwards' },
       ...CLIENT,
+      ...SESSION,
       ...JSON_OPTION,
     },
     words: [2, 2],
@@ -275,6 +282,7 @@ is lost then.`,
       recursive: { short: 'r', help: 'also delete everything below it' },
       version: { short: 'v', value: 'N', help: 'only if this is its version' },
       ...CLIENT,
+      ...SESSION,
       ...JSON_OPTION,
     },
     words: [1, 1],
@@ -291,6 +299,7 @@ is lost then.`,
       recursive: { short: 'r', help: 'also watch everything below the znode' },
       count: { value: 'N', help: 'end after this many events' },
       ...CLIENT,
+      ...SESSION,
       ...JSON_OPTION,
     },
     words: [1, 1],
@@ -299,6 +308,7 @@ is lost then.`,
       return watch(given, words, output)
     },
   },
+  lockCommand({ ...CLIENT, ...SESSION, ...JSON_OPTION }),
   {
     name: 'export',
     usage: '[options] PATH',

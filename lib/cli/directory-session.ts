@@ -1,5 +1,6 @@
 /** A session for one command. This process joins the replicas of a directory as an observer. */
-import { join } from '../session/join.js'
+import { joinWith } from '../session/join.js'
+import type { JoinInternals } from '../session/join.js'
 import type { JoinOptions } from '../session/join-options.js'
 import type { Session } from '../session/session.js'
 import type { Given } from './command.js'
@@ -18,15 +19,16 @@ const CHECK_MS = 100
  */
 export async function joinDirectory(
   dir: string,
-  options: Pick<JoinOptions, 'superDigest'> = {},
+  { isVisitor, ...options }: Pick<JoinOptions & JoinInternals, 'superDigest' | 'isVisitor'> = {},
   given: Given = {},
 ): Promise<Session> {
   const wait = waitOf(given, DIRECTORY_MS)
   const size = await sizeOf(dir, wait)
   const signal = AbortSignal.timeout(wait.timeout)
   try {
-    const session = await join({ dir, size, observer: true, signal, ...options })
-    closeWithoutLeader(session, wait)
+    const session = await joinWith({ dir, size, observer: true, signal, ...options }, { isVisitor })
+    // A visitor's gateway ends its connections without a leader, and their sessions may outlast that.
+    if (isVisitor !== true) closeWithoutLeader(session, wait)
     return session
   } catch (error) {
     if (error !== signal.reason) throw error

@@ -10,6 +10,11 @@ export const EXIT = {
   usage: 2,
   /** No server answers. */
   unreachable: 3,
+  /** `lock` has ended its command. This is EX_TEMPFAIL of sysexits.h, which few commands use themselves. */
+  lockLost: 75,
+  /** `lock` cannot start its command. Shells have the same two codes. */
+  notExecutable: 126,
+  notFound: 127,
 } as const
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT]
@@ -17,11 +22,11 @@ export type ExitCode = (typeof EXIT)[keyof typeof EXIT]
 /** An expected failure. The message is shown without a stack. */
 export class Failure extends Error {
   override readonly name = 'Failure'
-  readonly exitCode: ExitCode
+  readonly exitCode: number
   /** An error code for scripts, from ZooKeeper or Vivarium. */
   readonly code: string
 
-  constructor(exitCode: ExitCode, code: string, message: string, cause?: unknown) {
+  constructor(exitCode: number, code: string, message: string, cause?: unknown) {
     super(message, cause === undefined ? undefined : { cause })
     this.exitCode = exitCode
     this.code = code

@@ -9,7 +9,7 @@ import { EXIT, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import { Output } from './output.js'
 
-async function main(args: readonly string[]): Promise<ExitCode> {
+async function main(args: readonly string[]): Promise<number> {
   const [name, ...rest] = args
   if (name === undefined) {
     process.stderr.write(generalHelp(COMMANDS))
@@ -51,6 +51,7 @@ try {
   process.exitCode = await main(args)
 } catch (error) {
   const failure = failureOf(error)
-  new Output(args.includes('--json')).failure(failure)
+  const options = args.includes('--') ? args.slice(0, args.indexOf('--')) : args
+  new Output(options.includes('--json')).failure(failure)
   process.exitCode = failure.exitCode
 }

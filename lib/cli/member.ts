@@ -7,6 +7,8 @@ import {
   votersIn,
 } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
+import { inspect } from '../session/inspect.js'
+import { openLiveState } from '../session/live-state.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { joinDirectory } from './directory-session.js'
@@ -67,10 +69,21 @@ async function votersAfter(
 async function list(given: Given, output: Output): Promise<readonly ListedVoter[]> {
   const reader = await openReader(given, output)
   try {
-    return votersIn(await reader.data(CONFIG_PATH))
+    const voters = votersIn(await reader.data(CONFIG_PATH))
+    const dir = textOf(given, 'dir')
+    return voters.length > 0 || dir === undefined ? voters : await firstVoters(dir, given)
   } finally {
     await reader.close()
   }
+}
+
+/** Until the first change, the voters are those of the options. The files of stopped replicas have only their ids. */
+async function firstVoters(dir: string, given: Given): Promise<readonly ListedVoter[]> {
+  const live = await openLiveState(dir, undefined, waitOf(given, DIRECTORY_MS))
+  const [status] = (await live?.statuses().finally(() => live.close())) ?? []
+  const addresses = new Map(status?.ensemble?.kind === 'listed' ? status.ensemble.peers : [])
+  const ids = status?.voters ?? (await inspect(dir)).find(({ voters }) => voters)?.voters ?? []
+  return ids.map((id) => ({ id, address: addresses.get(id) ?? '' }))
 }
 
 async function resize(given: Given, dir: string, size: number): Promise<readonly ListedVoter[]> {
@@ -130,7 +143,7 @@ function lineOf(word: string): string {
 
 function tableOf(voters: readonly ListedVoter[]): string {
   if (voters.length === 0)
-    return 'The members never changed: they are those of the options (vivarium status --dir shows them).\n'
+    return 'The members never changed: they are those of the options (vivarium member list --dir shows them).\n'
   const rows = voters.map(({ id, address, client }) => [id, address || '-', client ?? '-'])
   return table(['MEMBER', 'ADDRESS', 'CLIENTS'], rows)
 }

@@ -1,9 +1,17 @@
 /**
  * The output of a command. Results go to standard output, as text or, with `--json`, as one JSON value per line. All
- * other texts go to standard error.
+ * other texts go to standard error. A terminal gets no control characters from znodes or servers.
  */
 import { errnoOf } from './failure.js'
 import type { Failure } from './failure.js'
+
+/** Control characters except tabs and line breaks, and the characters that reverse the direction of text. */
+const UNSAFE = /[^\P{Cc}\t\n\r]|\r(?!\n)|[\u202a-\u202e\u2066-\u2069]/gu
+
+/** Escapes unsafe characters as JSON does. So a JSON text keeps its value. */
+function harmless(text: string): string {
+  return text.replaceAll(UNSAFE, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+}
 
 export class Output {
   readonly isJson: boolean
@@ -14,13 +22,19 @@ export class Output {
 
   /** Prints one result. `text` is called only without `--json`. Its result must contain the line breaks. */
   result(value: unknown, text: () => string | Uint8Array): void {
-    process.stdout.write(this.isJson ? `${JSON.stringify(value)}\n` : text())
+    const exact = this.isJson ? `${JSON.stringify(value)}\n` : text()
+    // Files and pipes get the exact bytes.
+    process.stdout.write(process.stdout.isTTY ? harmless(Buffer.from(exact).toString()) : exact)
+  }
+
+  clearScreen(): void {
+    process.stdout.write('\u001b[H\u001b[J')
   }
 
   /** Prints a note for the user. */
   note(text: string): void {
     process.stderr.write(
-      this.isJson ? `${JSON.stringify({ note: text })}\n` : `vivarium: ${text}\n`,
+      harmless(this.isJson ? `${JSON.stringify({ note: text })}\n` : `vivarium: ${text}\n`),
     )
   }
 
@@ -30,6 +44,6 @@ export class Output {
     const text = this.isJson
       ? JSON.stringify({ error: { code, errno, message } })
       : `vivarium: ${message.includes(code) ? '' : `${code}: `}${message}`
-    process.stderr.write(`${text}\n`)
+    process.stderr.write(harmless(`${text}\n`))
   }
 }

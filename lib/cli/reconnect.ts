@@ -7,6 +7,8 @@ export interface ReconnectOptions {
   readonly servers?: readonly { readonly host: string; readonly port: number }[] | undefined
   /** The time in ms after which to give up. Default: the session timeout. */
   readonly withinMs?: number | undefined
+  /** Gives up after the next attempt that fails. */
+  readonly signal?: AbortSignal | undefined
   /** Options that replace those of the former connection, such as callbacks and credentials. */
   readonly options?: Partial<ConnectOptions> | undefined
 }
@@ -23,7 +25,7 @@ export const PAUSE_MS = 50
  */
 export async function reconnect(
   client: ZooKeeperClient,
-  { servers, withinMs, options }: ReconnectOptions = {},
+  { servers, withinMs, signal, options }: ReconnectOptions = {},
 ): Promise<ZooKeeperClient> {
   const { session } = client
   client.drop()
@@ -38,7 +40,7 @@ export async function reconnect(
       return await connectOnce({ ...client.options, ...options, host, port, session })
     } catch (error) {
       const isFinal = error instanceof ClientError && error.code !== 'CONNECTION_LOSS'
-      if (isFinal || performance.now() > deadline) throw error
+      if (isFinal || signal?.aborted === true || performance.now() > deadline) throw error
     }
     await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
   }

@@ -9,17 +9,25 @@ import type { Remote } from './remote.js'
 
 type Connection = Pick<Remote, 'ended'>
 
+const GIVE_UP_MS = 2000
+
 export class ReconnectingClient {
   readonly #remote: Remote
   readonly #onMoved: (client: ZooKeeperClient) => Promise<void>
   #client: ZooKeeperClient
   #isEnding: boolean = false
+  readonly #giveUp = new AbortController()
 
   /** @param onMoved Called with each new connection, to set the watches again. */
   constructor(remote: Remote, onMoved: (client: ZooKeeperClient) => Promise<void>) {
     this.#remote = remote
     this.#onMoved = onMoved
     this.#client = remote.client
+  }
+
+  /** The newest connection. It may have ended. */
+  get client(): ZooKeeperClient {
+    return this.#client
   }
 
   /** Reconnects after each lost connection. Rejects when no server accepts the session any more, or after `end`. */
@@ -35,7 +43,10 @@ export class ReconnectingClient {
   /** Closes the session on the server to which it is connected at that moment. */
   async end(): Promise<void> {
     this.#isEnding = true
+    // A reconnect that is under way gets some more time, because it can still close the session.
+    setTimeout(() => this.#giveUp.abort(), GIVE_UP_MS).unref()
     await this.#client.close()
+    await this.#remote.close()
   }
 
   async #reconnect(): Promise<Connection> {
@@ -45,7 +56,8 @@ export class ReconnectingClient {
     })
     ended.catch(() => undefined)
     const { servers } = this.#remote
-    this.#client = await reconnect(this.#client, { servers, options: { onEnd } })
+    const { signal } = this.#giveUp
+    this.#client = await reconnect(this.#client, { servers, signal, options: { onEnd } })
     // If `end` was called during the reconnect, it could not close the session, so the session is closed here.
     if (this.#isEnding) await this.#client.close()
     else await this.#setUp(this.#client)

@@ -1,13 +1,13 @@
 /**
  * A connection to the first serving server of a list. Paths of the user are relative to the chroot of the connect
- * string.
+ * string. With `--dir`, the server is a gateway in this process.
  */
 import type { Answer, ConnectOptions, Credential, ZooKeeperClient } from './client.js'
 import { isTurnedAway } from './client.js'
-import { textsOf } from './command.js'
+import { textOf, textsOf } from './command.js'
 import type { Given } from './command.js'
 import { underChroot, withoutChroot } from './connect-string.js'
-import type { Server } from './connect-string.js'
+import type { ConnectString, Server } from './connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from './failure.js'
 import { connectOnce, PAUSE_MS } from './reconnect.js'
 import { targetsOf } from './server-socket.js'
@@ -37,10 +37,10 @@ export interface Remote extends ZnodeReader {
 export async function openRemote(
   given: Given,
   onEvent?: ConnectOptions['onEvent'],
+  sessionTimeoutMs?: number,
 ): Promise<Remote> {
-  const { servers, chroot, tls } = targetsOf(given)
   const { timeout: timeoutMs, onWait } = waitOf(given, ANSWER_MS)
-  const auth = textsOf(given, 'auth').map(credentialOf)
+  const { servers, chroot, leave, ...access } = await routeOf(given)
   let onEnd: ConnectOptions['onEnd']
   const ended = new Promise<never>((_resolve, reject) => {
     onEnd = reject
@@ -49,8 +49,13 @@ export async function openRemote(
   ended.catch(() => undefined)
   const names = servers.map(({ name }) => name).join(' or ')
   const timer = setTimeout(() => onWait(`a session at ${names}`), NOTE_AFTER_MS)
-  const options = { tls, timeoutMs, auth, onEvent, onEnd }
-  const client = await connectToAny(servers, options).finally(() => clearTimeout(timer))
+  const options = { ...access, timeoutMs, sessionTimeoutMs, onEvent, onEnd }
+  const client = await connectToAny(servers, options)
+    .finally(() => clearTimeout(timer))
+    .catch(async (error: unknown) => {
+      await leave?.()
+      throw error
+    })
   const toServer = (path: string): string => {
     if (!path.startsWith('/'))
       throw usageFailure(`${path}: invalid znode path; a path starts with /`)
@@ -78,7 +83,35 @@ export async function openRemote(
       const { body } = await client.request({ kind: 'getACL', path: toServer(path) })
       return body
     },
-    close: () => client.close(),
+    close: async () => {
+      await client.close()
+      await leave?.()
+    },
+  }
+}
+
+/** The servers of a command, and how it gets access to them. */
+interface Route extends ConnectString, Pick<ConnectOptions, 'tls' | 'auth' | 'dial'> {
+  /** Leaves the ensemble that this process has joined. */
+  readonly leave?: () => Promise<void>
+}
+
+async function routeOf(given: Given): Promise<Route> {
+  const dir = textOf(given, 'dir')
+  if (dir === undefined) {
+    return { ...targetsOf(given), auth: textsOf(given, 'auth').map(credentialOf) }
+  }
+  if (given['connect'] !== undefined || given['auth'] !== undefined) {
+    throw usageFailure('--dir excludes --connect and --auth: use either a directory or a server')
+  }
+  const { openDirectoryGateway } = await import('./directory-gateway.js')
+  const gateway = await openDirectoryGateway(dir, given)
+  return {
+    servers: [{ host: dir, port: 0, name: dir }],
+    chroot: '',
+    auth: [gateway.credential],
+    dial: gateway.dial,
+    leave: () => gateway.close(),
   }
 }
 

@@ -4,7 +4,7 @@ import { onAbort } from '../session/abort.js'
 import { isSet, textOf } from './command.js'
 import type { Given } from './command.js'
 import { Interruption } from './interruption.js'
-import { EXIT } from './failure.js'
+import { EXIT, Failure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import { memberTable, membersOf, openLive } from './members.js'
 import type { MemberState } from './members.js'
@@ -15,7 +15,8 @@ import { durationOf } from './times.js'
 import { ANSWER_MS, waitOf } from './wait.js'
 import type { Wait } from './wait.js'
 
-const CLEAR = '\u001b[H\u001b[J'
+/** The modes of a server that has not answered, or not as a server of ZooKeeper. */
+const SILENT_MODES: readonly string[] = ['no answer', 'unknown']
 
 interface Source {
   members(): Promise<readonly MemberState[]>
@@ -34,23 +35,33 @@ export async function top(given: Given, output: Output): Promise<ExitCode> {
   try {
     const isOnce = output.isJson || isSet(given, 'once') || !process.stdout.isTTY
     let before = await sampleOf(source)
+    let hasAnswered = false
     while (!interruption.signal.aborted) {
       await pause(intervalMs, interruption.signal)
       const now = await sampleOf(source)
       const writesPerSecond = rateOf(before, now)
       const { members } = now
+      if (!isOnce) output.clearScreen()
       output.result({ writesPerSecond, members }, () => {
         const rate = writesPerSecond === null ? 'unknown' : String(writesPerSecond)
-        return `${isOnce ? '' : CLEAR}writes a second: ${rate}\n\n${memberTable(members)}`
+        return `writes a second: ${rate}\n\n${memberTable(members)}`
       })
-      if (isOnce) break
       before = now
+      hasAnswered ||= members.some(({ mode }) => !SILENT_MODES.includes(mode))
+      // Once a member has answered, the display goes on through an outage.
+      if (isOnce || !hasAnswered) break
     }
+    if (hasAnswered || interruption.signal.aborted) return EXIT.ok
+    const names = before.members.map(({ member }) => member).join(', ')
+    throw new Failure(
+      EXIT.unreachable,
+      'CONNECTION_LOSS',
+      `no member answers${names && `: ${names}`}`,
+    )
   } finally {
     interruption.stop()
     source.close()
   }
-  return EXIT.ok
 }
 
 async function sourceOf(given: Given): Promise<Source> {

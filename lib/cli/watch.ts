@@ -24,7 +24,6 @@ export async function watch(
   const text = textOf(given, 'count')
   const count = text === undefined ? Infinity : integerOf('--count', text)
   const isRecursive = isSet(given, 'recursive')
-  const interruption = new Interruption()
   let seen = 0
   let onEnough: (() => void) | undefined
   const enough = new Promise<void>((resolve) => {
@@ -39,6 +38,7 @@ export async function watch(
   }
   checkWatched(path)
   const remote: Remote = await openRemote(given, onEvent)
+  const interruption = new Interruption()
   const wish: WatchFlags = { path: remote.toServer(path), isRecursive }
   // The last connection on which the watch was set. A reconnect resumes from its `lastZxid`. A newer connection that
   // ended before the watch was set got no events, so resuming from its zxid could skip some.

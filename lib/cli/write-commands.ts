@@ -53,6 +53,9 @@ interface CreateFlags {
 
 function createFlagsOf(given: Given): CreateFlags {
   const acl = parseAcl(textOf(given, 'acl') ?? OPEN_ACL_TEXT)
+  if (given['dir'] !== undefined && acl.some(({ scheme }) => scheme === 'auth')) {
+    throw usageFailure("an ACL with the scheme 'auth' needs --connect and --auth")
+  }
   const [isEphemeral, isSequential] = [isSet(given, 'ephemeral'), isSet(given, 'sequential')]
   const ttl = textOf(given, 'ttl')
   const isContainer = isSet(given, 'container')

@@ -95,6 +95,12 @@ export class Gateway {
     log('listening on %s:%d', bound.address, bound.port)
   }
 
+  /** Called only by the command `vivarium`, which is a client of its own gateway and needs no port. */
+  acceptLocal(socket: Socket): void {
+    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref()
+    this.#connect(socket)
+  }
+
   /**
    * Stops listening and closes all connections. Resolves when all sockets are closed. The sessions continue, so that
    * their clients can attach them at another replica. Idempotent.

@@ -86,7 +86,7 @@ export class Adoption {
   ): Adoption | undefined {
     const { ensemble, hosted } = options
     const isMember = ensemble.kind === 'listed' && ensemble.id === ownId
-    if (hosted !== undefined || isMember) return undefined
+    if (hosted !== undefined || isMember || options.isVisitor === true) return undefined
     return new Adoption(options, slots, ownId, onVacant)
   }
 

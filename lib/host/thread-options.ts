@@ -25,6 +25,8 @@ export interface ThreadOptions {
    * replica `adopter` hosts it.
    */
   readonly hosted?: { readonly id: number; readonly adopter: number } | undefined
+  /** True for the process of a command. It adopts no slot, because its user may stop or end it at any time. */
+  readonly isVisitor?: boolean | undefined
   readonly secret: Uint8Array | undefined
   readonly insecure: boolean
   readonly tls: CheckedTls | undefined

@@ -45,7 +45,7 @@ export interface ReplicaMessage {
  * Internal options of `join`. Tests use them to make rare events frequent. `vivarium serve` uses them to check for
  * empty container znodes only as often as ZooKeeper does.
  */
-export type JoinInternals = Partial<Pick<ThreadOptions, 'bounds' | 'timing'>>
+export type JoinInternals = Partial<Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor'>>
 
 /**
  * Attaches another thread to the replica of its process, through a port from `replica.attach()`, and opens a
@@ -137,6 +137,7 @@ async function open(
     areViewsWaiting,
     bounds,
     timing,
+    isVisitor: internals.isVisitor,
   }
   // Loaded here and not at import, so that importing the package loads no native code.
   const { startReplica } = await import('./start-replica.js')

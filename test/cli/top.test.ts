@@ -20,6 +20,7 @@ test('`top` does not leak an abort listener on each refresh', async (t) => {
   })
   const output = new Output(false)
   const counts: number[] = []
+  output.clearScreen = () => undefined
   output.result = () => {
     const signal = adding.mock.calls.at(-1)?.this as AbortSignal
     if (counts.push(getEventListeners(signal, 'abort').length) === 3) throw new Error('enough')

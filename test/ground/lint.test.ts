@@ -38,7 +38,7 @@ const ARROWS: Readonly<Record<string, Arrows>> = {
   gateway: { values: ['session', 'protocol', 'tls', 'base'], types: [] },
   admin: { values: ['recipes', 'session', 'protocol', 'base'], types: ['host'] },
   cli: {
-    values: ['session', 'gateway', 'cluster', 'admin', 'protocol', 'tls', 'base'],
+    values: ['session', 'gateway', 'cluster', 'recipes', 'admin', 'protocol', 'tls', 'base'],
     types: ['host'],
   },
 }

@@ -1,0 +1,23 @@
+/** The entry of `vivarium lock` in the table of commands. */
+import type { Command, OptionTable } from './command.js'
+
+/** @param common The options that it shares with other commands. */
+export function lockCommand(common: OptionTable): Command {
+  return {
+    name: 'lock',
+    usage: '[options] PATH -- COMMAND [ARGUMENT …]',
+    summary: 'run a command while holding a lock, like flock',
+    details: `The lock is the recipe Lock. The command finds its fencing token in VIVARIUM_LOCK_TOKEN, and is
+ended if the lock is lost. Exit codes: that of the command; 1 the lock is not free; 75 it was lost.`,
+    options: {
+      nonblock: { short: 'n', help: 'fail if the lock is not free' },
+      wait: { short: 'w', value: 'SECONDS', help: 'fail if it is not free within this time' },
+      'conflict-exit-code': { short: 'E', value: 'N', help: 'the exit code of that failure (1)' },
+      'session-timeout': { value: 'MS', help: 'how long the lock outlasts a crash (20000)' },
+      ...common,
+    },
+    words: [2, Infinity],
+    runsProgram: true,
+    run: async (given, words, output) => (await import('./lock.js')).lock(given, words, output),
+  }
+}
