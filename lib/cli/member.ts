@@ -1,6 +1,7 @@
 /** `vivarium member`: lists, adds and removes voters. */
 import {
   CONFIG_PATH,
+  addressRefusalOf,
   decodeVoterList,
   encodeVoter,
   parseVoter,
@@ -12,7 +13,7 @@ import { openLiveState } from '../session/live-state.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { joinDirectory } from './directory-session.js'
-import { EXIT, usageFailure } from './failure.js'
+import { EXIT, Failure, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
 import { openRemote } from './remote.js'
@@ -113,6 +114,12 @@ async function change(
     const request = { joiningServers, leavingServers, newMembers, curConfigId: -1 }
     const { body } = await client.request({ kind: 'reconfig', ...request })
     return decodeVoterList(body.data)
+  } catch (error) {
+    const { exitCode, code, message } = failureOf(error)
+    const added = (joiningServers ?? '').split(',').flatMap((line) => parseVoter(line) ?? [])
+    if (code !== 'BAD_ARGUMENTS' || added.length === 0) throw error
+    const reasons = added.map(addressRefusalOf).join('. Or ')
+    throw new Failure(exitCode, code, `${message}: ${reasons}`, error)
   } finally {
     await client.close()
   }

@@ -9,6 +9,7 @@ import { checkOptions } from '../gateway/options.js'
 import { joinWith } from '../session/join.js'
 import type { Session } from '../session/session.js'
 import type { AdminServer } from './admin-server.js'
+import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { Interruption } from './interruption.js'
 import { EXIT, Failure, failureOf } from './failure.js'
@@ -16,6 +17,7 @@ import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
 import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
 import type { ServeFlags, ServePlan } from './serve-plan.js'
+import { durationOf } from './times.js'
 
 /** If there is no leader for this long after the start, a note says which members are missing. */
 const NOTE_AFTER_MS = 3000
@@ -35,10 +37,12 @@ export async function serve(
   const plan = file === undefined ? planFromFlags(flags) : planFromZooCfg(file, flags)
   // The options of the gateway are checked before anything is created or opened.
   for (const gateway of [plan.gateway, plan.secureGateway]) checkOptions(gateway)
+  const text = textOf(given, 'timeout')
+  const timeoutMs = text === undefined ? undefined : durationOf('--timeout', text)
   for (const note of plan.notes) output.note(note)
   const interruption = new Interruption()
   try {
-    return await run(plan, output, interruption)
+    return await run(plan, output, interruption, timeoutMs)
   } catch (error) {
     // An interruption makes a waiting `join` reject. The command then ends without an error.
     if (interruption.signal.aborted) return EXIT.ok
@@ -48,7 +52,12 @@ export async function serve(
   }
 }
 
-async function run(plan: ServePlan, output: Output, interruption: Interruption): Promise<ExitCode> {
+async function run(
+  plan: ServePlan,
+  output: Output,
+  interruption: Interruption,
+  timeoutMs: number | undefined,
+): Promise<ExitCode> {
   // The import is awaited later, so the gateway's module loads while the replica reads its files.
   const loading = import('../gateway/index.js')
   // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the replica waits for the
@@ -66,7 +75,10 @@ async function run(plan: ServePlan, output: Output, interruption: Interruption):
       }
       const administration = await administered(session, plan, output)
       try {
-        await served(session, gateway.port, plan, output, interruption)
+        await Promise.race([
+          served(session, gateway.port, plan, output, interruption),
+          lateStart(session, timeoutMs),
+        ])
       } finally {
         administration?.close()
       }
@@ -128,6 +140,18 @@ function served(
     void interruption.asked().then(resolve)
     follow(session)
   }).finally(() => clearTimeout(timer))
+}
+
+/** Rejects if the session is not opened in time. Never resolves. */
+function lateStart(session: Session, timeoutMs: number | undefined): Promise<never> {
+  return new Promise((_resolve, reject) => {
+    if (timeoutMs === undefined || session.state === 'connected') return
+    const timer = setTimeout(() => {
+      const message = `has waited ${timeoutMs} ms for ${session.replica.status().waitingFor ?? 'the others'}`
+      reject(new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message))
+    }, timeoutMs).unref()
+    session.on('state', () => session.state === 'connected' && clearTimeout(timer))
+  })
 }
 
 function say({ replica }: Session, port: number, { gateway }: ServePlan, output: Output): void {

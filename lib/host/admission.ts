@@ -87,7 +87,8 @@ export class Admission {
     const foreign = [...this.#objections].filter(([, { isForeign }]) => isForeign)
     const quorum = Math.floor(voterIds.length / 2) + 1
     if (foreign.length === 0 || voterIds.length - foreign.length >= quorum) return undefined
-    return foreign.map(([id, { reason }]) => `replica ${id} was refused: ${reason}`).join('; ')
+    const refusals = foreign.map(([id, { reason }]) => `replica ${id} was refused: ${reason}`)
+    return `${refusals.join('; ')}. Either side may have the data that you need: \`vivarium inspect\` shows the log of a stopped member`
   }
 
   /** Describes the refusals, for the status of a waiting replica; '' if there were none. */

@@ -175,7 +175,7 @@ export function agreeOn(dir: string, size: number): string | undefined {
     throw new StorageError(
       'FOREIGN_REPLICA',
       `${dir} belongs to an ensemble of size ${found.size}, and size ${size} was asked for. ` +
-        `To change the size, run \`vivarium member size ${size} --dir ${dir}\``,
+        `Join with size ${found.size}. To change the size, run \`vivarium member size ${size} --dir ${dir}\` while its processes run`,
     )
   }
   if (found.inside && found.sockets === place.sockets) return undefined
@@ -293,7 +293,8 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
   if (ids[0] !== undefined && !ids.includes('1')) {
     throw new StorageError(
       'FOREIGN_REPLICA',
-      `${dir} belongs to member ${ids[0]} of an ensemble that was configured with \`peers\`: pass that member's \`id\` and \`peers\` options, or use another directory`,
+      `${dir} contains ${ids[0]}.db, but neither 1.db nor ${FILE}. If it belongs to a member that was configured with \`peers\`, pass that member's \`id\` and \`peers\` options. ` +
+        `Otherwise files are missing: \`vivarium inspect --dir ${dir}\` shows what is left`,
     )
   }
   try {

@@ -120,7 +120,7 @@ export class Host {
       this.#onOutput(view, output),
     )
     this.#admission = new Admission(options.replica.voterIds)
-    this.#voters = new KnownVoters(options.replica.addresses)
+    this.#voters = new KnownVoters(options.replica.addresses, options.replica.areVotersSlots)
     const { recovered, storage } = opened
     this.#recovered = recovered
     this.#disk = new Disk({
@@ -389,8 +389,8 @@ export class Host {
     const counters = { ...status.counters, ...own }
     if (status.waitingFor === undefined) return { ...status, counters }
     const { stalled } = this
-    const reasons = stalled.map(({ reason }) => `; ${reason}`).join('')
-    const waitingFor = status.waitingFor + this.#admission.describe() + reasons
+    const reasons = this.#admission.describe() + stalled.map((each) => `; ${each.reason}`).join('')
+    const waitingFor = status.waitingFor + this.#voters.describe(status) + reasons
     return { ...status, waitingFor, stalled, counters }
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Member } from '../protocol/member.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
+import type { ReplicaStatus } from '../replica/view-message.js'
 import { addressIn } from '../transport/address.js'
 
 type Addresses = ReadonlyMap<number, readonly string[]>
@@ -13,10 +14,15 @@ const TOLD_UNITS_MAX = 2000
 
 export class KnownVoters {
   readonly #first: ReadonlyMap<number, string>
+  readonly #areSlots: boolean
   #known: Addresses
 
-  /** @param first The addresses in the options. */
-  constructor(first: ReadonlyMap<number, string> = new Map()) {
+  /**
+   * @param first The addresses in the options.
+   * @param areSlots True in a shared directory. Its addresses follow from the ids, so they cannot be wrong.
+   */
+  constructor(first: ReadonlyMap<number, string> = new Map(), areSlots: boolean = false) {
+    this.#areSlots = areSlots
     this.#first = first
     this.#known = this.#merged([])
   }
@@ -46,6 +52,17 @@ export class KnownVoters {
     )
     this.#known = this.#merged([...known, ...told])
     return this.#known
+  }
+
+  /** Names the addresses at which the voters without a link are dialled, for the status of a waiting replica. */
+  describe({ id, voters, connected }: ReplicaStatus): string {
+    const dialled = voters.flatMap((voter) => {
+      const addresses = this.#known.get(voter) ?? []
+      const isMissing = voter !== id && !connected.includes(voter) && addresses.length > 0
+      return isMissing ? [`replica ${voter} at ${addresses.join(' and ')}`] : []
+    })
+    if (this.#areSlots || dialled.length === 0) return ''
+    return `; it dials ${dialled.join(', ')} (if an address is wrong, start this member with the right one in \`peers\`)`
   }
 
   #merged(addresses: readonly (readonly [number, string])[]): Addresses {

@@ -140,7 +140,7 @@ function checkSharedVoters(slot: Slot, recovered: Recovered): void {
   if (mayDiffer ? found.includes(1) : found.join() === slot.voterIds.join()) return
   throw new StorageError(
     'FOREIGN_REPLICA',
-    `${slot.path} belongs to another ensemble: expected voters ${slot.voterIds.join(', ')}, found ${found.join(', ')}. Check the option \`size\`, or move the file to a directory of its own`,
+    `${slot.path} belongs to another ensemble: expected voters ${slot.voterIds.join(', ')}, found ${found.join(', ')}. It was not changed. Check the options \`dir\` and \`size\`: \`vivarium inspect\` shows the voters of each database`,
   )
 }
 

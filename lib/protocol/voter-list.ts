@@ -32,6 +32,9 @@ const ID_END = 0x1_0000
 const SERVER = /^server\.(\d{1,5})=(.*)$/
 const UNIX = /^(unix:\/.*?)(?::participant)?$/i
 const TCP = /^((?:\[[\da-f:.]+\]|[^\s:[\]/?#@]+):(\d{1,5})):(\d{1,5})(?::participant)?$/i
+const WILDCARD = /^(0\.0\.0\.0|\[::\])$/
+const LOOPBACK = /^(127\.0\.0\.1|\[::1\])$/
+const LOCALHOST = 'localhost'
 const CLIENT = /^(?:(?:\[[\da-f:.]+\]|[^\s:[\]/?#@;,]+):)?(\d{1,5})$/i
 
 /** @param version  zxid of the txn that makes `voters` the current list. */
@@ -58,10 +61,38 @@ export function votersIn(
 
 /** False if two addresses certainly name different endpoints. A host name may be an alias of an IP address. */
 export function mayBeSame(one: string, other: string): boolean {
-  const [a, b] = [one, other].map((address) => /^tcp:\/\/(.*):(\d+)$/.exec(address))
+  return compare(one, other, (a, b) => a === b || !isNumeric(a) || !isNumeric(b))
+}
+
+/**
+ * True if `given` is a spelling of the address that a member tells as its own. Host names may differ in their letter
+ * case, and one may lack the domain. A member that tells a wildcard does not know its host.
+ */
+export function isSpellingOf(told: string, given: string): boolean {
+  return compare(told, given, (a, b) => {
+    if (a === b || WILDCARD.test(a) || (LOOPBACK.test(a) && b === LOCALHOST)) return true
+    if (a === LOCALHOST && LOOPBACK.test(b)) return true
+    return !isNumeric(a) && !isNumeric(b) && (a.startsWith(`${b}.`) || b.startsWith(`${a}.`))
+  })
+}
+
+/** True if one address has a host name, and the other an IP address with the same port. Only a resolver knows more. */
+export function isNameAndNumber(one: string, other: string): boolean {
+  return compare(one, other, (a, b) => isNumeric(a) !== isNumeric(b))
+}
+
+function compare(
+  one: string,
+  other: string,
+  areHostsSame: (a: string, b: string) => boolean,
+): boolean {
+  const [a, b] = [one, other].map((address) => /^tcp:\/\/(.*):(\d+)$/.exec(address.toLowerCase()))
   if (!a || !b) return one === other
-  const isNumeric = [a[1], b[1]].every((host) => /^[\d.]+$|:/.test(host ?? ''))
-  return a[2] === b[2] && (!isNumeric || a[1] === b[1])
+  return a[2] === b[2] && areHostsSame(a[1] ?? '', b[1] ?? '')
+}
+
+function isNumeric(host: string): boolean {
+  return /^[\d.]+$|:/.test(host)
 }
 
 /** `undefined` if the line does not describe a voter. */
@@ -87,6 +118,11 @@ export function validateVoter(voter: ListedVoter): string | undefined {
   const parsed = parseVoter(encodeVoter(voter))
   if (parsed?.address === address && parsed.client === client) return undefined
   return `expected valid hosts and ports up to 65535, not '${address}'${client === undefined ? '' : ` and '${client}'`}`
+}
+
+/** Explains why a leader refuses to add a voter with BAD_ARGUMENTS. */
+export function addressRefusalOf({ id, address }: ListedVoter): string {
+  return `member ${id} runs at another address than ${address}, or there are ${VOTERS_MAX} voters already. To move a member, end it or start it at the new address first`
 }
 
 /** One line of the list. */

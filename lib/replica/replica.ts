@@ -289,7 +289,9 @@ export class Replica {
     }
     const voterIds = this.#loaded?.zab.voterIds ?? this.#voterIds
     if (voterIds.every((id) => id === this.#options.id))
-      return this.#fail(`${message}, also on the disk of the only voter: restore it from a backup`)
+      return this.#fail(
+        `${message}, also on the disk of the only voter: end all members, move the directory aside, and restore a backup`,
+      )
     this.#divergence = { zxid, remedy: 'refill' }
     this.#refills += 1
     return [...given, ...this.#reload(message)]

@@ -14,6 +14,8 @@ import {
   CONFIG_PATH,
   VOTERS_MAX,
   encodeVoterList,
+  isNameAndNumber,
+  isSpellingOf,
   mayBeSame,
   votersIn,
 } from '../protocol/voter-list.js'
@@ -75,6 +77,8 @@ export class VoterChanges {
     const newcomer = isNew ? this.#inSync(add) : undefined
     if (isNew && newcomer === undefined) return refusal('NEW_CONFIG_NO_QUORUM')
     if (!mayDo(config?.acl ?? [], PERMS.WRITE, auth)) return refusal('NO_AUTH')
+    if (add !== undefined && this.#isMistyped(add, isNew, votersIn(config)))
+      return refusal('BAD_ARGUMENTS')
     if (newcomer !== undefined && !this.#leading.hasVote(newcomer)) return this.#grant(newcomer)
     const isQuorum = this.#leading.isQuorumOf(ids, (learner) => this.#isNear(learner))
     if (!isQuorum) return refusal('NEW_CONFIG_NO_QUORUM')
@@ -105,6 +109,19 @@ export class VoterChanges {
       const known = each.link.member.address ?? address
       return each.id === id && mayBeSame(known, address) && this.#isNear(each)
     })
+  }
+
+  /**
+   * True if the member runs, and tells another address as its own. Its links would stay, so the mistake would show only
+   * at the next start. A member that does not run can get any address.
+   */
+  #isMistyped({ id, address }: ListedVoter, isNew: boolean, list: readonly ListedVoter[]): boolean {
+    const option = this.#options.addresses?.get(id)
+    const told = id === this.#zab.options.id ? option : this.#zab.links.of(id)?.member.address
+    if (address === '' || told === undefined || isSpellingOf(told, address)) return false
+    if (isNew) return !isNameAndNumber(told, address)
+    // The members dial these addresses already.
+    return address !== option && address !== list.find((each) => each.id === id)?.address
   }
 
   /**

@@ -4,7 +4,6 @@
  * an error. host/ has the code that runs the replica. Only this file of the folder uses Node.js timers.
  */
 import { channel } from 'node:diagnostics_channel'
-import { existsSync } from 'node:fs'
 import { clearTimeout, setTimeout } from 'node:timers'
 import { reasonOf } from '../base/kind.js'
 import type { Ensemble, ThreadOptions } from '../host/thread-options.js'
@@ -14,6 +13,7 @@ import type { CheckedTls } from '../tls/credentials.js'
 import { claimDirectory } from '../host/claim.js'
 import { exposureOf, makeDirectory } from '../host/data-directory.js'
 import { badArguments, describe } from './arguments.js'
+import { adviceFor } from './join-advice.js'
 import type { ReplicaHandle } from './handle.js'
 import { checkAttachOptions, checkJoinOptions, isAttaching } from './join-options.js'
 import type {
@@ -236,22 +236,3 @@ function warnWhileWaiting(replica: OpenReplica, name: string, advise?: Advise): 
 }
 
 type Advise = (reported: ReplicaStatus) => string
-
-function adviceFor(reported: ReplicaStatus, ensemble: Ensemble, dir: string): string {
-  const { id, connected, lastLogged, voters } = reported
-  if (ensemble.kind === 'listed') {
-    if (id === ensemble.id) return ''
-    return (
-      `. Another process of this directory is replica ${ensemble.id}. This process joins when the other process ends, or earlier as an observer: ` +
-      'over TCP this needs a secret or TLS, and ports from 49152 on that the other members can reach'
-    )
-  }
-  const missing = voters.filter((voter) => voter !== id && !connected.includes(voter))
-  // A voter with a database may have data, although this replica has none. Then the directory must not be removed.
-  const mayHaveData = lastLogged > 0 || missing.some((voter) => existsSync(`${dir}/${voter}.db`))
-  if (mayHaveData || missing.length === 0) return ''
-  return (
-    `. Start ${missing.length} more processes that join this directory. If you want fewer than ${ensemble.size}, remove the directory ` +
-    'and join with `size: 1`, which needs only one process'
-  )
-}

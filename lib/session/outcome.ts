@@ -12,6 +12,7 @@ import type {
 } from '../protocol/request.js'
 import type { Stat } from '../protocol/stat.js'
 import { refusingLimitOf } from '../protocol/state-refusal.js'
+import { addressRefusalOf } from '../protocol/voter-list.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { EXPIRED } from './refusal.js'
 import type { WatchOwner } from './session-watches.js'
@@ -78,7 +79,9 @@ export function requestError(
   }
   if (body.kind === 'reconfigure') {
     const code = refusalOf(failure.code)
-    return new ZooKeeperError(code, `reconfigure: ${REFUSALS[code] ?? MEANING[failure.code]}`)
+    const isAddress = code === 'BAD_ARGUMENTS' && body.add !== undefined
+    const reason = isAddress ? addressRefusalOf(body.add) : REFUSALS[code]
+    return new ZooKeeperError(code, `reconfigure: ${reason ?? MEANING[failure.code]}`)
   }
   const path = 'path' in body ? toClientPath(body.path) : undefined
   const message = `${NAMES[body.kind] ?? body.kind}${path === undefined ? '' : ` ${path}`}: ${meaningOf(body.kind, failure, stateBytes)}`

@@ -233,7 +233,7 @@ function checkReplaceable(path: string): void {
   if (found.isFile() && isBackup(path)) return
   throw new StorageError(
     'STORAGE',
-    `${path} exists and is not a backup; choose another path for the backup, or remove what is there`,
+    `${path} exists and is not a backup; choose another path for the backup`,
   )
 }
 

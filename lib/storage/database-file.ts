@@ -214,7 +214,7 @@ export function inspectHeader(path: string): HeaderFinding {
     throw new StorageError(
       'OLDER_FORMAT',
       `${path} has an older format: expected ${FORMAT_VERSION}, found ${version}; ` +
-        'open it with the version that wrote it, or move it away to start without its data',
+        'it was not changed: open it with the version that wrote it',
     )
   }
   // Bytes 18 and 19 are 2 for WAL mode. They are 1 if a tool has left WAL mode; then no WAL should exist.

@@ -108,11 +108,15 @@ export class Housekeeping {
     this.#pendingBytes += bytes
   }
 
-  /** Called after each commit. Limits the size of the WAL even if `step` is never called. */
-  afterWrite(): void {
+  /**
+   * Called after each commit. Limits the size of the WAL even if `step` is never called.
+   *
+   * @param mustSurviveWal  True if the commit must be readable even after the loss of the WAL.
+   */
+  afterWrite(mustSurviveWal: boolean = false): void {
     this.#walBytes += PAGES_PER_COMMIT * this.#pageBytes + this.#pendingBytes
     this.#pendingBytes = 0
-    if (this.#walBytes >= CHECKPOINT_BYTES_MAX) this.#checkpoint()
+    if (mustSurviveWal || this.#walBytes >= CHECKPOINT_BYTES_MAX) this.#checkpoint()
   }
 
   /** Does one small piece of work. Returns false if there is none for now. */

@@ -43,6 +43,12 @@ export function emptyMeta(clusterId: string, databaseId: string): Meta {
   }
 }
 
+/** True if the two rows have different lists of voters. */
+export function haveOtherVoters(one: MetaRow | undefined, other: MetaRow | undefined): boolean {
+  const [a, b] = [one, other].map((row) => String(row?.meta.registry.voterIds ?? row?.voterIds))
+  return a !== b
+}
+
 export function writeMeta(database: Database.Database, value: MetaRow): void {
   const row = toRow(value)
   database

@@ -6,6 +6,7 @@
  * never treated as damage.
  */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
+import { dirname } from 'node:path'
 import type Database from 'better-sqlite3'
 import {
   checkSettings,
@@ -228,7 +229,7 @@ function mayLackChange({ position }: Contents, { replicaId, voterIds }: StorageI
 
 /**
  * Throws if this replica is the only voter. No other replica could restore its data, so its damaged database must stay
- * for people to examine.
+ * for people to examine. The damage may hide a change of the voters, so the advice must be safe for both cases.
  */
 function refuseIfAlone(
   { path, identity }: OpeningOptions,
@@ -238,9 +239,11 @@ function refuseIfAlone(
   const first = identity.haveVotersChanged === true ? identity : (found ?? identity)
   const voterIds = found?.meta.registry.voterIds ?? first.voterIds
   if (voterIds.length > 1 || !voterIds.includes(identity.replicaId)) return
-  const way = 'restore an intact copy, or remove it to start empty'
   throw new StorageError(
     'DAMAGED',
-    `${path} is damaged: ${damage}. It belongs to the only voter, so no other replica can restore it. It was not changed; ${way}`,
+    `${path} is damaged: ${damage}. It was not changed. As far as this process can tell, it belongs to the only voter, so no leader can refill it. ` +
+      `\`vivarium inspect --dir ${dirname(path)}\` shows all databases here. ` +
+      'If voters on other machines were added, move the directory aside, and start this member with all voters in `peers`. ' +
+      'Otherwise end all members. Then run `vivarium recover` for the intact database of an observer, or move the directory aside and restore a backup',
   )
 }

@@ -21,7 +21,7 @@ import { checksumOf } from './checksum.js'
 import { checkpoint } from './database-file.js'
 import type { AckedGeneration } from './generation.js'
 import { Housekeeping } from './housekeeping.js'
-import { writeMeta } from './meta-row.js'
+import { haveOtherVoters, writeMeta } from './meta-row.js'
 import type { MetaRow } from './meta-row.js'
 import { openIncarnation } from './opening.js'
 import type { Opened } from './opening.js'
@@ -130,12 +130,14 @@ export class SqliteStorage implements Storage {
       for (const write of joinAppends(writes)) this.#execute(statements, write)
       if (this.#position !== this.#committedPosition) statements.position(this.#position)
       statements.commit.run()
+      const former = this.#committedMeta
       this.#committedMeta = this.#meta
       this.#committedPosition = this.#position
       // Record a new WAL generation in the `.witness` file before the write is acknowledged, so a lost WAL is detected.
       if (this.#position.generation !== generation)
         this.#ackedGeneration?.write(this.#position.generation)
-      this.#housekeeping?.afterWrite()
+      // A damaged database must still tell whether other voters can refill it (opening.ts).
+      this.#housekeeping?.afterWrite(former !== this.#meta && haveOtherVoters(former, this.#meta))
     } catch (error) {
       throw this.#latch(error)
     }

@@ -43,7 +43,7 @@ export function storageErrorOf(path: string, error: unknown): StorageError {
 
 function adviceOn(reason: string): string {
   if (/^(ENOSPC|EDQUOT|SQLITE_FULL)/.test(reason))
-    return '; make room on its disk, then start again'
+    return '; make room on its disk, but keep all files of this directory, then start again'
   // SQLite also reports a failed read as corruption. Only the next opening can tell a read error from real corruption,
   // by reading everything again.
   if (/^(EIO|SQLITE_IOERR|SQLITE_CORRUPT)/.test(reason)) return '; check its disk, then start again'

@@ -124,8 +124,10 @@ export class Looking<T> implements Role<T> {
     ]
     if (history.needsSnapshot) words.push('a leader to refill it (its disk holds a wrong state)')
     // A first start needs all voters. The text says so, because users may expect that a majority is enough.
-    const rule = `; a new ensemble begins when all ${voterIds.length} are there`
-    if (words.length > 0) return words.join(', ') + (this.#isFirstStart() ? rule : '')
+    // A member that has lost its files is empty too, so the text does not claim that the ensemble is new.
+    const rule = `; if the ensemble is new, it begins when all ${voterIds.length} are there`
+    const isRuleShown = this.#isFirstStart() && voterIds.length > 1
+    if (words.length > 0) return words.join(', ') + (isRuleShown ? rule : '')
     if (!history.isVoter && !history.isEmpty) return 'an established leader'
     const { lastResignation } = this.#zab
     const why = lastResignation === undefined ? '' : ` (it led and resigned: ${lastResignation})`

@@ -9,7 +9,7 @@ import { joinDirectory } from '../../lib/cli/directory-session.js'
 import { join } from '../../lib/index.js'
 import { Remote } from '../system/remote.js'
 import { codeOf, temporaryDirectory } from '../system/support.js'
-import { vivarium } from './support.js'
+import { startServer, vivarium } from './support.js'
 
 const SHORT = ['--timeout', '300']
 /** Long enough for the note. */
@@ -52,6 +52,13 @@ test('a command that must write gives up if the directory has no leader', async 
   const { code, stderr } = await vivarium(['member', 'size', '1', '--dir', dir, ...NOTED])
   t.is(code, 3)
   t.regex(stderr, /no leader .* within 3000 ms, so nothing was changed/)
+})
+
+test('a server gives up at its timeout, and names the members that it lacks', async (t) => {
+  const flags = ['--dir', temporaryDirectory(t), '--size', '3', '--client-port', '0']
+  const { code, stderr } = await startServer(t, [...flags, ...SHORT]).end()
+  t.is(code, 3)
+  t.regex(stderr, /has waited 300 ms for replica 2/)
 })
 
 test('the write of a command ends if the leader is lost for the whole timeout', async (t) => {

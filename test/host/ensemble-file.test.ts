@@ -141,7 +141,7 @@ test('a listed member can take over an unused shared directory, and only member 
   unshare(dir)
   t.is(sizeOf(dir), undefined)
   writeFileSync(join(dir, '2.db'), '')
-  t.throws(() => agreeOn(dir, 1), { code: 'FOREIGN_REPLICA', message: /belongs to member 2/ })
+  t.throws(() => agreeOn(dir, 1), { code: 'FOREIGN_REPLICA', message: /contains 2\.db/ })
   writeFileSync(join(dir, '1.db'), '')
   t.is(agreeOn(dir, 1), undefined)
 })

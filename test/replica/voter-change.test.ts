@@ -174,3 +174,22 @@ test('a member that uses the id of a new voter at another address does not get i
   t.deepEqual(votersAt(cluster, 1), [1])
   t.is(operator.add(2, 'tcp://nine.example:2888'), 'ok', 'a name may mean the same host')
 })
+
+test('a running member gets only an address that it tells as its own, in any spelling', (t) => {
+  const cluster = new Cluster(1, {}, 2)
+  cluster.node(2).address = 'tcp://two:2888'
+  cluster.node(3).address = 'tcp://127.0.0.1:2888'
+  cluster.start(1, 2, 3)
+  cluster.run(2000)
+  const operator = new Operator(cluster, 1)
+  t.is(operator.add(2, 'tcp://tow:2888'), 'BAD_ARGUMENTS')
+  t.is(operator.add(2, 'tcp://Two.example:2888'), 'ok')
+  t.is(operator.add(3, 'tcp://three:2888'), 'ok')
+  for (const wrong of ['tcp://two:2889', 'tcp://tow:2888', 'tcp://10.0.0.2:2888', 'unix:/two'])
+    t.is(operator.add(2, wrong), 'BAD_ARGUMENTS', wrong)
+  t.is(operator.add(3, 'tcp://three:2888'), 'ok', 'the list has it already')
+  t.is(operator.add(3, 'tcp://localhost:2888'), 'ok')
+  cluster.kill(2)
+  cluster.run(2000)
+  t.is(operator.add(2, 'tcp://elsewhere:2888'), 'ok', 'it does not run')
+})

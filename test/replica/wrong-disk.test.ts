@@ -96,7 +96,7 @@ for (const [what, change] of WRONG) {
         cluster.start(1)
         cluster.run(5000)
       },
-      { message: /diverged at .* restore it from a backup/ },
+      { message: /diverged at .* move the directory aside, and restore a backup/ },
     )
   })
 }

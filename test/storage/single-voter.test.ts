@@ -23,7 +23,7 @@ test('a damaged database of the only voter is refused and not changed', async (t
   t.regex(error.message, /only voter/)
   t.deepEqual(readFileSync(path), before)
 
-  // The message tells an operator to remove the file. The next start then has an empty database.
+  // Without the file, the next start has an empty database.
   writeFileSync(joinPath(dir, 'kept'), before)
   rmSync(path)
   const anew = await join({ dir })

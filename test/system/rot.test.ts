@@ -104,7 +104,7 @@ test('damaged data of an only voter is refused with a solution, and not changed'
   rotLogRow(join(dir, '1.db'))
   for (const _ of ['once', 'and again']) {
     const error = await t.throwsAsync(Remote.join(t, { dir }))
-    t.regex(error.message, /wrong checksum.*only voter.*remove it/)
+    t.regex(error.message, /wrong checksum.*only voter.*vivarium inspect/)
   }
   const damaged = connect(join(dir, '1.db'))
   t.true((damaged.prepare('SELECT count(*) FROM log').pluck().get() as number) > 2)

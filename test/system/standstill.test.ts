@@ -47,7 +47,7 @@ test('a stopped voter is named by members and by a process that joins, once for 
   t.true((await get('/readyz')).includes(named))
   // By then the warning of `join` is due, and several further reports have arrived.
   await pause(3000)
-  t.false(late.output.includes('remove the directory'), late.output)
+  t.notRegex(late.output, /is new|another directory/)
   t.is(countOf(`no leader: ${named}`, child.stderr), 1)
   voter.continue()
   await joined
