@@ -1,4 +1,4 @@
-/** The advice in the warning of a `join` that waits. It must be safe to follow whatever the directory contains. */
+/** The advice in the warning of a `join` that waits. It must be safe to follow in every state of the directory. */
 import { readdirSync } from 'node:fs'
 import type { Ensemble } from '../host/thread-options.js'
 import type { ReplicaStatus } from '../replica/view-message.js'

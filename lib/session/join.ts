@@ -189,7 +189,7 @@ function differenceOf(
   }
   const given = ensemble.peers.map(([id]) => id).sort((a, b) => a - b)
   if (given.join() === voters.join()) return undefined
-  return `the voters are ${voters.join(', ')}, and option 'peers' has ${given.join(', ')}: only \`vivarium member\` changes them`
+  return `the voters are ${voters.join(', ')}, and option 'peers' has ${given.join(', ')}: update the option, which does not change the voters (only \`vivarium member\` does)`
 }
 
 /**

@@ -1,10 +1,8 @@
 // The table of lessons names tests; a test that was renamed or removed must not stay in it.
 import test from 'ava'
-import { existsSync, readFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
-
-const root = fileURLToPath(new URL('../../../', import.meta.url))
+import { faultsOf, root, textOf } from './named-tests.js'
 
 /** Below this heading a row says why there is no test. */
 const WITHOUT_TESTS = '## What has no place here, or not yet'
@@ -25,38 +23,11 @@ function rowsOf(page: string): Row[] {
   })
 }
 
-/** Each file that a cell names, with the titles that follow it up to the next file. */
-function namedIn(tests: string): { readonly file: string; readonly titles: readonly string[] }[] {
-  return [...tests.matchAll(/`([^`]+)`([^`]*)/g)].map(([, file = '', rest = '']) => {
-    return { file, titles: [...rest.matchAll(/“([^”]+)”/g)].map(([, title = '']) => title) }
-  })
-}
-
-/** Returns the errors of a row; empty if it is valid. */
-function faultsOf({ tests }: Row, textOf: (file: string) => string | undefined): string[] {
-  const named = namedIn(tests)
-  if (named.length === 0) return ['no test is named']
-  return named.flatMap(({ file, titles }) => {
-    const text = textOf(file)
-    if (text === undefined) return [`${file} does not exist`]
-    if (file.endsWith('.txt')) return []
-    if (titles.length === 0) return [`no test of ${file} is named`]
-    return titles
-      .filter((title) => !text.includes(title))
-      .map((title) => `${file} has no “${title}”`)
-  })
-}
-
-function textOf(file: string): string | undefined {
-  const path = join(root, file)
-  return existsSync(path) ? readFileSync(path, 'utf8') : undefined
-}
-
 test('every lesson names a test that exists', (t) => {
   const [page = ''] = readFileSync(join(root, 'docs/lessons.md'), 'utf8').split(WITHOUT_TESTS)
   const rows = rowsOf(page)
   t.true(rows.length > 50)
-  for (const row of rows) t.deepEqual(faultsOf(row, textOf), [], row.lesson)
+  for (const row of rows) t.deepEqual(faultsOf(row.tests, textOf), [], row.lesson)
 })
 
 test('every lesson without a test gives a reason', (t) => {
@@ -68,7 +39,7 @@ test('every lesson without a test gives a reason', (t) => {
 
 test('the check reports a missing file, a missing title and a row without a test', (t) => {
   const texts: Readonly<Record<string, string>> = { 'a.ts': "test('one')", 'b.txt': '' }
-  const faults = (tests: string): string[] => faultsOf({ lesson: '', tests }, (file) => texts[file])
+  const faults = (tests: string): string[] => faultsOf(tests, (file) => texts[file])
   t.deepEqual(faults('`a.ts` “one”, `b.txt`'), [])
   t.deepEqual(faults('`a.ts` “one”, “two”'), ['a.ts has no “two”'])
   t.deepEqual(faults('`a.ts`'), ['no test of a.ts is named'])
