@@ -8,7 +8,8 @@ const PERMS: Readonly<Record<string, number>> = { r: 1, w: 2, c: 4, d: 8, a: 16 
 export const OPEN_ACL_TEXT = 'world:anyone:cdrwa'
 
 export function parseAcl(text: string): WireAcl[] {
-  return text.split(',').map((entry) => {
+  // Only a comma after permissions ends an entry, because the subject of a certificate contains commas too.
+  return text.split(/(?<=:[a-z]*\s*),/i).map((entry) => {
     const parsed = parseAclEntry(entry)
     if (parsed !== undefined) return parsed
     throw usageFailure(

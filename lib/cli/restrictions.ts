@@ -49,6 +49,11 @@ const RULES: readonly Rule[] = [
   { keys: /^ssl\.hostnameVerification$/i, kept: /^(true|false)$/i, why: 'expected true or false' },
   { keys: /^ssl\.(quorum\.)?crl$/i, why: 'lists of revoked certificates are given by --tls-crl' },
   {
+    keys: /^ssl\.authProvider$/i,
+    kept: /^x509$/,
+    why: 'a certificate is an identity of x509 only',
+  },
+  {
     keys: /^(ssl\..*|X509AuthenticationProvider\..*|fips-mode)$/i,
     why: 'there is no such setting of TLS here',
   },
@@ -62,8 +67,8 @@ const RULES: readonly Rule[] = [
   },
   {
     keys: /^authProvider(\..*)?$/i,
-    kept: /^org\.apache\.zookeeper\.server\.auth\.(Digest|IP|SASL)AuthenticationProvider$/,
-    why: 'clients can authenticate by ip, digest and sasl only',
+    kept: /^org\.apache\.zookeeper\.server\.auth\.(Digest|IP|SASL|X509)AuthenticationProvider$/,
+    why: 'clients can authenticate by ip, digest, sasl and x509 only',
   },
   {
     keys: /^DigestAuthenticationProvider\.enabled$/i,

@@ -1,21 +1,26 @@
 /** Sockets to the servers of `--connect`, with TLS if `--tls-ca` is given. */
-import { X509Certificate } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
-import { connect as connectSecurely, createSecureContext } from 'node:tls'
+import { checkServerIdentity, connect as connectSecurely } from 'node:tls'
+import type { PeerCertificate } from 'node:tls'
 import { reasonOf } from '../base/kind.js'
+import { trustAnchors } from '../tls/authorities.js'
+import { checkPair, pemText } from '../tls/credentials.js'
+import { hasWildcardFor } from '../tls/objections.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { CONNECT_DEFAULT, parseConnectString } from './connect-string.js'
 import type { ConnectString } from './connect-string.js'
 import { usageFailure } from './failure.js'
 
+const CERTIFICATE = /-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]*-----END [^-]*-----/g
+
 /** The certificates and keys as PEM texts. */
 export interface ClientTls {
-  readonly ca: Buffer
-  readonly cert: Buffer | undefined
-  readonly key: Buffer | undefined
+  readonly ca: string
+  readonly cert: string | undefined
+  readonly key: string | undefined
 }
 
 export interface Targets extends ConnectString {
@@ -38,7 +43,12 @@ export function openSocket(
   const place = { host, port, noDelay: true }
   if (tls === undefined) return connect(place, onOpen)
   const name = isIP(host) === 0 ? { servername: host } : {}
-  return connectSecurely({ ...place, ...tls, ...name, minVersion: 'TLSv1.2' }, onOpen)
+  const checks = { minVersion: 'TLSv1.2', checkServerIdentity: checkHost } as const
+  return connectSecurely({ ...place, ...tls, ...name, ...checks }, onOpen)
+}
+
+function checkHost(host: string, certificate: PeerCertificate): Error | undefined {
+  return hasWildcardFor(host, certificate) ? undefined : checkServerIdentity(host, certificate)
 }
 
 function tlsOf(given: Given): ClientTls | undefined {
@@ -54,30 +64,31 @@ function tlsOf(given: Given): ClientTls | undefined {
   throw usageFailure('--tls-cert needs --tls-ca, the authority of the server’s certificate')
 }
 
-function readPem(name: string, path: string): Buffer {
-  let bytes: Buffer
+function readPem(name: string, path: string): string {
+  let text: string
   try {
-    bytes = readFileSync(path)
+    text = pemText(readFileSync(path))
   } catch (error) {
     throw usageFailure(`--${name} cannot be read: ${reasonOf(error)}`)
   }
-  const start = bytes.indexOf('-----BEGIN ')
+  const start = text.indexOf('-----BEGIN ')
   if (start < 0) throw usageFailure(`--${name}: ${path} is not a PEM file`)
   // The bytes before `-----BEGIN` are removed, because OpenSSL does not accept a byte order mark there.
-  return bytes.subarray(start)
+  return text.slice(start)
 }
 
 function checked(tls: ClientTls): ClientTls {
+  let ca: string
   try {
     // This check is needed because Node.js ignores a `ca` value that is not a certificate.
-    new X509Certificate(tls.ca)
+    ca = trustAnchors(tls.ca.match(CERTIFICATE) ?? [tls.ca]).join('\n')
   } catch (error) {
     throw usageFailure(`--tls-ca contains no certificate: ${reasonOf(error)}`)
   }
   try {
-    createSecureContext(tls)
+    checkPair(tls)
   } catch (error) {
     throw usageFailure(`--tls-cert and --tls-key cannot be used: ${reasonOf(error)}`)
   }
-  return tls
+  return { ...tls, ca }
 }

@@ -7,6 +7,7 @@
  * @see org.apache.zookeeper.server.quorum.QuorumPeerConfig
  */
 import { FRAME_BYTES_LIMIT } from '../gateway/bounds.js'
+import { AUTH_SCHEMES } from '../protocol/acl.js'
 import { usageFailure } from './failure.js'
 import type { Failure } from './failure.js'
 import { parseProperties } from './properties.js'
@@ -167,11 +168,11 @@ function requiredAuthOf(settings: Settings): readonly string[] {
   if (schemes.length === 0) {
     throw settings.failure('enforce.auth.enabled', 'enforce.auth.schemes must name the schemes')
   }
-  const unknown = schemes.find((scheme) => !['ip', 'digest', 'sasl'].includes(scheme))
+  const unknown = schemes.find((scheme) => !AUTH_SCHEMES.includes(scheme))
   if (unknown === undefined) return schemes
   throw settings.failure(
     'enforce.auth.schemes',
-    `'${unknown}' is none of the supported schemes: ip, digest, sasl`,
+    `'${unknown}' is none of the supported schemes: ${AUTH_SCHEMES.join(', ')}`,
   )
 }
 

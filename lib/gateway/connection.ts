@@ -14,6 +14,7 @@ import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { microtask } from '../session/microtask.js'
 import type { RemoteClient, RemoteEnd, RemoteSession } from '../session/remote.js'
 import { isClientHello } from '../tls/acceptor.js'
+import { certifiedOf } from '../tls/subject.js'
 import { CONNECT_BYTES_MAX, OUTPUT_BYTES_LIMIT, OUTPUT_BYTES_MAX } from './bounds.js'
 import { GREETING_MS_MAX, LINGER_MS_MAX, STALLED_MS_MAX, WRITE_BYTES } from './bounds.js'
 import { OUTSTANDING_BYTES_MAX, OUTSTANDING_REQUESTS_MAX } from './bounds.js'
@@ -57,6 +58,7 @@ const ENDS: Readonly<Record<RemoteEnd, CloseReason | undefined>> = {
 export class Connection implements RemoteClient, ConnectionReport, Link {
   readonly remoteAddress: string
   readonly remotePort: number
+  readonly identities: readonly Identity[]
   readonly establishedAt: number = Date.now()
   readonly counters: Counters = new Counters()
   readonly gateway: GatewayReport
@@ -85,6 +87,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
     this.#progressAt = this.#since
     this.remoteAddress = plainAddress(socket.remoteAddress)
     this.remotePort = socket.remotePort ?? 0
+    this.identities = [{ scheme: 'ip', id: this.remoteAddress }, ...certifiedOf(socket)]
     this.#cutter = new FrameCutter(Math.min(CONNECT_BYTES_MAX, host.report.options.frameBytesMax))
     this.#processor = new RequestProcessor(this)
     socket.setNoDelay(true)

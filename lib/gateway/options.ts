@@ -1,5 +1,6 @@
 /** The options of `serve` and their checks. For a wrong option, a `TypeError` is thrown before anything is opened. */
 import { IDENTITY_UNITS_MAX } from '../base/limits.js'
+import { AUTH_SCHEMES } from '../protocol/acl.js'
 import { reasonOf } from '../base/kind.js'
 import { SESSION_TIMEOUT_MS_MAX, SESSION_TIMEOUT_MS_MIN } from '../session/lease.js'
 import { checkTls } from '../tls/credentials.js'
@@ -41,8 +42,8 @@ export interface GatewayOptions {
   /** The passwords by user name for logins with SASL (DIGEST-MD5). Default: none. */
   readonly saslUsers?: Readonly<Record<string, string>> | undefined
   /**
-   * A list of `ip`, `digest` and `sasl`. A client must prove an identity of one of these schemes. Before that, its
-   * requests are refused. Default: none.
+   * A list of `ip`, `digest`, `sasl` and `x509`. A client must prove an identity of one of these schemes. Before that,
+   * its requests are refused. Default: none.
    */
   readonly requiredAuth?: readonly string[] | undefined
   /**
@@ -175,8 +176,8 @@ function checkSchemes(schemes: readonly string[], hasUsers: boolean): ReadonlySe
   for (const scheme of schemes as readonly unknown[]) {
     if (scheme === 'sasl' && !hasUsers)
       throw bad("requiredAuth contains 'sasl', so saslUsers must be set")
-    if (scheme !== 'ip' && scheme !== 'digest' && scheme !== 'sasl')
-      throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ip, digest, sasl`)
+    if (typeof scheme !== 'string' || !AUTH_SCHEMES.includes(scheme))
+      throw bad(`requiredAuth: ${JSON.stringify(scheme)} is not one of ${AUTH_SCHEMES.join(', ')}`)
   }
   return new Set(schemes)
 }

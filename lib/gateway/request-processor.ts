@@ -38,7 +38,8 @@ import type { WriteRequest } from './writes.js'
 
 /** The connection, as the request processor uses it. No method throws. */
 export interface Link {
-  readonly remoteAddress: string
+  /** The identities that the connection itself proves. */
+  readonly identities: readonly Identity[]
   readonly counters: Counters
   readonly gateway: GatewayReport
   /** Monotonic time in ms. */
@@ -82,8 +83,8 @@ export class RequestProcessor {
 
   constructor(link: Link) {
     this.#link = link
-    const address = { scheme: 'ip', id: link.remoteAddress }
-    this.#auth = link.gateway.options.enforceQuota ? [address] : [address, QUOTA_EXEMPT]
+    const { identities, gateway } = link
+    this.#auth = gateway.options.enforceQuota ? identities : [...identities, QUOTA_EXEMPT]
   }
 
   get session(): RemoteSession | undefined {
@@ -409,8 +410,9 @@ function proveMore(
   auth: Uint8Array | undefined,
   superDigest: string | undefined,
 ): readonly Identity[] | undefined {
-  // As in ZooKeeper, this scheme needs no proof, because the address of the client is known.
+  // As in ZooKeeper, these schemes need no proof, because the address and the certificate of the client are known.
   if (scheme === 'ip') return known
+  if (scheme === 'x509') return known.some((each) => each.scheme === scheme) ? known : undefined
   const proved = auth === undefined ? undefined : authenticate(scheme, auth, superDigest)
   return proved && withMore(known, proved)
 }

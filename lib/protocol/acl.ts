@@ -24,6 +24,9 @@ export interface Identity {
   readonly id: string
 }
 
+/** The schemes in which a client of a gateway can have an identity. */
+export const AUTH_SCHEMES: readonly string[] = ['ip', 'digest', 'sasl', 'x509']
+
 /** The permissions of one identity. */
 export interface Acl extends Identity {
   /** Sum of {@link PERMS}. */

@@ -2,11 +2,12 @@
  * The certificate, key and authorities for one side of TLS connections. Files are read again when they have changed, so
  * certificates can be replaced without a restart. This does not affect open connections.
  */
-import { X509Certificate, constants } from 'node:crypto'
+import { X509Certificate, constants, createPrivateKey } from 'node:crypto'
 import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { isBytes, reasonOf } from '../base/kind.js'
+import { trustAnchors } from './authorities.js'
 
 /** Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. */
 export interface TlsOptions {
@@ -124,11 +125,16 @@ export class Credentials {
 
 function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined) return undefined
-  const text = isBytes(value) ? Buffer.from(value).toString('latin1') : value
+  const text = isBytes(value) ? pemText(value) : value
   if (typeof text === 'string' && isPem(text)) return text
   // The path is made absolute, so that it means the same file after a change of the working directory.
   if (typeof value === 'string' && value !== '') return resolve(value)
   throw new Error(`option 'tls.${name}' must be the path of a PEM file, or PEM text`)
+}
+
+/** Decodes a PEM file. PEM is ASCII, so the result is also right for UTF-16, in which every second byte is zero. */
+export function pemText(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('latin1').replaceAll('\0', '')
 }
 
 function isPem(text: string): boolean {
@@ -143,7 +149,8 @@ function load(tls: CheckedTls): SecureContextOptions {
     cert: cert?.join('\n'),
     key: key?.join('\n'),
     passphrase: tls.passphrase,
-    ca,
+    // OpenSSL checks every certificate of a chain against a list of its issuer. So with `crl`, chains must end at a root.
+    ca: ca === undefined || crl !== undefined ? ca : trustAnchors(ca),
     crl,
     minVersion: 'TLSv1.2',
     maxVersion: 'TLSv1.3',
@@ -151,18 +158,37 @@ function load(tls: CheckedTls): SecureContextOptions {
     secureOptions: constants.SSL_OP_NO_TICKET,
   }
   try {
-    createSecureContext(context)
+    checkPair(context)
   } catch (error) {
     throw new Error(`the certificate and key cannot be used: ${reasonOf(error)}`, { cause: error })
   }
   return context
 }
 
+/**
+ * OpenSSL keeps one certificate and one key for each kind of key. So it accepts an RSA key beside an EC certificate, and
+ * then fails in every handshake.
+ *
+ * @throws Error if the certificate or the key is invalid, or if they do not belong together.
+ */
+export function checkPair(context: SecureContextOptions): void {
+  createSecureContext(context)
+  const { cert, key, passphrase } = context
+  if (typeof cert !== 'string' || typeof key !== 'string') return
+  const certificate = new X509Certificate(cert)
+  const privateKey = createPrivateKey({ key, passphrase })
+  if (certificate.checkPrivateKey(privateKey)) return
+  const [has, needs] = [privateKey, certificate.publicKey].map((each) => each.asymmetricKeyType)
+  throw new Error(
+    `the key does not belong to the certificate: its type is ${has}, and the certificate is for the type ${needs}`,
+  )
+}
+
 function read(name: string, given: string | undefined): string | undefined {
   if (given === undefined || isPem(given)) return given
   let text: string
   try {
-    text = readFileSync(given, 'latin1')
+    text = pemText(readFileSync(given))
   } catch (error) {
     throw new Error(`option 'tls.${name}' cannot be read: ${reasonOf(error)}`, { cause: error })
   }

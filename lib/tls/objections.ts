@@ -1,8 +1,10 @@
 /** Describes in words why the certificate of the other side is refused. */
+import { isIP } from 'node:net'
 import { checkServerIdentity, type PeerCertificate, type TLSSocket } from 'node:tls'
 import { codeOf } from '../base/kind.js'
 
 const ISSUER = 'the certificate was not issued by an authority in `ca`'
+const CHAIN = `${ISSUER}, or an intermediate certificate is missing in its file`
 
 const WRONG_NAME = 'ERR_TLS_CERT_ALTNAME_INVALID'
 const TEXT_UNITS_MAX = 200
@@ -14,13 +16,19 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ['CERT_NOT_YET_VALID', 'the certificate is not valid yet'],
   ['CERT_REVOKED', 'the certificate is revoked'],
   ['CRL_HAS_EXPIRED', 'the list of revoked certificates in `crl` has expired'],
-  ['UNABLE_TO_GET_CRL', '`crl` has no list of the authority that issued the certificate'],
+  [
+    'UNABLE_TO_GET_CRL',
+    '`crl` has no list of the authority that issued the certificate: it needs one for each authority up to the root, which must be in `ca`',
+  ],
   ['INVALID_PURPOSE', 'the extended key usage of the certificate does not include this use'],
   ['DEPTH_ZERO_SELF_SIGNED_CERT', ISSUER],
   ['SELF_SIGNED_CERT_IN_CHAIN', ISSUER],
-  ['UNABLE_TO_GET_ISSUER_CERT', ISSUER],
-  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', ISSUER],
-  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', ISSUER],
+  [
+    'UNABLE_TO_GET_ISSUER_CERT',
+    '`ca` has the intermediate authority of the certificate, but not its root',
+  ],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', CHAIN],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', CHAIN],
 ])
 
 /** Returns the reason why the certificate of an accepted connection is refused; `undefined` if it is accepted. */
@@ -51,8 +59,28 @@ export function checkName(host: string, certificate: PeerCertificate): Error | u
   const { subjectaltname = '' } = certificate
   const names = { subject: {}, subjectaltname } as PeerCertificate
   if (checkServerIdentity(host, names) === undefined) return undefined
-  const error = new Error(`the certificate is for ${namesIn(certificate)}, not for ${host}`)
-  return Object.assign(error, { code: WRONG_NAME })
+  if (hasWildcardFor(host, certificate)) return undefined
+  const message = `the certificate is for ${namesIn(certificate)}, not for ${host}`
+  return Object.assign(new Error(message + ruleFor(subjectaltname)), { code: WRONG_NAME })
+}
+
+/**
+ * True if a wildcard in the certificate stands for the first label of `host`. Node.js refuses a wildcard before a single
+ * label, with `*.com` in mind. But the pods of a Kubernetes service have such names: `service-0.members`.
+ */
+export function hasWildcardFor(host: string, { subjectaltname = '' }: PeerCertificate): boolean {
+  const domain = /^[^.]+\.(.+?)\.?$/.exec(host)?.[1]
+  if (domain === undefined || isIP(host) !== 0) return false
+  // Node.js escapes the commas inside of a name.
+  return subjectaltname.toLowerCase().split(', ').includes(`dns:*.${domain.toLowerCase()}`)
+}
+
+/** Names the rule by which a certificate is refused although its names may look right. */
+function ruleFor(subjectaltname: string): string {
+  if (subjectaltname === '') return ': it has no subjectAltName, and the common name does not count'
+  return subjectaltname.includes('*')
+    ? ': a wildcard stands for the first label of a name only'
+    : ''
 }
 
 /**

@@ -19,10 +19,13 @@ const AUTH = 'auth'
 const DIGEST = 'digest'
 const SASL = 'sasl'
 const IP = 'ip'
+const X509 = 'x509'
 
 /** No id may begin with a byte order mark. Some text decoders remove the mark, so replicas could read different ids. */
 const BYTE_ORDER_MARK = '\ufeff'
 const LONE_SURROGATE = /\p{Surrogate}/u
+/** The subject of a certificate begins with a keyword or an object identifier, as in `CN=client`. */
+const SUBJECT = /^ *[a-z\d][\w.]* *=/i
 
 /** Bytes that an ACL entry takes besides its scheme and id. */
 const ENTRY_BYTES = 8
@@ -70,7 +73,7 @@ export function expandAcl(
   const kept: Acl[] = []
   for (const entry of withoutDuplicates(acl)) {
     if (entry.scheme === AUTH) {
-      const proved = auth?.filter(isProved) ?? []
+      const proved = provedOf(auth ?? [])
       if (proved.length === 0) return undefined
       for (const { scheme, id } of proved) kept.push({ perms: entry.perms, scheme, id })
     } else kept.push(entry)
@@ -120,9 +123,14 @@ function withoutDuplicates(acl: readonly Acl[]): readonly Acl[] {
   })
 }
 
-/** True if the client has authenticated for this identity, by password or SASL. An IP address does not count. */
-function isProved({ scheme }: Identity): boolean {
-  return scheme === DIGEST || scheme === SASL
+/**
+ * The identities that `auth` stands for: the logins of the client, and without any its certificate. An IP address does
+ * not count. ZooKeeper adds the certificate to the logins. Here that would open the znodes of existing programs to all
+ * users who share one certificate.
+ */
+function provedOf(auth: readonly Identity[]): Identity[] {
+  const logins = auth.filter(({ scheme }) => scheme === DIGEST || scheme === SASL)
+  return logins.length > 0 ? logins : auth.filter(({ scheme }) => scheme === X509)
 }
 
 function isEverybody({ scheme, id }: Identity): boolean {
@@ -143,6 +151,8 @@ function isValid(entry: Acl): boolean {
       return isPrincipal(entry.id)
     case IP:
       return isIpRange(entry.id)
+    case X509:
+      return SUBJECT.test(entry.id)
     default:
       return false
   }

@@ -328,7 +328,8 @@ const UNDONE = [
   'kerberos.removeHostFromPrincipal=true',
   'ensembleAuthName=prod',
   'authProvider.1=com.example.Ours',
-  `authProvider.x509=${AUTH}.X509AuthenticationProvider`,
+  'X509AuthenticationProvider.superUser=CN=admin',
+  'ssl.authProvider=ours',
   'DigestAuthenticationProvider.enabled=false',
   'DigestAuthenticationProvider.digestAlg=SHA-256',
   'enforce.auth.enabled=on',
@@ -358,8 +359,8 @@ test('required authentication needs known schemes', (t) => {
   for (const [lines, expected] of [
     ['enforce.auth.enabled=true', /^line 3: enforce\.auth\.enabled=true: enforce\.auth\.schemes/],
     [
-      'enforce.auth.enabled=true\nenforce.auth.schemes=x509',
-      /^line 4: enforce\.auth\.schemes=x509: 'x509' is none/,
+      'enforce.auth.enabled=true\nenforce.auth.schemes=key',
+      /^line 4: enforce\.auth\.schemes=key: 'key' is none/,
     ],
   ] as const) {
     t.throws(() => parse(BASE + lines), { instanceOf: Failure, message: expected })

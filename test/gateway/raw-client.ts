@@ -1,6 +1,7 @@
 // A client that sends and receives single frames, for tests of order and limits, and with wrong input.
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
+import { connect as connectTls, type ConnectionOptions } from 'node:tls'
 import { decodeConnectResponse, encodeConnectRequest } from '../../lib/gateway/jute/connect.js'
 import type { ConnectRequest, ConnectResponse } from '../../lib/gateway/jute/connect.js'
 import { FrameCutter } from '../../lib/gateway/jute/frames.js'
@@ -26,8 +27,9 @@ export class RawClient {
   #isClosed = false
   #xid = 0
 
-  private constructor(port: number) {
-    this.socket = connect({ port, host: '127.0.0.1', noDelay: true })
+  private constructor(port: number, tls?: ConnectionOptions) {
+    const place = { port, host: '127.0.0.1', noDelay: true }
+    this.socket = tls === undefined ? connect(place) : connectTls({ ...place, ...tls })
     this.socket.on('error', () => undefined)
     this.socket.on('data', (chunk) => {
       this.#cutter.push(chunk)
@@ -42,8 +44,8 @@ export class RawClient {
     })
   }
 
-  static async open(port: number): Promise<RawClient> {
-    const client = new RawClient(port)
+  static async open(port: number, tls?: ConnectionOptions): Promise<RawClient> {
+    const client = new RawClient(port, tls)
     await new Promise<void>((resolve, reject) => {
       client.socket.once('connect', resolve)
       client.socket.once('close', () => reject(new Error('not connected')))

@@ -2,9 +2,10 @@
 import { once } from 'node:events'
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
-import anyTest, { type TestFn } from 'ava'
+import anyTest, { type ExecutionContext, type TestFn } from 'ava'
 import type { Gateway } from '../../lib/gateway/index.js'
 import { Authority, HAS_OPENSSL } from '../tls/authority.js'
+import { RawClient } from './raw-client.js'
 import { served, until } from './support.js'
 
 const test = (HAS_OPENSSL ? anyTest : anyTest.skip) as TestFn
@@ -105,4 +106,52 @@ test('a client that sends other bytes after its TLS handshake is disconnected', 
   toGateway[0]!.write('these bytes are no TLS record')
   await until(() => world.gateway.connections().length === 0)
   t.deepEqual(refusalsOf(world), {}, 'it did not wait for the end of a time limit')
+})
+
+/** Connects a client with a session and a new certificate. */
+async function certified(t: ExecutionContext, port: number, name?: string): Promise<RawClient> {
+  const issued = name === undefined ? undefined : authority.issue(name, 'DNS:client')
+  const own = issued && { cert: pem(issued.cert), key: pem(issued.key) }
+  const raw = await RawClient.open(port, { ca: pem(authority.ca), ...own })
+  t.teardown(() => raw.destroy())
+  await raw.greet()
+  return raw
+}
+
+async function create(raw: RawClient, path: string, scheme: string, id = ''): Promise<number> {
+  const acl = [{ perms: 31, scheme, id }]
+  return (await raw.ask({ kind: 'create', path, data: undefined, acl, flags: 0 })).err
+}
+
+async function read(raw: RawClient, path: string): Promise<number> {
+  return (await raw.ask({ kind: 'getData', path, watch: false })).err
+}
+
+const login = (scheme: string) =>
+  ({ kind: 'auth', type: 0, scheme, auth: Buffer.from('u:p') }) as const
+
+test('the subject of a client’s certificate is an identity, and `auth` stands for it only without a login', async (t) => {
+  const tls = { ...server, ca: authority.ca }
+  const { port } = await served(t, { tls, requiredAuth: ['x509'] })
+  const [ann, bob] = [await certified(t, port, 'ann'), await certified(t, port, 'bob')]
+  t.is((await ann.ask(login('x509'))).err, 0)
+  t.is(await create(ann, '/named', 'x509', 'CN=ann'), 0)
+  t.is(await create(ann, '/own', 'auth'), 0)
+  t.is(await create(ann, '/invalid', 'x509', 'ann'), -114)
+  for (const path of ['/named', '/own'])
+    t.deepEqual([await read(ann, path), await read(bob, path)], [0, -102], path)
+  await ann.ask(login('digest'))
+  t.is(await create(ann, '/of-a-user', 'auth'), 0)
+  const sameCertificate = await certified(t, port, 'ann')
+  t.is(await read(sameCertificate, '/own'), 0)
+  t.is(await read(sameCertificate, '/of-a-user'), -102)
+})
+
+test('a certificate that the gateway does not check is no identity', async (t) => {
+  const { port } = await served(t, { tls: server })
+  const raw = await certified(t, port, 'unchecked')
+  t.is(await create(raw, '/own', 'auth'), -114)
+  t.is(await create(raw, '/named', 'x509', 'CN=unchecked'), 0)
+  t.is(await read(raw, '/named'), -102)
+  t.is((await raw.ask(login('x509'))).err, -115)
 })

@@ -1,6 +1,6 @@
 /** A certificate authority for tests. It makes its files with the command `openssl`, in a temporary directory. */
 import { execFileSync, spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
@@ -44,11 +44,18 @@ export class Authority {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'vt-ca-'))
   readonly ca: string = join(this.dir, 'ca.pem')
 
-  constructor(name = 'tests') {
+  /** @param parent  Makes this an intermediate authority. */
+  constructor(name = 'tests', parent?: Authority) {
     writeFileSync(join(this.dir, 'ca.cnf'), CONFIG)
     writeFileSync(join(this.dir, 'index.txt'), '')
     writeFileSync(join(this.dir, 'serial'), '01\n')
-    this.#request('ca', name, ['-x509', '-days', '3650', '-out', 'ca.pem'], 'CA:TRUE')
+    if (parent === undefined) {
+      this.#request('ca', name, ['-x509', '-days', '3650', '-out', 'ca.pem'], 'CA:TRUE')
+      return
+    }
+    const { cert, key } = parent.issue(name, 'CA:TRUE')
+    copyFileSync(cert, this.ca)
+    copyFileSync(key, join(this.dir, 'ca.key'))
   }
 
   /**

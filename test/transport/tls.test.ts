@@ -1,5 +1,5 @@
 // Links over TCP with TLS: members with valid certificates are linked, and all others are refused with the reason.
-import { X509Certificate } from 'node:crypto'
+import { X509Certificate, generateKeyPairSync } from 'node:crypto'
 import { copyFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { connect as connectPlainly, type Socket } from 'node:net'
 import { connect, type PeerCertificate } from 'node:tls'
@@ -293,4 +293,48 @@ test('the common name of a certificate does not authenticate a member', (t) => {
   )
   const bare = { subject: { CN: 'two.example' } } as PeerCertificate
   t.regex(checkName('two.example', bare)!.message, /CN:two\.example, not for two\.example/)
+})
+
+test('an intermediate authority in `ca` admits its own certificates, and not those of its root', async (t) => {
+  const department = new Authority('department', authority)
+  t.teardown(() => department.remove())
+  const { ca } = department
+  const [one, two] = [1, 2].map((id) => ({ ...department.issue(`d${id}`, `IP:${hostOf(id)}`), ca }))
+  const both = authority.text(authority.ca) + authority.text(ca)
+  const nodes = await start(t, { 1: one, 2: two, 3: { ca: both } })
+  const link = await nodes.get(1)!.host.linkTo(2)
+  await heard(nodes.get(1)!, /127\.0\.0\.3.*not issued by an authority/)
+  t.deepEqual(nodes.get(1)!.host.links, [link])
+
+  const crl = department.revoked()
+  const revoking = await start(t, { 1: { ...one, crl }, 2: { ...two, crl } })
+  await heard(revoking.get(1)!, /up to the root, which must be in `ca`/)
+})
+
+test('a wildcard stands for the first label of a host, and a refusal names the rule', (t) => {
+  const refusal = (host: string, subjectaltname?: string): string | undefined => {
+    return checkName(host, { subjectaltname, subject: { CN: host } } as PeerCertificate)?.message
+  }
+  t.is(refusal('service-0.members', 'DNS:other, DNS:*.members'), undefined)
+  t.is(refusal('Service-0.Members.', 'DNS:*.members'), undefined)
+  for (const host of ['members', 'a.b.members', 'a.members.default.svc', 'a.nonmembers'])
+    t.regex(refusal(host, 'DNS:*.members') ?? '', /first label of a name only$/, host)
+  t.truthy(refusal('10.0.0.1', 'DNS:*.0.0.1'))
+  t.truthy(refusal('a.members', 'URI:*.members'))
+  t.regex(refusal('one') ?? '', /no subjectAltName, and the common name does not count$/)
+})
+
+test('a key of another type than its certificate is refused', (t) => {
+  const { privateKey } = generateKeyPairSync('ed25519')
+  const key = privateKey.export({ type: 'pkcs8', format: 'pem' })
+  t.throws(() => checkTls({ ...issued.get(1)!, key }), {
+    message: /does not belong to the certificate: its type is ed25519, .* for the type ec$/,
+  })
+})
+
+test('a PEM file may be in UTF-16', (t) => {
+  const { cert, key } = issued.get(1)!
+  const wide = `${authority.dir}/wide.pem`
+  writeFileSync(wide, `\ufeff${authority.text(cert)}`.replaceAll('\n', '\r\n'), 'utf16le')
+  t.notThrows(() => checkTls({ cert: wide, key }))
 })
