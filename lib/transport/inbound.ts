@@ -33,6 +33,8 @@ export interface LinkEvents extends PartEvents {
 export class Inbound {
   /** The HELLO of the other side. Its content is not proved yet. */
   hello: Hello | undefined
+  /** The secret that sealed `hello`; empty if there is none. */
+  secret: Uint8Array = new Uint8Array(0)
   /** The number of ANSWER messages on this socket that matched no pending dial of this replica. */
   strayAnswers = 0
   readonly #socket: Socket

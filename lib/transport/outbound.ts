@@ -37,6 +37,8 @@ export interface OutboundEvents {
 export class Outbound {
   readonly nonce: Uint8Array = randomBytes(NONCE_BYTES)
   readonly hello: Uint8Array
+  /** The secret that sealed `hello`. */
+  readonly secret: Uint8Array
   readonly socket: Socket
   readonly #queueBytesMax: number
   /** `undefined` until the socket is open, and encrypted if TLS is used. */
@@ -49,6 +51,7 @@ export class Outbound {
   constructor(options: OutboundOptions, events: OutboundEvents) {
     const { address, member, answers, secret, credentials } = options
     this.#queueBytesMax = options.queueBytesMax
+    this.secret = secret
     this.hello = encodeHello({ member, answers, nonce: this.nonce }, secret)
     this.socket = dial(address, {
       opened: () => {
@@ -80,7 +83,12 @@ export class Outbound {
   }
 
   get isOpen(): boolean {
-    return this.#queue !== undefined && !this.#isClosed
+    return this.wasOpened && !this.#isClosed
+  }
+
+  /** True if the HELLO was sent. */
+  get wasOpened(): boolean {
+    return this.#queue !== undefined
   }
 
   /**

@@ -41,6 +41,8 @@ export interface PairingContext {
   readonly accept: (peer: Member) => string | undefined
   /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
+  /** Another form of `secret`, which members of the last release may have. */
+  readonly formerSecret: Uint8Array | undefined
   /** The certificate for links over TCP; `undefined` without TLS. */
   readonly credentials: Credentials | undefined
   readonly frameBytesMax: number
@@ -89,12 +91,15 @@ export class Pairing {
   #goneSinceMs: number = performance.now()
   /** True if TLS is optional and the last attempt broke off in the TLS handshake. The next one is without TLS. */
   #isPlainNext = false
+  /** The form of the secret for the next dial, unless a HELLO of the peer shows which one it has. */
+  #secret: Uint8Array
   #isClosed = false
 
   constructor(id: number, address: Address, context: PairingContext, guest?: GuestEvents) {
     this.#id = id
     this.#addresses = [address]
     this.#context = context
+    this.#secret = context.secret
     this.#guest = guest
   }
 
@@ -167,7 +172,7 @@ export class Pairing {
     // An unexpected ANSWER may be for an earlier dial, whose end the peer has not noticed yet. It may also be a replay,
     // with the nonce of a closed socket. Either is ignored, and the handshake timeout of the socket keeps running.
     if (!isMeant) return this.#onStrayAnswer(inbound)
-    const expected = prove(this.#context.secret, hello.bytes, attempt.outbound.hello)
+    const expected = prove(inbound.secret, hello.bytes, attempt.outbound.hello)
     if (!isSame(answer.proof, expected)) {
       return this.#refuse(inbound, 'BAD_PROOF', `peer ${this.#id} does not know the secret`)
     }
@@ -256,7 +261,7 @@ export class Pairing {
         address,
         member,
         answers: this.#link === undefined ? undefined : candidate?.hello?.nonce,
-        secret: context.secret,
+        secret: candidate?.secret ?? this.#secret,
         credentials,
         queueBytesMax: context.queueBytesMax,
       },
@@ -299,7 +304,7 @@ export class Pairing {
   #answer(outbound: Outbound, candidate: Inbound): void {
     const { hello } = candidate
     assert(hello !== undefined, 'a socket must have sent HELLO before it gets an ANSWER')
-    const proof = prove(this.#context.secret, outbound.hello, hello.bytes)
+    const proof = prove(outbound.secret, outbound.hello, hello.bytes)
     outbound.send(encodeAnswer(hello.nonce, proof))
   }
 
@@ -320,6 +325,10 @@ export class Pairing {
 
   #failAttempt(reason: string): void {
     if (this.#attempt === undefined) return
+    const { outbound } = this.#attempt
+    const { secret, formerSecret = secret } = this.#context
+    // The peer may have refused the HELLO because it knows only the other form of the secret.
+    if (outbound.wasOpened) this.#secret = outbound.secret === secret ? formerSecret : secret
     log('no link to peer %d: %s', this.#id, reason)
     this.#endAttempt()
     // Drop a guest's accepted sockets, so that a replayed HELLO causes only one dial. A real guest dials again.

@@ -38,6 +38,8 @@ export interface SocketTransportOptions {
   readonly peers: ReadonlyMap<number, string>
   /** A password that both sides of every link must prove to know. None if it is absent or empty. */
   readonly secret?: Uint8Array | undefined
+  /** Another form of `secret`, which members of the last release may have. A link may use either. */
+  readonly formerSecret?: Uint8Array | undefined
   /** Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`. */
   readonly tls?: CheckedTls | undefined
   /** Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests` over TCP. */
@@ -199,6 +201,7 @@ export class SocketTransport implements Transport {
       identity,
       accept,
       secret: this.#secret,
+      formerSecret: this.#options.formerSecret,
       credentials: this.#credentials,
       frameBytesMax: this.#frameBytesMax,
       queueBytesMax: this.#queueBytesMax,
@@ -280,7 +283,7 @@ export class SocketTransport implements Transport {
   #onHello(inbound: Inbound, hello: Hello): void {
     if (inbound.hello !== undefined)
       throw new HandshakeError('BAD_HANDSHAKE', 'the peer sent a second HELLO on one socket')
-    this.#checkSeal(hello)
+    const secret = this.#secretOf(hello)
     const { member } = hello
     if (member.replicaId === this.#ownId) {
       const detail = `it claims to be replica ${this.#ownId}, which is this one`
@@ -293,20 +296,23 @@ export class SocketTransport implements Transport {
     const pairing = known ?? this.#guests?.admit(member, check)
     assert(pairing !== undefined, 'start() must be called before a socket is accepted')
     inbound.hello = hello
+    inbound.secret = secret
     pairing.onHello(inbound, hello)
   }
 
   /**
-   * Throws if only one side has a secret, or if the HELLO was not sealed with this replica's secret. This comes before
-   * a guest is admitted, so that other processes cannot make this replica dial an address or use memory.
+   * Returns the secret that sealed the HELLO. Throws if only one side has a secret, or if it is another one. This comes
+   * before a guest is admitted, so that other processes cannot make this replica dial an address or use memory.
    */
-  #checkSeal(hello: Hello): void {
+  #secretOf(hello: Hello): Uint8Array {
     const isSecured = this.#secret.length > 0
     if (hello.isSecured !== isSecured) {
       const who = isSecured ? 'the peer' : 'this replica'
       throw new HandshakeError('BAD_PROOF', `${who} has no secret and the other side has one`)
     }
-    if (!isSecured || isSealed(hello, this.#secret)) return
+    if (!isSecured || isSealed(hello, this.#secret)) return this.#secret
+    const { formerSecret } = this.#options
+    if (formerSecret !== undefined && isSealed(hello, formerSecret)) return formerSecret
     const detail = `peer ${hello.member.replicaId} does not know the secret`
     throw new HandshakeError('BAD_PROOF', detail)
   }
