@@ -4,6 +4,7 @@ import {
   addressRefusalOf,
   decodeVoterList,
   encodeVoter,
+  parseServer,
   parseVoter,
   votersIn,
 } from '../protocol/voter-list.js'
@@ -28,6 +29,12 @@ export async function member(
 ): Promise<ExitCode> {
   const voters = await votersAfter(given, action, words, output)
   output.result({ voters }, () => tableOf(voters))
+  const hidden = voters.filter(({ client }) => client === undefined).map(({ id }) => id)
+  if (action === 'add' && hidden.length > 0 && hidden.length < voters.length) {
+    output.note(
+      `Curator connects only to members with a port for clients. The list has none for ${hidden.join(', ')}: add them again as ID=ADDRESS;PORT`,
+    )
+  }
   return EXIT.ok
 }
 
@@ -137,12 +144,15 @@ function idOf(word: string): string {
 
 /**
  * Converts `4=tcp://10.0.0.4:2888` to a line of ZooKeeper's configuration. `;2181` at the end is the port for clients.
+ * ZooKeeper's own notation, `4=10.0.0.4:2888:3888`, is passed on.
  */
 function lineOf(word: string): string {
+  const own = parseServer(`server.${word.replace(/^server\./, '')}`)
+  if (own?.address.startsWith('tcp:') === true && !word.includes(',')) return encodeVoter(own)
   const [, id, address = '', , client] = /^(\d{1,5})=([^;]+)(;(.+))?$/.exec(word) ?? []
   const line = encodeVoter({ id: Number(id), address, client })
   const isAddress = /^(tcp:\/\/|unix:\/)/.test(address)
-  if (isAddress && !word.includes(',') && parseVoter(line) !== undefined) return line
+  if (isAddress && !word.includes(',') && parseServer(line) !== undefined) return line
   throw usageFailure(
     `'${word}' does not describe a member: expected ID=ADDRESS, as in 4=tcp://10.0.0.4:2888 or 4=tcp://10.0.0.4:2888;2181`,
   )

@@ -6,8 +6,8 @@
 import { refusalOf } from '../protocol/change-refusal.js'
 import { ERRNO } from '../protocol/error-code.js'
 import type { Outcome, ReconfigureOperation } from '../protocol/request.js'
-import { CONFIG_PATH, parseVoter, validateVoter, votersIn } from '../protocol/voter-list.js'
-import type { ListedVoter } from '../protocol/voter-list.js'
+import { CONFIG_PATH, parseServer, serversIn, validateVoter } from '../protocol/voter-list.js'
+import type { ListedServer } from '../protocol/voter-list.js'
 import type { RemoteSession, RemoteSessions } from '../session/remote.js'
 import type { ReconfigRequest } from './jute/requests.js'
 import { refusal } from './reads.js'
@@ -34,7 +34,7 @@ export interface Changing {
 
 export function reconfigure(request: ReconfigRequest, changing: Changing): void {
   const { session } = changing
-  const known = votersIn(session.data(CONFIG_PATH))
+  const known = serversIn(session.data(CONFIG_PATH))
   const [first, ...rest] = changesOf(request, known, changing.sessions.status().voters)
   const version = Number(request.curConfigId)
   const isVersion = Number.isSafeInteger(version) && version >= -1
@@ -85,32 +85,40 @@ const NOTHING = { kind: 'reconfigure', version: -1 } as const
 /** Splits the request into changes of one voter each, additions first. Returns an empty list for an invalid request. */
 function changesOf(
   { joiningServers, leavingServers, newMembers }: ReconfigRequest,
-  known: readonly ListedVoter[],
+  known: readonly ListedServer[],
   voterIds: readonly number[],
 ): ReconfigureOperation[] {
   const isWhole = newMembers !== undefined && newMembers !== ''
   if (isWhole && (joiningServers ?? leavingServers) !== undefined) return []
-  const joining = partsOf(isWhole ? newMembers : joiningServers).map(parseVoter)
-  const voters = joining
-    .filter((voter) => voter !== undefined)
-    .filter((voter) => validateVoter(voter) === undefined)
-  if (voters.length < joining.length) return []
+  const joining = partsOf(isWhole ? newMembers : joiningServers).map(parseServer)
+  // Observers come last, because listing a voter as an observer is a removal.
+  const servers = joining
+    .filter((server) => server !== undefined)
+    .filter((server) => validateVoter(server) === undefined)
+    .toSorted((a, b) => Number(a.isObserver ?? false) - Number(b.isObserver ?? false))
+  if (servers.length < joining.length) return []
+  const observerIds = known.filter(({ isObserver }) => isObserver).map(({ id }) => id)
   // With `newMembers`, voters are removed from the highest id down, because an ensemble whose replicas share one
   // directory can remove only the voter with the highest id.
   const leaving = isWhole
-    ? voterIds.filter((id) => voters.every((voter) => voter.id !== id)).toReversed()
+    ? [...voterIds, ...observerIds]
+        .filter((id) => servers.every((each) => each.id !== id))
+        .toReversed()
     : partsOf(leavingServers).map((text) => (/^\d{1,5}$/.test(text) ? Number(text) : 0))
   if (leaving.includes(0)) return []
-  const added = isWhole ? voters.filter((voter) => !isListed(voter, known)) : voters
+  const added = isWhole ? servers.filter((server) => !isListed(server, known)) : servers
   return [
     ...added.map((add) => ({ ...NOTHING, add })),
     ...leaving.map((remove) => ({ ...NOTHING, remove })),
   ]
 }
 
-function isListed(voter: ListedVoter, known: readonly ListedVoter[]): boolean {
-  return known.some(({ id, address, client }) => {
-    return id === voter.id && address === voter.address && client === voter.client
+function isListed(server: ListedServer, known: readonly ListedServer[]): boolean {
+  const { electionPort } = server
+  return known.some((each) => {
+    const fields = ['id', 'address', 'client', 'isObserver'] as const
+    const hasPort = electionPort === undefined || electionPort === each.electionPort
+    return hasPort && fields.every((field) => each[field] === server[field])
   })
 }
 

@@ -87,7 +87,7 @@ export async function openSlot(
       memory: new MemoryLimit(options),
       opened,
       transport: ({ identity: member, accept }) => {
-        const { secret, insecure, tls } = options
+        const { secret, formerSecret, insecure, tls } = options
         const { listen, peers, guests } = slot
         return new SocketTransport({
           identity: member,
@@ -98,6 +98,7 @@ export async function openSlot(
           peers,
           guests,
           secret,
+          formerSecret,
           insecure,
           tls,
         })
@@ -155,6 +156,7 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
     id,
     voterIds,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
+    servers: options.servers,
     areViewsWaiting: options.areViewsWaiting,
     areVotersSlots: options.ensemble.kind === 'shared',
     process: ownProcess(),

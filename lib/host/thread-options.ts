@@ -1,6 +1,7 @@
 /** The options and messages that the application's thread and the replica's thread exchange. */
 import type { MessagePort } from 'node:worker_threads'
 import type { ErrorCode } from '../protocol/error-code.js'
+import type { ListedServer } from '../protocol/voter-list.js'
 import type { ReplicaBounds, ReplicaTiming } from '../replica/options.js'
 import type { CheckedTls } from '../tls/credentials.js'
 import type { CloseMessage, FromView } from './attach-port.js'
@@ -27,7 +28,11 @@ export interface ThreadOptions {
   readonly hosted?: { readonly id: number; readonly adopter: number } | undefined
   /** True for the process of a command. It adopts no slot, because its user may stop or end it at any time. */
   readonly isVisitor?: boolean | undefined
+  /** The servers of a configuration file, with their ports for clients. */
+  readonly servers?: readonly ListedServer[] | undefined
   readonly secret: Uint8Array | undefined
+  /** The secret as the last release read it from the same file, if that differs. */
+  readonly formerSecret?: Uint8Array | undefined
   readonly insecure: boolean
   readonly tls: CheckedTls | undefined
   /** False if this process does not slow its writes for a starting one (throttle.ts). */

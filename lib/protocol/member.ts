@@ -56,7 +56,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 5
+export const PROTOCOL_VERSION = 6
 /** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 
@@ -64,6 +64,8 @@ export const OLDEST_PROTOCOL_VERSION = 3
 export const MEMBER_CHANGES_PROTOCOL = 4
 /** From this version on, followers understand the message `commitIfDurable`. */
 export const COMMIT_IF_DURABLE_PROTOCOL = 5
+/** From this version on, leaders understand observers and second ports in a change of the members. */
+export const LISTED_OBSERVERS_PROTOCOL = 6
 
 /** The versions that a member supports. */
 export type Versions = Pick<Member, 'protocol' | 'oldestProtocol'>

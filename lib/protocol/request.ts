@@ -8,7 +8,7 @@ import type { Acl, Identity } from './acl.js'
 import type { TxnErrorCode } from './error-code.js'
 import type { Retention } from './retention.js'
 import type { Stat } from './stat.js'
-import type { ListedVoter } from './voter-list.js'
+import type { ListedServer } from './voter-list.js'
 import type { Zxid } from './zxid.js'
 
 /** zxid of the txn that created the session, so it is unique forever. 0 means none. */
@@ -81,13 +81,14 @@ export interface CloseSessionOperation {
 
 /**
  * Changes the voters: exactly one of `add` and `remove` is set. A second `add` of a voter changes its address.
+ * Adding an observer only lists it, unless it is a voter: that one loses its vote.
  *
  * @see lib/replica/voter-change.ts
  */
 export interface ReconfigureOperation {
   readonly kind: 'reconfigure'
-  readonly add?: ListedVoter | undefined
-  /** The id of the voter to remove. */
+  readonly add?: ListedServer | undefined
+  /** The id of the voter or observer to remove. */
   readonly remove?: number | undefined
   /** The expected version of the voter list: the zxid of the txn that last changed it. −1 matches any version. */
   readonly version: number

@@ -1,11 +1,12 @@
 /**
  * The list of voters as text, in the format of ZooKeeper's dynamic configuration. `/zookeeper/config` contains it.
  *
- *     server.1=10.0.0.1:2888:2888:participant;10.0.0.1:2181
+ *     server.1=10.0.0.1:2888:3888:participant;10.0.0.1:2181
+ *     server.9=10.0.0.9:2888:3888:observer
  *     version=100000003
  *
- * ZooKeeper's members elect their leader on the second port. Here both ports are the same. A Unix socket is written
- * `server.1=unix:/path:participant`.
+ * ZooKeeper's members elect their leader on the second port. Here it is not used, and neither are the lines of
+ * observers: both are kept for ZooKeeper's clients. A Unix socket is written `server.1=unix:/path:participant`.
  */
 import { IDENTITY_UNITS_MAX, SOCKET_PATH_BYTES_MAX } from '../base/limits.js'
 import type { Zxid } from './zxid.js'
@@ -27,36 +28,77 @@ export interface ListedVoter {
   readonly client?: string | undefined
 }
 
+/** One line of the list. */
+export interface ListedServer extends ListedVoter {
+  /** The second port, if one was given. */
+  readonly electionPort?: number | undefined
+  /** An observer's address is always one of TCP. The last release would read the line of a socket as that of a voter. */
+  readonly isObserver?: boolean | undefined
+}
+
+interface Config {
+  readonly data: Uint8Array | undefined
+  readonly stat: { readonly version: number }
+}
+
+/** ZooKeeper's usual ports are 2888 and 3888. */
+const PORT_DISTANCE = 1000
+const PORT_MAX = 65_535
 /** Configured ids are below this. */
 const ID_END = 0x1_0000
 const SERVER = /^server\.(\d{1,5})=(.*)$/
 const UNIX = /^(unix:\/.*?)(?::participant)?$/i
-const TCP = /^((?:\[[\da-f:.]+\]|[^\s:[\]/?#@]+):(\d{1,5})):(\d{1,5})(?::participant)?$/i
 const WILDCARD = /^(0\.0\.0\.0|\[::\])$/
 const LOOPBACK = /^(127\.0\.0\.1|\[::1\])$/
 const LOCALHOST = 'localhost'
+const TCP = /^((?:\[[\da-f:.]+\]|[^\s:[\]/?#@]+):(\d{1,5})):(\d{1,5})(?::(participant|observer))?$/i
 const CLIENT = /^(?:(?:\[[\da-f:.]+\]|[^\s:[\]/?#@;,]+):)?(\d{1,5})$/i
 
-/** @param version  zxid of the txn that makes `voters` the current list. */
-export function encodeVoterList(voters: readonly ListedVoter[], version: Zxid): Uint8Array {
-  const lines = [...voters.map(encodeVoter), `version=${version.toString(16)}`]
+/** @param version  zxid of the txn that makes `servers` the current list. */
+export function encodeVoterList(servers: readonly ListedServer[], version: Zxid): Uint8Array {
+  const lines = [
+    ...servers.map(withElectionPort).map(encodeVoter),
+    `version=${version.toString(16)}`,
+  ]
   return new TextEncoder().encode(lines.join('\n'))
+}
+
+/** ZooKeeper's Java library refuses a whole list if both ports of one server are equal. */
+function withElectionPort(server: ListedServer): ListedServer {
+  if (server.electionPort !== undefined || !server.address.startsWith('tcp://')) return server
+  const port = portOf(server.address)
+  const step = port + PORT_DISTANCE > PORT_MAX ? -PORT_DISTANCE : PORT_DISTANCE
+  return { ...server, electionPort: port + step }
 }
 
 /** The voters of a list, ascending by id. Other lines are ignored. */
 export function decodeVoterList(data: Uint8Array | undefined): ListedVoter[] {
+  return decodeServers(data).flatMap((server) => voterOf(server) ?? [])
+}
+
+function decodeServers(data: Uint8Array | undefined): ListedServer[] {
   const text = data === undefined ? '' : new TextDecoder().decode(data)
-  const voters = text.split('\n').flatMap((line) => parseVoter(line) ?? [])
-  return voters.sort((a, b) => a.id - b.id)
+  const servers = text.split('\n').flatMap((line) => parseServer(line) ?? [])
+  return servers.sort((a, b) => a.id - b.id)
 }
 
 /** Returns the voters in `/zookeeper/config`; none if a client wrote its data with `setData`. */
-export function votersIn(
-  config:
-    | { readonly data: Uint8Array | undefined; readonly stat: { readonly version: number } }
-    | undefined,
-): ListedVoter[] {
-  return config?.stat.version === CONFIG_VERSION ? decodeVoterList(config.data) : []
+export function votersIn(config: Config | undefined): ListedVoter[] {
+  return serversIn(config).flatMap((server) => voterOf(server) ?? [])
+}
+
+/** Like {@link votersIn}, with the observers and the second ports. */
+export function serversIn(config: Config | undefined): ListedServer[] {
+  return config?.stat.version === CONFIG_VERSION ? decodeServers(config.data) : []
+}
+
+export function isListedObserver(id: number, config: Config | undefined): boolean {
+  return serversIn(config).some((server) => server.id === id && server.isObserver === true)
+}
+
+function voterOf({ id, address, client, isObserver }: ListedServer): ListedVoter | undefined {
+  if (isObserver === true) return undefined
+  return client === undefined ? { id, address } : { id, address, client }
 }
 
 /** False if two addresses certainly name different endpoints. A host name may be an alias of an IP address. */
@@ -97,25 +139,31 @@ function isNumeric(host: string): boolean {
 
 /** `undefined` if the line does not describe a voter. */
 export function parseVoter(line: string): ListedVoter | undefined {
+  const server = parseServer(line)
+  return server && voterOf(server)
+}
+
+/** `undefined` if the line describes neither a voter nor an observer. */
+export function parseServer(line: string): ListedServer | undefined {
   const [, digits, value = ''] = SERVER.exec(line.trim()) ?? []
   const id = Number(digits)
   if (!(id > 0 && id < ID_END)) return undefined
   const [server = '', client, ...rest] = value.split(';').map((part) => part.trim())
-  const address = server === ':participant' ? '' : addressOf(server)
-  if (address === undefined || rest.length > 0) return undefined
-  if (client === undefined) return { id, address }
-  return isPort(CLIENT.exec(client)?.[1], 0) ? { id, address, client } : undefined
+  const place = server === ':participant' ? { address: '' } : placeOf(server)
+  if (place === undefined || rest.length > 0) return undefined
+  if (client === undefined) return { id, ...place }
+  return isPort(CLIENT.exec(client)?.[1], 0) ? { id, ...place, client } : undefined
 }
 
 /** Returns why the voter cannot be put into the list; `undefined` if it can. */
-export function validateVoter(voter: ListedVoter): string | undefined {
+export function validateVoter(voter: ListedServer): string | undefined {
   const { address, client } = voter
   if (Math.max(address.length, client?.length ?? 0) > IDENTITY_UNITS_MAX)
     return `an address has more than ${IDENTITY_UNITS_MAX} characters`
   const path = address.startsWith('unix:') ? address.slice('unix:'.length) : ''
   if (new TextEncoder().encode(path).length > SOCKET_PATH_BYTES_MAX)
     return `the path of its socket has more than ${SOCKET_PATH_BYTES_MAX} bytes`
-  const parsed = parseVoter(encodeVoter(voter))
+  const parsed = parseServer(encodeVoter(voter))
   if (parsed?.address === address && parsed.client === client) return undefined
   return `expected valid hosts and ports up to 65535, not '${address}'${client === undefined ? '' : ` and '${client}'`}`
 }
@@ -125,26 +173,33 @@ export function addressRefusalOf({ id, address }: ListedVoter): string {
   return `member ${id} runs at another address than ${address}, or there are ${VOTERS_MAX} voters already. To move a member, end it or start it at the new address first`
 }
 
-/** One line of the list. */
-export function encodeVoter({ id, address, client }: ListedVoter): string {
+/** One line of the list. Without `electionPort` both ports are equal, which means that the second one is unknown. */
+export function encodeVoter(server: ListedServer): string {
+  const { id, address, client, electionPort = portOf(address), isObserver = false } = server
   const place = address.startsWith('tcp://')
-    ? withTwoPorts(address.slice('tcp://'.length))
+    ? `${address.slice('tcp://'.length)}:${electionPort}`
     : address
-  return `server.${id}=${place}:participant${client === undefined ? '' : `;${client}`}`
+  const role = isObserver ? 'observer' : 'participant'
+  return `server.${id}=${place}:${role}${client === undefined ? '' : `;${client}`}`
 }
 
-function withTwoPorts(place: string): string {
-  return place + place.slice(place.lastIndexOf(':'))
+function portOf(address: string): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1))
 }
 
-function addressOf(server: string): string | undefined {
+function placeOf(server: string): Omit<ListedServer, 'id' | 'client'> | undefined {
   const unix = UNIX.exec(server)?.[1]
-  if (unix !== undefined) return unix
-  const [, place, quorumPort, electionPort] = TCP.exec(server) ?? []
-  return isPort(quorumPort, 1) && isPort(electionPort, 1) ? `tcp://${place}` : undefined
+  if (unix !== undefined) return /:observer$/i.test(server) ? undefined : { address: unix }
+  const [, place, first, second, role = ''] = TCP.exec(server) ?? []
+  if (!isPort(first, 1) || !isPort(second, 1)) return undefined
+  return {
+    address: `tcp://${place}`,
+    ...(Number(first) === Number(second) ? {} : { electionPort: Number(second) }),
+    ...(role.toLowerCase() === 'observer' ? { isObserver: true } : {}),
+  }
 }
 
 function isPort(digits: string | undefined, least: number): boolean {
   const port = Number(digits)
-  return port >= least && port <= 65_535
+  return port >= least && port <= PORT_MAX
 }

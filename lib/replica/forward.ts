@@ -3,7 +3,7 @@
  * other sessions' requests need not wait for them. Each session's requests stay in order (lane.ts).
  */
 import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
-import { MEMBER_CHANGES_PROTOCOL } from '../protocol/member.js'
+import { LISTED_OBSERVERS_PROTOCOL, MEMBER_CHANGES_PROTOCOL } from '../protocol/member.js'
 import type { Request, SessionId, SessionRequest } from '../protocol/request.js'
 import { sizeOfRequest } from '../tree/size.js'
 import type { Tree } from '../tree/tree.js'
@@ -36,7 +36,7 @@ export class Forwards {
     let bytes = 0
     let isBatchLarge = false
     for (const given of requests) {
-      const request = leader < MEMBER_CHANGES_PROTOCOL ? forOlderLeader(given) : given
+      const request = leader < LISTED_OBSERVERS_PROTOCOL ? forOlderLeader(given, leader) : given
       const size = sizeOfRequest(request)
       const isLarge = this.#isLarge(request, size)
       if (batch.length === 0 || isLarge !== isBatchLarge || bytes + size > PROPOSAL_BYTES_MAX) {
@@ -61,12 +61,17 @@ export class Forwards {
 }
 
 /**
- * Replaces a `reconfigure`, which a leader of an earlier release cannot decode, by a `create` of the root. Dropping the
+ * Replaces a `reconfigure` that a leader of an earlier release cannot decode by a `create` of the root. Dropping the
  * request would block the session's later requests. The `create` always fails, with the code that stands for
- * RECONFIG_DISABLED in the log (protocol/change-refusal.ts).
+ * RECONFIG_DISABLED in the log (protocol/change-refusal.ts). A voter's second port is only dropped.
  */
-function forOlderLeader(request: Request): Request {
+function forOlderLeader(request: Request, leader: number): Request {
   if (request.kind === 'createSession' || request.body.kind !== 'reconfigure') return request
+  const { add } = request.body
+  if (leader >= MEMBER_CHANGES_PROTOCOL && add?.isObserver !== true) {
+    const voter = add && { id: add.id, address: add.address, client: add.client }
+    return { ...request, body: { ...request.body, add: voter } }
+  }
   const root = { path: '/', data: undefined, ephemeral: false, sequential: false }
   return { ...request, body: { kind: 'create', ...root } }
 }

@@ -10,6 +10,7 @@ import type { Random } from '../base/random.js'
 import { PROTOCOL_VERSION } from '../protocol/member.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Request } from '../protocol/request.js'
+import { CONFIG_PATH, isListedObserver } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { sizeOfTxn } from '../tree/size.js'
 import { Tree } from '../tree/tree.js'
@@ -325,7 +326,8 @@ export class LoadedReplica {
       case 'suspended':
         return this.#onSuspended(now)
       case 'removed':
-        this.#removal = effect.ticket
+        if (!isListedObserver(this.#options.id, this.tree.get(CONFIG_PATH)))
+          this.#removal = effect.ticket
         return
       case 'learnerServing':
         this.#reports.changed()

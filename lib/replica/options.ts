@@ -10,6 +10,7 @@ import {
   VIEW_CREDIT_BYTES,
 } from '../base/limits.js'
 import type { ProcessIdentity } from '../protocol/member.js'
+import type { ListedServer } from '../protocol/voter-list.js'
 import { COUNTER_MAX } from '../protocol/zxid.js'
 import { sizeOfTxn } from '../tree/size.js'
 import type { StateLimit } from '../tree/size.js'
@@ -24,6 +25,8 @@ export interface ReplicaOptions {
   readonly voterIds: readonly number[]
   /** Addresses of these voters, as far as they are known. */
   readonly addresses?: ReadonlyMap<number, string> | undefined
+  /** The servers of a configuration file. They supply what the stored list lacks when this replica changes it. */
+  readonly servers?: readonly ListedServer[] | undefined
   /**
    * True if the members share a directory, where each occupies a numbered set of files (a slot). The lowest-numbered
    * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.

@@ -5,6 +5,7 @@
  * The checks run in the same order as in ZooKeeper. The first request to add a voter is refused, but grants the new
  * voter's database the right to vote. A repeated request can succeed once that grant is on the new voter's disk.
  */
+import { GUESTS_MAX } from '../base/limits.js'
 import { PERMS } from '../protocol/acl.js'
 import type { ChangeRefusal } from '../protocol/change-refusal.js'
 import { MEMBER_CHANGES_PROTOCOL } from '../protocol/member.js'
@@ -17,9 +18,9 @@ import {
   isNameAndNumber,
   isSpellingOf,
   mayBeSame,
-  votersIn,
+  serversIn,
 } from '../protocol/voter-list.js'
-import type { ListedVoter } from '../protocol/voter-list.js'
+import type { ListedServer, ListedVoter } from '../protocol/voter-list.js'
 import { epochOf } from '../protocol/zxid.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { mayDo } from '../tree/access.js'
@@ -38,16 +39,15 @@ export type ChangeDecision =
   /** This leader is to be removed, and another voter can lead. */
   | { readonly kind: 'handOver' }
 
+type VoterChange = Pick<ReconfigureOperation, 'add' | 'remove'>
+type ListOptions = Pick<ReplicaOptions, 'addresses' | 'areVotersSlots' | 'servers'>
+
 export class VoterChanges {
   readonly #zab: ZabMember<Txn>
   readonly #leading: Leading<Txn>
-  readonly #options: Pick<ReplicaOptions, 'addresses' | 'areVotersSlots'>
+  readonly #options: ListOptions
 
-  constructor(
-    zab: ZabMember<Txn>,
-    leading: Leading<Txn>,
-    options: Pick<ReplicaOptions, 'addresses' | 'areVotersSlots'>,
-  ) {
+  constructor(zab: ZabMember<Txn>, leading: Leading<Txn>, options: ListOptions) {
     this.#zab = zab
     this.#leading = leading
     this.#options = options
@@ -66,24 +66,25 @@ export class VoterChanges {
   ): ChangeDecision {
     const { links, history, voterIds } = this.#zab
     const isOld = links.all().some(({ member }) => member.protocol < MEMBER_CHANGES_PROTOCOL)
-    if (isOld || !this.#isPossible(body)) return refusal('RECONFIG_DISABLED')
+    if (isOld || !this.#isPossible(voterChangeOf(body))) return refusal('RECONFIG_DISABLED')
     if (history.registry.isChangedAfter(history.committed)) return refusal('RECONFIG_IN_PROGRESS')
     const config = overlay.get(CONFIG_PATH)
     if (body.version !== -1 && body.version !== config?.mzxid) return refusal('BAD_VERSION')
-    const { add, remove } = body
+    const { add, remove } = voterChangeOf(body)
     const ids = changed(voterIds, add?.id, remove)
-    if (ids === undefined) return refusal('BAD_ARGUMENTS')
+    const servers = ids && this.#listOf(ids, serversIn(config), body)
+    if (ids === undefined || servers === undefined) return refusal('BAD_ARGUMENTS')
     const isNew = add !== undefined && !voterIds.includes(add.id)
     const newcomer = isNew ? this.#inSync(add) : undefined
     if (isNew && newcomer === undefined) return refusal('NEW_CONFIG_NO_QUORUM')
     if (!mayDo(config?.acl ?? [], PERMS.WRITE, auth)) return refusal('NO_AUTH')
-    if (add !== undefined && this.#isMistyped(add, isNew, votersIn(config)))
+    if (add !== undefined && this.#isMistyped(add, isNew, serversIn(config)))
       return refusal('BAD_ARGUMENTS')
     if (newcomer !== undefined && !this.#leading.hasVote(newcomer)) return this.#grant(newcomer)
     const isQuorum = this.#leading.isQuorumOf(ids, (learner) => this.#isNear(learner))
     if (!isQuorum) return refusal('NEW_CONFIG_NO_QUORUM')
     if (!ids.includes(this.#zab.options.id)) return this.#ownRemoval(ids)
-    const data = encodeVoterList(this.#listOf(ids, votersIn(config), add), zxid)
+    const data = encodeVoterList(servers, zxid)
     // As in ZooKeeper, it is no error to remove a member that is not in the list.
     const removed = ids.length < voterIds.length ? remove : undefined
     return { kind: 'propose', txn: { kind: 'reconfigure', voterIds: ids, removed, data } }
@@ -93,7 +94,7 @@ export class VoterChanges {
    * False if the change does not fit the kind of ensemble. Voters that share a directory have the ids 1 to n and no
    * addresses: only n + 1 can be added, and only n removed. In other ensembles a new voter needs an address.
    */
-  #isPossible({ add, remove }: ReconfigureOperation): boolean {
+  #isPossible({ add, remove }: VoterChange): boolean {
     const { areVotersSlots = false } = this.#options
     if (add !== undefined && areVotersSlots !== (add.address === '')) return false
     const size = this.#zab.voterIds.length
@@ -165,20 +166,38 @@ export class VoterChanges {
     })
   }
 
+  /** The lines of the voters `ids` and of the observers after a change; `undefined` if there are too many observers. */
   #listOf(
     ids: readonly number[],
-    known: readonly ListedVoter[],
-    add: ListedVoter | undefined,
-  ): ListedVoter[] {
-    const { areVotersSlots, addresses } = this.#options
-    return ids.map((id) => {
-      if (id === add?.id) return add
-      if (areVotersSlots === true) return { id, address: '' }
-      const listed = known.find((each) => each.id === id)
-      // The stored list has no addresses if the ensemble used to run in a shared directory. The options supply them.
-      return { ...listed, id, address: listed?.address || (addresses?.get(id) ?? '') }
+    known: readonly ListedServer[],
+    { add, remove }: ReconfigureOperation,
+  ): ListedServer[] | undefined {
+    const before = known.length === 0 ? (this.#options.servers ?? []) : known
+    const kept = before.filter(({ id }) => id !== add?.id && id !== remove)
+    const observers = [...kept, ...(add === undefined ? [] : [add])].filter((each) => {
+      return each.isObserver === true && !ids.includes(each.id)
     })
+    if (observers.length > GUESTS_MAX) return undefined
+    const voters = ids.map((id) => (id === add?.id ? add : this.#voterOf(id, known)))
+    return [...voters, ...observers].sort((a, b) => a.id - b.id)
   }
+
+  #voterOf(id: number, known: readonly ListedServer[]): ListedServer {
+    const { areVotersSlots, addresses, servers } = this.#options
+    if (areVotersSlots === true) return { id, address: '' }
+    const listed = known.find((each) => each.id === id)
+    // The stored list has no addresses if the ensemble used to run in a shared directory. The options supply them.
+    const address = listed?.address || (addresses?.get(id) ?? '')
+    // Curator connects only to the servers whose address for clients is listed.
+    const configured = servers?.find((each) => each.id === id && each.address === address)
+    return { ...configured, ...listed, id, address, isObserver: false }
+  }
+}
+
+/** For the voters, listing an observer is the removal of its id. That changes nothing unless it is a voter. */
+function voterChangeOf(body: ReconfigureOperation): VoterChange {
+  const { add, remove } = body
+  return add?.isObserver === true && remove === undefined ? { remove: add.id } : body
 }
 
 function refusal(code: ChangeRefusal): ChangeDecision {

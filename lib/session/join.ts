@@ -45,7 +45,9 @@ export interface ReplicaMessage {
  * Internal options of `join`. Tests use them to make rare events frequent. `vivarium serve` uses them to check for
  * empty container znodes only as often as ZooKeeper does.
  */
-export type JoinInternals = Partial<Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor'>>
+export type JoinInternals = Partial<
+  Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor' | 'servers' | 'formerSecret'>
+>
 
 /**
  * Attaches another thread to the replica of its process, through a port from `replica.attach()`, and opens a
@@ -127,6 +129,7 @@ async function open(
   const { bounds = {}, timing = {} } = internals
   const areViewsWaiting = !readOnly
   const threadOptions = {
+    ...internals,
     dir,
     ensemble,
     secret,
@@ -137,7 +140,6 @@ async function open(
     areViewsWaiting,
     bounds,
     timing,
-    isVisitor: internals.isVisitor,
   }
   // Loaded here and not at import, so that importing the package loads no native code.
   const { startReplica } = await import('./start-replica.js')

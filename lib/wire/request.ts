@@ -210,16 +210,24 @@ export function decodeBody(value: unknown): RequestBody {
 }
 
 function encodeReconfigure({ add, remove, version }: ReconfigureOperation): Packable {
-  return [RECONFIGURE, add && [add.id, add.address, add.client], remove, version]
+  if (add === undefined) return [RECONFIGURE, add, remove, version]
+  const { id, address, client, electionPort, isObserver = false } = add
+  // The last two fields are omitted if possible, because leaders of the last release do not know them.
+  const more = electionPort === undefined && !isObserver ? [] : [electionPort, isObserver]
+  return [RECONFIGURE, [id, address, client, ...more], remove, version]
 }
 
 function decodeReconfigure(value: unknown): ReconfigureOperation {
   const fields = fieldsOf(value, 4)
   const version = fields[3] === -1 ? -1 : zxidOf(fields[3])
   const add = optionalOf(fields[1], (present) => {
-    const voter = fieldsOf(present, 3)
-    const client = optionalOf(voter[2], nameOf)
-    return { id: uint32Of(voter[0]), address: nameOf(voter[1]), client }
+    const isLong = Array.isArray(present) && present.length > 3
+    const server = fieldsOf(present, isLong ? 5 : 3)
+    const client = optionalOf(server[2], nameOf)
+    const voter = { id: uint32Of(server[0]), address: nameOf(server[1]), client }
+    if (!isLong) return voter
+    const electionPort = optionalOf(server[3], uint32Of)
+    return { ...voter, electionPort, isObserver: booleanOf(server[4]) }
   })
   return { kind: 'reconfigure', add, remove: optionalOf(fields[2], uint32Of), version }
 }

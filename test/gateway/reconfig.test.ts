@@ -5,10 +5,12 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { serve } from '../../lib/gateway/index.js'
+import { Forwards } from '../../lib/replica/forward.js'
 import { join } from '../../lib/session/join.js'
 import type { Session } from '../../lib/session/session.js'
 import { digestIdentity } from '../../lib/session/auth.js'
-import { temporaryDirectory } from '../system/support.js'
+import { Tree } from '../../lib/tree/tree.js'
+import { freePorts, temporaryDirectory } from '../system/support.js'
 import type { RawClient } from './raw-client.js'
 import { client, served } from './support.js'
 
@@ -124,4 +126,66 @@ test('the last voters of a shared directory can be named in any order to remove 
   await login(raw)
   t.is((await reconfig(raw, { leaving: '2,3' })).err, 0)
   t.deepEqual(zk.replica.status().voters, [1])
+})
+
+function linesOf({ body }: { readonly body?: unknown }): string[] {
+  const { data } = body as { readonly data: Uint8Array }
+  return Buffer.from(data).toString().split('\n').slice(0, -1)
+}
+
+test('the superuser lists and removes observers, which need not run', async (t) => {
+  const { port, addressOf, members } = await listed(t, 0)
+  const raw = await client(t, port)
+  const voter = `server.1=${addressOf(1)}:participant`
+  const [eight, nine] = ['server.8=a:1:2:observer', 'server.9=0.0.0.0:1234:2345:observer;3456']
+  t.is((await reconfig(raw, { joining: nine })).err, -102)
+  await login(raw)
+  t.deepEqual(linesOf(await reconfig(raw, { joining: `${nine},${eight}` })), [voter, eight, nine])
+  t.deepEqual(members[0]?.replica.status().voters, [1])
+  t.is((await reconfig(raw, { joining: eight, version: 77 })).err, -103)
+  t.is((await reconfig(raw, { joining: 'server.1=a:1:2:observer' })).err, -8, 'the last voter')
+  t.deepEqual(linesOf(await reconfig(raw, { leaving: '8' })), [voter, nine])
+  t.deepEqual(linesOf(await reconfig(raw, { members: `${eight},${voter}` })), [voter, eight])
+})
+
+test('a voter that is listed as an observer goes on without its vote, and can get it back', async (t) => {
+  const port = await freePorts(2)
+  const dir = temporaryDirectory(t)
+  const peers = { 1: `tcp://127.0.0.1:${port}`, 2: `tcp://127.0.0.1:${port + 1}` }
+  const [first, second] = await Promise.all(
+    ([1, 2] as const).map((id) => {
+      return join({ dir: joinPath(dir, String(id)), id, listen: peers[id], peers, secret: 's' })
+    }),
+  )
+  t.teardown(() => second!.close().then(() => first!.close()))
+  const superDigest = digestIdentity('super', 'admin').id
+  const gateway = await serve(second!.replica, { port: 0, superDigest })
+  t.teardown(() => gateway.close())
+  const raw = await client(t, gateway.port)
+  await login(raw)
+  for (const [role, voters] of [
+    ['observer', [1]],
+    ['participant', [1, 2]],
+  ] as const) {
+    const joining = `server.2=127.0.0.1:${port + 1}:7:${role}`
+    let answer = await reconfig(raw, { joining })
+    while (answer.err === -13) answer = await reconfig(raw, { joining })
+    t.is(linesOf(answer)[1], joining)
+    await second!.create(`/${role}`)
+    t.deepEqual(second!.replica.status().voters, [...voters])
+  }
+})
+
+test('a leader of the last release gets only changes that it can decode', (t) => {
+  const add = { id: 9, address: 'tcp://a:1', client: undefined }
+  const forwarded = (more: object): unknown => {
+    const body = { kind: 'reconfigure', version: -1, add: { ...add, ...more } } as const
+    const request = { kind: 'request', session: 1, cxid: 1, settled: 0, body } as const
+    const [sent] = new Forwards(Infinity).messages([request], new Tree(), 5)[0]!.requests
+    return (
+      sent?.kind === 'request' && (sent.body.kind === 'reconfigure' ? sent.body.add : 'refused')
+    )
+  }
+  t.deepEqual(forwarded({ electionPort: 2 }), add)
+  t.is(forwarded({ isObserver: true }), 'refused')
 })
