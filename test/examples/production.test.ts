@@ -45,6 +45,7 @@ test.serial(
     const dir = application(t, port + 1)
     const main = Child.start(t, 'main.mjs', [], { cwd: dir, env: { PORT: String(port) } })
     await areReady([port + 1, port + 2])
+    t.regex(await request(port + 1, '/api/znode?path=/'), /send the token/)
     const before = await request(port)
     t.regex(before, /^process \d+$/m)
     await eventually('the job runs', () =>
