@@ -137,6 +137,14 @@ export function indented(text: string): string {
   return text.replaceAll(/^(?=.)/gm, '  ')
 }
 
-export async function standardInput(): Promise<Uint8Array> {
-  return Buffer.concat(await process.stdin.toArray())
+/** @throws Failure as soon as more than `bytesMax` bytes have come. */
+export async function standardInput(bytesMax: number = Infinity): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    bytes += chunk.length
+    if (bytes > bytesMax) throw usageFailure(`standard input has more than ${bytesMax} bytes`)
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
 }

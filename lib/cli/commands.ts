@@ -56,7 +56,7 @@ const GATEWAY: OptionTable = {
   },
   'require-auth': {
     value: 'A,B',
-    help: 'serve only clients that proved one of these: ip, digest, sasl, x509',
+    help: 'serve only clients that proved one of: ip, digest, sasl, x509',
   },
   'read-only': { help: 'let clients read without a leader, if they ask for that' },
   'enforce-quota': { help: 'also enforce hard quotas that ZooKeeper’s tools have set' },

@@ -33,8 +33,17 @@ export class Failure extends Error {
   }
 }
 
+/** A longer line of a message quotes oversized input. Its beginning names the place, and its end the reason. */
+const LINE_UNITS_MAX = 3000
+
 export function usageFailure(message: string): Failure {
-  return new Failure(EXIT.usage, 'USAGE', message)
+  return new Failure(EXIT.usage, 'USAGE', message.replaceAll(/.+/g, shortened))
+}
+
+function shortened(line: string): string {
+  if (line.length <= LINE_UNITS_MAX) return line
+  const kept = 300
+  return `${line.slice(0, kept)}… (${line.length - 2 * kept} more characters) …${line.slice(-kept)}`
 }
 
 /** The error codes that mean: no server answers. For them, the exit code differs from that of a refused request. */

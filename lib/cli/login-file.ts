@@ -25,25 +25,26 @@ interface Token {
  *   module. The message contains no password.
  */
 export function parseLoginFile(text: string, section: string): Record<string, string> {
-  const tokens = new Tokens(text)
-  let users: Record<string, string> | undefined
+  const tokens = new Tokens(text.replaceAll(/\r\n?/g, '\n'))
+  let users: Map<string, string> | undefined
   while (!tokens.isAtEnd) {
     const name = tokens.word('the name of a section')
     tokens.sign('{')
     while (!tokens.takes('}')) {
       const found = readModule(tokens, name === section)
-      if (name === section) users = { ...users, ...found }
+      if (name !== section) continue
+      users ??= new Map()
+      for (const [user, password] of found) users.set(user, password)
     }
     tokens.sign(';')
   }
   if (users === undefined) throw usageFailure(`there is no section ${section}`)
-  if (Object.keys(users).length === 0)
-    throw usageFailure(`section ${section} has no ${USER}NAME="password"`)
-  return users
+  if (users.size === 0) throw usageFailure(`section ${section} has no ${USER}NAME="password"`)
+  return Object.fromEntries(users)
 }
 
 /** Parses `module flag key=value …;`. */
-function readModule(tokens: Tokens, isWanted: boolean): Record<string, string> {
+function readModule(tokens: Tokens, isWanted: boolean): [string, string][] {
   const { line } = tokens
   const module = tokens.word('a login module')
   if (isWanted && module !== MODULE)
@@ -56,7 +57,7 @@ function readModule(tokens: Tokens, isWanted: boolean): Record<string, string> {
     const value = tokens.value(key)
     if (key.startsWith(USER)) users.push([key.slice(USER.length), value])
   }
-  return Object.fromEntries(users)
+  return users
 }
 
 class Tokens {
@@ -108,23 +109,29 @@ class Tokens {
   }
 }
 
-/** Matches one token, like Java's StreamTokenizer: whitespace, a comment, a quoted string, a word, or one of `{}=;`. */
-const TOKEN =
-  /\s+|\/\*[\s\S]*?\*\/|\/[^\n]*|"((?:[^"\\\n]|\\.)*)"|'((?:[^'\\\n]|\\.)*)'|([\w$.*-]+)|([{}=;])/y
+/**
+ * Matches one token, like Java's StreamTokenizer: whitespace, a comment of one line, a quoted string, a word, or one of
+ * `{}=;`.
+ */
+const TOKEN = /\s+|\/[^\n]*|"((?:[^"\\\n]|\\.)*)"|'((?:[^'\\\n]|\\.)*)'|([\w$.*-]+)|([{}=;])/y
+const BLOCK_COMMENT = /\/\*[^]*?\*\//y
 
 function tokensOf(text: string): Token[] {
   const tokens: Token[] = []
+  const lastCommentEnd = text.lastIndexOf('*/')
   let line = 1
-  TOKEN.lastIndex = 0
-  for (let at = text.startsWith('\ufeff') ? 1 : 0; at < text.length; at = TOKEN.lastIndex) {
-    TOKEN.lastIndex = at
-    const match = TOKEN.exec(text)
+  for (let at = 0; at < text.length;) {
+    // Without the second check, each of many unclosed comments would be searched to the end of the text.
+    const pattern = text.startsWith('/*', at) && at + 2 <= lastCommentEnd ? BLOCK_COMMENT : TOKEN
+    pattern.lastIndex = at
+    const match = pattern.exec(text)
     if (match === null) throw usageFailure(`line ${line}: invalid syntax`)
     const quotedText = match[1] ?? match[2]
     const plain = match[3] ?? match[4]
     if (quotedText !== undefined) tokens.push({ text: unescaped(quotedText), isQuoted: true, line })
     else if (plain !== undefined) tokens.push({ text: plain, isQuoted: false, line })
     line += match[0].split('\n').length - 1
+    at = pattern.lastIndex
   }
   return tokens
 }

@@ -52,7 +52,8 @@ function logicalLines(text: string): LogicalLine[] {
 
 /** An odd number of backslashes at the end continues the line. */
 function continuation(line: string): { readonly continues: boolean; readonly part: string } {
-  const backslashes = line.length - line.replace(/\\+$/, '').length
+  let backslashes = 0
+  while (line.charAt(line.length - 1 - backslashes) === '\\') backslashes += 1
   const continues = backslashes % 2 === 1
   return { continues, part: continues ? line.slice(0, -1) : line }
 }

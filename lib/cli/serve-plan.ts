@@ -3,21 +3,28 @@
  * from ZooKeeper's configuration file. Notes for the user are added. This file reads configuration files, and opens no
  * replica or socket.
  */
-import { existsSync, readFileSync, statSync } from 'node:fs'
+import { existsSync } from 'node:fs'
 import { join as joinPaths } from 'node:path'
-import { reasonOf } from '../base/kind.js'
 import { FRAME_BYTES_LIMIT } from '../gateway/bounds.js'
 import type { GatewayOptions } from '../gateway/options.js'
 import { isKnownWord } from '../gateway/words.js'
+import { encodeVoter, parseServer, validateVoter } from '../protocol/voter-list.js'
+import type { ListedServer } from '../protocol/voter-list.js'
 import type { JoinInternals } from '../session/join.js'
 import type { JoinOptions } from '../session/join-options.js'
 import type { AdminPlan } from './admin-server.js'
+import {
+  notesOnAccess,
+  readLogins,
+  readPassphrase,
+  readSecret,
+  readText,
+  readToken,
+} from './config-files.js'
 import { Failure, failureOf, usageFailure } from './failure.js'
-import { parseLoginFile } from './login-file.js'
 import { parsePort } from './server-line.js'
 import type { ServerLine } from './server-line.js'
-import { decodeTypedText } from './typed-text.js'
-import { clientTls, memberTls } from './tls-flags.js'
+import { clientTls, memberTls, tlsBesideFile } from './tls-flags.js'
 import type { TlsFlags } from './tls-flags.js'
 import { parseZooCfg } from './zoo-cfg.js'
 import type { ZooCfg } from './zoo-cfg.js'
@@ -38,6 +45,8 @@ export interface ServePlan {
  * may leave its container empty for a moment.
  */
 const CONTAINER_INTERVAL_MS = 60_000
+
+const PEER = /^(\d{1,5})=(tcp:[^\s;]+|\S+)(?:;(\S+))?$/
 
 /** The options of the command as they were given. */
 export interface ServeFlags extends TlsFlags {
@@ -70,20 +79,18 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
   if (flags.dir === undefined) {
     throw usageFailure('serve needs --dir DIRECTORY, or the path of a zoo.cfg')
   }
-  const { secret, notes } = readSecret(flags['secret-file'])
+  const { secret, formerSecret, notes } = readSecret(flags['secret-file'])
+  const { servers, ...members } = membersFromFlags(flags)
   const logins = readLogins(flags['login-file'], 'Server')
+  const tls = clientTls(flags)
   const administration = adminOf(flags)
   return {
     join: {
       dir: flags.dir,
-      size: flags.size === undefined ? undefined : integerOf('--size', flags.size),
-      id: flags.id === undefined ? undefined : integerOf('--id', flags.id),
-      listen: flags.listen,
-      peers: flags.peers === undefined ? undefined : peersOf(flags.peers),
+      ...members,
       secret,
       tls: flags.peers === undefined ? undefined : memberTls(flags),
       insecure: flags.insecure,
-      observer: flags.observer,
       ...stateLimitOf(flags),
     },
     gateway: {
@@ -91,20 +98,22 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
       enforceQuota: false,
       saslUsers: logins.users,
       ...gatewayFlags(flags),
+      ...(tls === undefined ? {} : { tls }),
     },
-    internals: { bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS } },
+    internals: { bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS }, servers, formerSecret },
     admin: administration.admin,
     notes: [...notes, ...logins.notes, ...administration.notes],
   }
 }
 
-/** @throws Failure if the file cannot be read, a setting or option is invalid, or an option excludes a zoo.cfg. */
+/** @throws Failure if the file cannot be read, a setting or option is invalid, or an option contradicts the file. */
 export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
-  for (const name of ['dir', 'size', 'id', 'listen', 'peers', 'observer'] as const) {
-    if (flags[name] !== undefined) throw usageFailure(`--${name} and a zoo.cfg exclude each other`)
-  }
+  const text = readText(path)
   try {
-    const config = parseZooCfg(readText(path), readText)
+    const { port: clientPort, requiredAuth, maxSessionTimeout } = gatewayFlags(flags)
+    const hasTimeouts = maxSessionTimeout !== undefined
+    const supplied = { dataDir: flags.dir, clientPort, requiredAuth, hasTimeouts, readPassphrase }
+    const config = parseZooCfg(text, readText, supplied)
     return planOf(config, flags)
   } catch (error) {
     const { exitCode, code, message } = failureOf(error)
@@ -113,14 +122,14 @@ export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
 }
 
 function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
-  const voters = config.servers.filter(({ role }) => role === 'participant')
-  const isAlone = config.servers.length <= 1
-  const own = isAlone ? config.servers[0] : ownServer(config)
-  const { secret, notes } = readSecret(flags['secret-file'] ?? config.secretFile)
+  checkExclusions(config, flags)
+  const own = config.servers.length <= 1 ? config.servers[0] : ownServer(config, flags.id)
+  const { secret, formerSecret, notes } = readSecret(flags['secret-file'] ?? config.secretFile)
   const { dataDir: dir } = config
   const { insecure } = flags
-  const members =
-    isAlone || own === undefined ? { size: 1 } : membersOf(own, voters, config.listensEverywhere)
+  const { servers, ...members } =
+    own === undefined ? membersFromFlags(flags) : membersOf(own, config)
+  const tls = tlsBesideFile(flags, config.tls)
   const loginFile = flags['login-file'] ?? config.loginFile
   if (loginFile === undefined && config.saslLine !== undefined) {
     throw usageFailure(`${config.saslLine}: vivarium.loginFile must name the file of passwords`)
@@ -128,19 +137,22 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const logins = readLogins(loginFile, config.loginSection)
   const administration = adminOf(flags)
   const { gateway, secureGateway } = withTls(
-    { ...gatewayOf(config, own), saslUsers: logins.users, ...gatewayFlags(flags) },
+    { ...gatewayOf(config, own, flags), saslUsers: logins.users, ...gatewayFlags(flags) },
     config,
     own,
-    flags,
+    { tls: tls.clients, host: flags['client-address'] },
   )
-  const membersTls = isAlone ? undefined : (memberTls(flags) ?? config.tls.members?.())
+  const membersTls = members.peers === undefined ? undefined : tls.members()
+  const size = members.peers === undefined ? { size: members.size ?? 1 } : {}
   const isOnOneAddress = config.listensEverywhere && own?.role === 'observer'
   return {
-    join: { dir, ...members, secret, tls: membersTls, insecure, ...stateLimitOf(flags) },
+    join: { dir, ...size, ...members, secret, tls: membersTls, insecure, ...stateLimitOf(flags) },
     gateway,
     secureGateway,
     internals: {
       bounds: { containerIntervalMs: config.containerIntervalMs ?? CONTAINER_INTERVAL_MS },
+      servers,
+      formerSecret,
     },
     admin: administration.admin,
     notes: [
@@ -154,26 +166,76 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   }
 }
 
-function ownServer({ dataDir, servers }: ZooCfg): ServerLine {
+/** Options may supply the directory and the members only if the file lacks them. Another value is probably a mistake. */
+function checkExclusions({ dataDir, servers }: ZooCfg, flags: ServeFlags): void {
+  if (flags.dir !== undefined && flags.dir !== dataDir)
+    throw usageFailure(`--dir and dataDir=${dataDir} exclude each other`)
+  const names = [
+    'size',
+    'listen',
+    'peers',
+    'observer',
+    ...(servers.length > 1 ? [] : ['id' as const]),
+  ] as const
+  const name = names.find((each) => flags[each] !== undefined)
+  if (name !== undefined && servers.length > 0)
+    throw usageFailure(`--${name} and the lines server.N exclude each other`)
+}
+
+function ownServer({ dataDir, servers }: ZooCfg, given: string | undefined): ServerLine {
   const path = joinPaths(dataDir, 'myid')
-  const text = readText(path).trim()
+  const isGiven = given !== undefined && !existsSync(path)
+  const text = isGiven ? given : readText(path).trim()
+  if (text !== (given ?? text))
+    throw usageFailure(`--id ${given} contradicts the id ${text} in ${path}`)
   const own = servers.find(({ id }) => String(id) === text)
   if (own === undefined)
-    throw usageFailure(`${path}: there is no server.${text} line in the configuration for this id`)
+    throw usageFailure(
+      `${isGiven ? '--id' : path}: there is no server.${text} line in the configuration for this id`,
+    )
   return own
 }
 
-function membersOf(
-  own: ServerLine,
-  voters: readonly ServerLine[],
-  listensEverywhere: boolean,
-): Pick<JoinOptions, 'id' | 'listen' | 'peers' | 'observer'> {
+type Members = Pick<JoinOptions, 'size' | 'id' | 'listen' | 'peers' | 'observer'> &
+  Pick<JoinInternals, 'servers'>
+
+function membersFromFlags({ size, id, listen, peers, observer }: ServeFlags): Members {
+  const servers = peers === undefined ? undefined : peersOf(peers)
+  return {
+    ...(size === undefined ? {} : { size: integerOf('--size', size) }),
+    id: id === undefined ? undefined : integerOf('--id', id),
+    listen,
+    peers: servers && Object.fromEntries(servers.map((each) => [each.id, each.address])),
+    observer,
+    servers,
+  }
+}
+
+function membersOf(own: ServerLine, { servers, listensEverywhere }: ZooCfg): Members {
+  if (servers.length === 1) return {}
+  const voters = servers.filter(({ role }) => role === 'participant')
   const peers = Object.fromEntries(voters.map((server) => [server.id, addressOf(server)]))
   const observer = own.role === 'observer'
   // An observer listens only on its own address, because the voters dial that address.
   const isEverywhere = listensEverywhere && !observer
   const host = own.host.includes(':') ? '::' : '0.0.0.0'
-  return { id: own.id, listen: addressOf(isEverywhere ? { ...own, host } : own), peers, observer }
+  const listen = addressOf(isEverywhere ? { ...own, host } : own)
+  return { id: own.id, listen, peers, observer, servers: servers.flatMap(listedOf) }
+}
+
+/** The line of a server for `/zookeeper/config`; none if it cannot be written there. */
+function listedOf(server: ServerLine): ListedServer[] {
+  const { id, electionPort, clientPort = 0, clientAddress = '0.0.0.0', role } = server
+  const client = clientPort === 0 ? undefined : `${bracketed(clientAddress)}:${clientPort}`
+  const listed = {
+    id,
+    address: addressOf(server),
+    electionPort,
+    client,
+    isObserver: role === 'observer',
+  }
+  const parsed = parseServer(encodeVoter(listed))
+  return parsed === undefined ? [] : [parsed]
 }
 
 function addressOf({ host, quorumPort }: Pick<ServerLine, 'host' | 'quorumPort'>): string {
@@ -184,15 +246,15 @@ export function bracketed(host: string): string {
   return host.includes(':') ? `[${host}]` : host
 }
 
-function gatewayOf(config: ZooCfg, own: ServerLine | undefined): GatewayOptions {
+function gatewayOf(config: ZooCfg, own: ServerLine | undefined, flags: ServeFlags): GatewayOptions {
   const { clientPort, fourLetterWords, frameBytesMax } = config
   if (clientPort !== undefined && own?.clientPort !== undefined && clientPort !== own.clientPort) {
     throw usageFailure(
       `clientPort is ${clientPort}, and server.${own.id} has ${own.clientPort} as its client port; the two must be equal`,
     )
   }
-  const port = clientPort ?? own?.clientPort ?? config.tls.securePort
-  if (port === undefined) throw usageFailure('clientPort is not set')
+  const port = clientPort ?? own?.clientPort ?? config.tls.securePort ?? gatewayFlags(flags).port
+  if (port === undefined) throw usageFailure('clientPort is not set, and neither is --client-port')
   return {
     port,
     host: config.clientPortAddress ?? own?.clientAddress,
@@ -211,21 +273,19 @@ function gatewayOf(config: ZooCfg, own: ServerLine | undefined): GatewayOptions 
 }
 
 /**
- * Adds TLS for clients to the gateway's options, from the command line or from zoo.cfg. If both `clientPort` and
+ * Adds TLS for clients to the gateway's options. If both `clientPort` and
  * `secureClientPort` are set, the secure port gets a second gateway.
- *
- * @throws Failure if the TLS settings are incomplete or invalid.
  */
 function withTls(
   gateway: GatewayOptions,
   { clientPort, tls: keys }: ZooCfg,
   own: ServerLine | undefined,
-  flags: ServeFlags,
+  given: Pick<GatewayOptions, 'tls' | 'host'>,
 ): Pick<ServePlan, 'gateway' | 'secureGateway'> {
   const { securePort, secureAddress, isPortUnified } = keys
-  if (securePort === undefined && !isPortUnified) return { gateway }
-  const tls = clientTls(flags) ?? keys.clients()
-  const host = flags['client-address'] ?? secureAddress
+  const { tls, host = secureAddress } = given
+  if (tls === undefined) return { gateway }
+  if (securePort === undefined && !isPortUnified) return { gateway: { ...gateway, tls } }
   const isOnlyPort = (clientPort ?? own?.clientPort) === undefined
   if (isOnlyPort) return { gateway: { ...gateway, host, tls } }
   const common = { ...gateway, tls: isPortUnified ? { ...tls, allowPlain: true } : undefined }
@@ -258,11 +318,9 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
   const words = flags['four-letter-words']
   const superDigest = flags['super-digest']
   const auth = flags['require-auth']
-  const tls = clientTls(flags)
   return {
     ...(port === undefined ? {} : { port: portOf('--client-port', port) }),
     ...(host === undefined ? {} : { host }),
-    ...(tls === undefined ? {} : { tls }),
     ...(words === undefined ? {} : { whitelist: words.split(',').map((word) => word.trim()) }),
     ...(superDigest === undefined ? {} : { superDigest }),
     ...timeoutsOf(flags['session-timeout']),
@@ -293,14 +351,6 @@ function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {
   }
 }
 
-/** Reads the token from a file, without the blanks and line breaks around it. */
-function readToken(path: string): string {
-  const token = decodeTypedText(readBytes(path))?.trim()
-  if (token === '') throw usageFailure(`the token in ${path} is empty`)
-  if (token !== undefined && /^[\x20-\x7e]+$/.test(token)) return token
-  throw usageFailure(`the token in ${path} must be one line of ASCII characters`)
-}
-
 /** Parses the session timeouts, `MAX` or `MIN-MAX` in ms. */
 function timeoutsOf(
   text: string | undefined,
@@ -317,16 +367,14 @@ function timeoutsOf(
   }
 }
 
-function peersOf(text: string): Record<number, string> {
-  const peers: Record<number, string> = {}
-  for (const part of text.split(',')) {
-    const match = /^\s*(\d{1,5})=(\S+)\s*$/.exec(part)
-    if (match === null) {
-      throw usageFailure(`--peers ${part}: expected ID=ADDRESS, as in 1=tcp://10.0.0.1:2888`)
-    }
-    peers[Number(match[1])] = match[2] ?? ''
-  }
-  return peers
+/** Parses `ID=ADDRESS,…`. After a TCP address, `;PORT` or `;HOST:PORT` says where that member serves clients. */
+function peersOf(text: string): ListedServer[] {
+  return text.split(',').map((part) => {
+    const [, id, address, client] = PEER.exec(part.trim()) ?? []
+    const server = { id: Number(id), address: address ?? '', ...(client ? { client } : {}) }
+    if (address !== undefined && (!client || validateVoter(server) === undefined)) return server
+    throw usageFailure(`--peers ${part}: expected ID=ADDRESS, as in 1=tcp://10.0.0.1:2888`)
+  })
 }
 
 export function portOf(name: string, text: string): number {
@@ -338,50 +386,4 @@ export function portOf(name: string, text: string): number {
 export function integerOf(name: string, text: string): number {
   if (/^\d{1,9}$/.test(text)) return Number(text)
   throw usageFailure(`${name} ${text}: expected a number`)
-}
-
-/** Reads the secret from a file. The last line break is not part of it, because editors add one. */
-function readSecret(path: string | undefined): {
-  readonly secret: string | undefined
-  readonly notes: readonly string[]
-} {
-  if (path === undefined) return { secret: undefined, notes: [] }
-  const secret = readText(path).replace(/\r?\n$/, '')
-  if (secret === '') throw usageFailure(`the secret in ${path} is empty`)
-  return { secret, notes: notesOnAccess(path) }
-}
-
-/** Reads the passwords for logins with SASL. */
-function readLogins(
-  path: string | undefined,
-  section: string,
-): {
-  readonly users: Readonly<Record<string, string>> | undefined
-  readonly notes: readonly string[]
-} {
-  if (path === undefined) return { users: undefined, notes: [] }
-  const text = readText(path)
-  try {
-    return { users: parseLoginFile(text, section), notes: notesOnAccess(path) }
-  } catch (error) {
-    throw usageFailure(`${path}: ${failureOf(error).message}`)
-  }
-}
-
-function notesOnAccess(path: string): string[] {
-  const isOpen = process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0
-  return isOpen ? [`${path} can be read by other users`] : []
-}
-
-function readText(path: string): string {
-  return readBytes(path).toString('utf8')
-}
-
-function readBytes(path: string): Buffer {
-  try {
-    return readFileSync(path)
-  } catch (error) {
-    const reason = reasonOf(error)
-    throw usageFailure(`${path} cannot be read: ${reason}`)
-  }
 }

@@ -2,6 +2,7 @@
 import type { TlsOptions } from '../tls/credentials.js'
 import type { MemberTlsOptions } from '../session/join-options.js'
 import { usageFailure } from './failure.js'
+import type { TlsKeys } from './tls-keys.js'
 
 export interface TlsFlags {
   readonly 'tls-cert'?: string | undefined
@@ -23,15 +24,47 @@ export function memberTls(flags: TlsFlags): MemberTlsOptions | undefined {
 
 /** Returns the options for clients. Without `ca`, clients need no certificate. */
 export function clientTls(flags: TlsFlags): TlsOptions | undefined {
-  const auth = flags['tls-client-auth'] ?? 'need'
-  if (auth !== 'need' && auth !== 'none') {
-    throw usageFailure(`--tls-client-auth ${auth}: expected need or none`)
-  }
+  const auth = clientAuthOf(flags) ?? 'need'
   const tls = tlsOf(flags)
   if (flags['tls-client-auth'] === 'need' && tls?.ca === undefined) {
     throw usageFailure('--tls-client-auth need: --tls-ca is missing')
   }
   return tls === undefined || auth === 'need' ? tls : { ...tls, ca: undefined, crl: undefined }
+}
+
+/**
+ * Combines the options with the keys of a zoo.cfg. Each option replaces or supplies one key. But `--tls-cert` with
+ * `--tls-key` replaces all keys, unless they lack just the key store.
+ *
+ * @throws Failure if options and keys together are incomplete. So does `members`.
+ */
+export function tlsBesideFile(
+  flags: TlsFlags,
+  keys: TlsKeys,
+): { readonly clients: TlsOptions | undefined; members(): MemberTlsOptions | undefined } {
+  const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca, 'tls-crl': crl } = flags
+  const given = { cert, key, ca, crl, allowPlain: flags['tls-allow-plain'] }
+  const hasPair = cert !== undefined && key !== undefined
+  const hasPort = keys.securePort !== undefined || keys.isPortUnified
+  const isMerged = !hasPair && (hasPort || keys.members !== undefined)
+  const merged = (): TlsOptions | undefined => {
+    return hasPort ? keys.clients({ ...given, auth: clientAuthOf(flags) }) : undefined
+  }
+  const isSupplied = (prefix: 'ssl.' | 'ssl.quorum.'): boolean => {
+    return ca === undefined && keys.hasOnlyTrustStore(prefix)
+  }
+  return {
+    clients: isMerged || (hasPort && isSupplied('ssl.')) ? merged() : clientTls(flags),
+    members: () => {
+      if (isMerged) return keys.members?.(given)
+      return (isSupplied('ssl.quorum.') ? keys.members?.(given) : undefined) ?? memberTls(flags)
+    },
+  }
+}
+
+function clientAuthOf({ 'tls-client-auth': auth }: TlsFlags): 'need' | 'none' | undefined {
+  if (auth === undefined || auth === 'need' || auth === 'none') return auth
+  throw usageFailure(`--tls-client-auth ${auth}: expected need or none`)
 }
 
 function tlsOf(flags: TlsFlags): TlsOptions | undefined {

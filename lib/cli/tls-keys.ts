@@ -19,16 +19,31 @@ export interface TlsKeys {
   /** `client.portUnification`: true if `clientPort` accepts clients both with and without TLS. */
   readonly isPortUnified: boolean
   /** Returns the files that `ssl.*` names. @throws Failure if these settings are incomplete or invalid. */
-  readonly clients: () => TlsOptions
+  readonly clients: (given?: GivenTls) => TlsOptions
   /**
    * Returns the files that `ssl.quorum.*` names. The field is `undefined` if members do not use TLS.
    *
    * @throws Failure if these settings are incomplete or invalid.
    */
-  readonly members: (() => MemberTlsOptions) | undefined
+  readonly members: ((given?: GivenTls) => MemberTlsOptions) | undefined
+  /** True if the file names the authorities, but no certificate. */
+  hasOnlyTrustStore(prefix: Prefix): boolean
   /** One warning for each key store that zoo.cfg names without turning on the TLS that would use it. */
   readonly warnings: readonly string[]
 }
+
+/** Values from the command line. Each takes the place of a key. */
+export interface GivenTls {
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
+  readonly ca?: string | undefined
+  readonly crl?: string | undefined
+  readonly allowPlain?: boolean | undefined
+  readonly auth?: 'need' | 'none' | undefined
+}
+
+/** Reads the password for the key in `keyPath` from the file `path`. */
+export type ReadPassphrase = (path: string, keyPath: string) => string
 
 type Prefix = 'ssl.' | 'ssl.quorum.'
 
@@ -48,11 +63,10 @@ export const TLS_KEYS: readonly string[] = [
   ]),
 ]
 
-/** @param readFile Reads a file that contains a password. */
 export function tlsKeysOf(
   settings: Settings,
   portOf: (key: string) => number | undefined,
-  readFile: (path: string) => string,
+  readPassphrase: ReadPassphrase,
 ): TlsKeys {
   const securePort = portOf('secureClientPort')
   const secureAddress = settings.text('secureClientPortAddress')
@@ -61,9 +75,9 @@ export function tlsKeysOf(
   const isPortUnified = settings.flag('client.portUnification')
   const allowPlain = settings.flag('portUnification')
   const isSecure = settings.flag('sslQuorum') || allowPlain
-  const members = (): MemberTlsOptions => {
-    const { ca, ...tls } = storesOf(settings, 'ssl.quorum.', readFile)
-    if (ca !== undefined) return { ...tls, ca, allowPlain }
+  const members = (given: GivenTls = {}): MemberTlsOptions => {
+    const { ca, ...tls } = storesOf(settings, 'ssl.quorum.', readPassphrase, given)
+    if (ca !== undefined) return { allowPlain, ...tls, ca }
     throw settings.failure(
       'ssl.quorum.clientAuth',
       'members always check each other’s certificates, so the value must be "need"',
@@ -77,8 +91,12 @@ export function tlsKeysOf(
     securePort,
     secureAddress,
     isPortUnified,
-    clients: () => storesOf(settings, 'ssl.', readFile),
+    clients: (given = {}) => storesOf(settings, 'ssl.', readPassphrase, given),
     members: isSecure ? members : undefined,
+    hasOnlyTrustStore: (prefix) => {
+      const [own, trusted] = STORES.map((store) => settings.text(`${prefix}${store}.location`))
+      return own === undefined && trusted !== undefined
+    },
     warnings: unused.flatMap(([prefix, isUnused, key]) => {
       const location = `${prefix}keyStore.location`
       if (!isUnused || settings.text(location) === undefined) return []
@@ -91,19 +109,24 @@ export function tlsKeysOf(
 function storesOf(
   settings: Settings,
   prefix: Prefix,
-  readFile: (path: string) => string,
+  readPassphrase: ReadPassphrase,
+  given: GivenTls,
 ): TlsOptions {
-  const store = locationOf(settings, prefix, 'keyStore')
-  const auth = settings.text(`${prefix}clientAuth`)?.toLowerCase() ?? 'need'
+  const cert = given.cert ?? locationOf(settings, prefix, 'keyStore')
+  const key = given.key ?? locationOf(settings, prefix, 'keyStore')
+  const auth = given.auth ?? settings.text(`${prefix}clientAuth`)?.toLowerCase() ?? 'need'
   if (auth !== 'need' && auth !== 'none')
     throw settings.failure(`${prefix}clientAuth`, 'expected need or none')
   const passwordPath = settings.text(`${prefix}keyStore.passwordPath`)
   const passphrase =
     passwordPath === undefined
       ? settings.text(`${prefix}keyStore.password`)
-      : readFile(passwordPath).replace(/\r?\n$/, '')
-  const ca = auth === 'need' ? locationOf(settings, prefix, 'trustStore') : undefined
-  return { cert: store, key: store, ca, passphrase }
+      : readPassphrase(passwordPath, key)
+  const { crl, allowPlain } = given
+  const own = { cert, key, passphrase, ...(allowPlain === undefined ? {} : { allowPlain }) }
+  if (auth === 'none') return { ...own, ca: undefined }
+  const ca = given.ca ?? locationOf(settings, prefix, 'trustStore')
+  return { ...own, ca, ...(crl === undefined ? {} : { crl }) }
 }
 
 /** Returns the path of a store. @throws Failure if the path is not set, or the store's type is not PEM. */

@@ -18,6 +18,8 @@ import { statJson, statText } from './znode-text.js'
 
 /** The number of deletions that are sent at once. */
 const DELETES_AT_ONCE = 256
+/** Far more than a znode of Vivarium holds, because `jute.maxbuffer` of Apache ZooKeeper may be greater. */
+const INPUT_BYTES_MAX: number = 64 * 2 ** 20
 
 export async function create(
   given: Given,
@@ -174,5 +176,5 @@ function versionOf(given: Given): number {
 
 /** Returns the data of an argument: its text, or all of standard input for `-`. */
 async function dataOf(text: string): Promise<Uint8Array> {
-  return text === '-' ? standardInput() : Buffer.from(text)
+  return text === '-' ? standardInput(INPUT_BYTES_MAX) : Buffer.from(text)
 }

@@ -17,7 +17,7 @@ import { parsePort, parseServerLine } from './server-line.js'
 import type { ServerLine } from './server-line.js'
 import { quoted, Settings } from './settings.js'
 import { tlsKeysOf } from './tls-keys.js'
-import type { TlsKeys } from './tls-keys.js'
+import type { ReadPassphrase, TlsKeys } from './tls-keys.js'
 
 export interface ZooCfg {
   readonly dataDir: string
@@ -53,6 +53,21 @@ export interface ZooCfg {
   /** One warning for each setting that vivarium ignores, or applies differently from ZooKeeper. */
   readonly warnings: readonly string[]
 }
+
+/** What the command supplies if the file lacks it. */
+export interface Supplied {
+  readonly dataDir?: string | undefined
+  readonly clientPort?: number | undefined
+  readonly requiredAuth?: readonly string[] | undefined
+  /** True if both limits of session timeouts are replaced. Then those of the file need not fit each other. */
+  readonly hasTimeouts?: boolean
+  /** Default: the text of the file without its last line break. */
+  readonly readPassphrase?: ReadPassphrase
+}
+
+/** The length of a key with its value. The longest useful value is a path. */
+const PROPERTY_UNITS_MAX = 8192
+const IGNORED_KEYS_SHOWN = 100
 
 /** The keys that cause no "is ignored" warning. The last five have no effect here. */
 const KNOWN: ReadonlySet<string> = new Set([
@@ -95,25 +110,32 @@ const EXPLAINED: Readonly<Record<string, string>> = {
  * @param readFile  Reads a file that `dynamicConfigFile` or a `keyStore.passwordPath` key names.
  * @throws Failure if a setting is missing, invalid or unsupported. The message names the line or the key.
  */
-export function parseZooCfg(text: string, readFile: (path: string) => string): ZooCfg {
+export function parseZooCfg(
+  text: string,
+  readFile: (path: string) => string,
+  supplied: Supplied = {},
+): ZooCfg {
   const properties = propertiesOf(text)
   checkRestrictions(properties)
   const settings = new Settings(properties)
-  const dataDir = settings.text('dataDir')
+  const dataDir = settings.text('dataDir') ?? supplied.dataDir
   if (dataDir === undefined) throw usageFailure('dataDir is not set')
   const servers = serversOf(properties, settings.text('dynamicConfigFile'), readFile)
   checkLimits(settings, servers)
   const clientPortAddress = settings.text('clientPortAddress')
-  const clientPort = portOf(settings, 'clientPort')
+  const clientPort =
+    portOf(settings, 'clientPort') ??
+    (clientPortAddress === undefined ? undefined : supplied.clientPort)
   if (clientPort === undefined && clientPortAddress !== undefined) {
     throw usageFailure('clientPortAddress is set but clientPort is not set')
   }
-  const tls = tlsKeysOf(settings, (key) => portOf(settings, key), readFile)
+  const { readPassphrase = (path: string) => readFile(path).replace(/\r?\n$/, '') } = supplied
+  const tls = tlsKeysOf(settings, (key) => portOf(settings, key), readPassphrase)
   return {
     dataDir,
     clientPort,
     clientPortAddress,
-    ...timesOf(settings),
+    ...timesOf(settings, supplied),
     maxClientCnxns: settings.integer('maxClientCnxns', 0),
     frameBytesMax: settings.integer('jute.maxbuffer', 64),
     containerIntervalMs: settings.integer('znode.container.checkIntervalMs', 1),
@@ -121,7 +143,7 @@ export function parseZooCfg(text: string, readFile: (path: string) => string): Z
     superDigest: settings.text('DigestAuthenticationProvider.superDigest'),
     enforceQuota: settings.flag('enforceQuota'),
     readOnly: settings.flag('readonlymode.enabled'),
-    ...authOf(settings, properties),
+    ...authOf(settings, properties, supplied),
     tls,
     secretFile: settings.text('vivarium.secretFile'),
     listensEverywhere: settings.flag('quorumListenOnAllIPs'),
@@ -137,6 +159,11 @@ export function parseZooCfg(text: string, readFile: (path: string) => string): Z
 
 function propertiesOf(text: string): Property[] {
   return parseProperties(text).map(({ key, value, line }) => {
+    const length = key.length + value.length
+    if (length > PROPERTY_UNITS_MAX)
+      throw usageFailure(
+        `line ${line} has ${length} characters, and the limit is ${PROPERTY_UNITS_MAX}`,
+      )
     return { key: key.trim(), value: value.trim(), line }
   })
 }
@@ -145,9 +172,10 @@ function propertiesOf(text: string): Property[] {
 function authOf(
   settings: Settings,
   properties: readonly Property[],
+  supplied: Supplied,
 ): Pick<ZooCfg, 'requiredAuth' | 'loginFile' | 'loginSection' | 'saslLine'> {
   const provider = properties.find(({ value }) => value.endsWith('.SASLAuthenticationProvider'))
-  const requiredAuth = requiredAuthOf(settings)
+  const requiredAuth = requiredAuthOf(settings, supplied)
   const saslKey = settings.flag('sessionRequireClientSASLAuth')
     ? 'sessionRequireClientSASLAuth'
     : 'enforce.auth.schemes'
@@ -161,11 +189,12 @@ function authOf(
   }
 }
 
-function requiredAuthOf(settings: Settings): readonly string[] {
+function requiredAuthOf(settings: Settings, supplied: Supplied): readonly string[] {
   if (settings.flag('sessionRequireClientSASLAuth')) return ['sasl']
   if (!settings.flag('enforce.auth.enabled')) return []
   const schemes = listOf(settings.text('enforce.auth.schemes'))
   if (schemes.length === 0) {
+    if (supplied.requiredAuth !== undefined) return supplied.requiredAuth
     throw settings.failure('enforce.auth.enabled', 'enforce.auth.schemes must name the schemes')
   }
   const unknown = schemes.find((scheme) => !AUTH_SCHEMES.includes(scheme))
@@ -232,12 +261,13 @@ function checkLimits(settings: Settings, servers: readonly ServerLine[]): void {
 
 function timesOf(
   settings: Settings,
+  { hasTimeouts = false }: Supplied,
 ): Pick<ZooCfg, 'tickTime' | 'minSessionTimeout' | 'maxSessionTimeout'> {
   const least = sessionTimeout(settings, 'minSessionTimeout')
   const most = sessionTimeout(settings, 'maxSessionTimeout')
   // The default is that of ZooKeeper, because clients and tests rely on it.
   const tickTime = settings.integer('tickTime', 1) ?? 3000
-  if ((least ?? 2 * tickTime) > (most ?? 20 * tickTime)) {
+  if (!hasTimeouts && (least ?? 2 * tickTime) > (most ?? 20 * tickTime)) {
     throw usageFailure('minSessionTimeout must not be larger than maxSessionTimeout')
   }
   return { tickTime, minSessionTimeout: least, maxSessionTimeout: most }
@@ -267,7 +297,9 @@ function warningsOf(properties: readonly Property[]): string[] {
     if (KNOWN.has(key) || isServer(property) || isRestriction(key) || ignored.has(key)) continue
     ignored.set(key, property)
   }
-  return Array.from(ignored.values(), (property) => {
+  const shown = [...ignored.values()].slice(0, IGNORED_KEYS_SHOWN)
+  const rest = ignored.size - shown.length
+  const warnings = shown.map((property) => {
     const { key, line } = property
     const meant = [...KNOWN].find((known) => known.toLowerCase() === key.toLowerCase())
     if (meant !== undefined)
@@ -275,6 +307,7 @@ function warningsOf(properties: readonly Property[]): string[] {
     const why = EXPLAINED[key]
     return `line ${line}: ${key} is ignored${why === undefined ? '' : `: ${why}`}`
   })
+  return rest === 0 ? warnings : [...warnings, `${rest} more keys are ignored`]
 }
 
 function frameWarnings(settings: Settings): string[] {

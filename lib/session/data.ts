@@ -65,7 +65,9 @@ function decodeText(path: string, data: Uint8Array | undefined): string {
 
 function decodeJson(path: string, data: Uint8Array | undefined): unknown {
   if (data === undefined || data.length === 0) return null
-  const text = decodeText(path, data)
+  // Editors put a byte order mark before JSON, and RFC 8259 lets a parser ignore it.
+  const text = decodeText(path, data).replace(/^\ufeff/, '')
+  if (text === '') return null
   try {
     return deepFreeze(JSON.parse(text))
   } catch (cause) {

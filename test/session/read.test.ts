@@ -123,6 +123,13 @@ test('empty data is null as JSON, an empty string as text and an empty buffer as
   }
 })
 
+test('a byte order mark is ignored before JSON, and stays in a text', async (t) => {
+  const { session } = await openScene()
+  await session.create('/a', '\ufeff{"limit":5}\r\n')
+  t.deepEqual(session.getDataSync('/a', { encoding: 'json' }).data, { limit: 5 })
+  t.is(session.getDataSync('/a', { encoding: 'utf8' }).data, '\ufeff{"limit":5}\r\n')
+})
+
 test('data that is invalid in the encoding is BAD_DATA', async (t) => {
   const { session } = await openScene()
   await session.create('/a', 'not json')

@@ -53,7 +53,7 @@ for (const [kind, listed] of [
   })
 }
 
-test('a member with another secret is refused, whichever form it tries', async (t) => {
+test('a member with another secret is refused with each form', async (t) => {
   const [host] = await start(t, [BOTH, ['x', 'x ']], [1, 2])
   await host!.until(() => host!.refusals.length >= 4, 'four refusals')
   t.deepEqual([new Set(host!.refusals), host!.links], [new Set(['BAD_PROOF']), []])
