@@ -85,7 +85,7 @@ export function admin(
   const prefix = path.replace(/\/+$/, '')
   const directory = new Directory(replica)
   const metrics = new Metrics(replica, directory)
-  const console = new Console(from, { token, write })
+  const console = new Console(from, { token, write }, directory)
   const answerTo = (
     name: string,
     request: IncomingMessage,

@@ -10,13 +10,17 @@ import { Session } from '../session/session.js'
 import { json } from './answer.js'
 import type { Answer } from './answer.js'
 import { ConsoleSession } from './console-session.js'
+import type { Directory } from './directory.js'
 import { refusedClient, refusedMethod, refusedWrite } from './guard.js'
 import { History } from './history.js'
+import { membersReport } from './member-report.js'
 import { pageFile } from './page-files.js'
+import { Processes } from './processes.js'
 import { Query } from './query.js'
 import { RECIPE_PARAMETERS, recipesReport } from './recipe-report.js'
+import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
 import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
-import { writeZnode } from './znode-writes.js'
+import { writeDeadLetter, writeZnode } from './znode-writes.js'
 import { ZNODE_PARAMETERS, znodeReport } from './znode-report.js'
 
 export interface ConsoleOptions {
@@ -25,8 +29,14 @@ export interface ConsoleOptions {
 }
 
 const READS = ['GET', 'HEAD']
-const WRITES = ['POST', 'PUT', 'DELETE']
 const ZNODE = '/api/znode'
+
+type Write = (session: Session, request: IncomingMessage) => Promise<Answer>
+
+const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: Write]> = new Map([
+  [ZNODE, [['POST', 'PUT', 'DELETE'], writeZnode]],
+  ['/api/dead-letter', [['POST', 'DELETE'], writeDeadLetter]],
+])
 
 /**
  * The HTTP status for each error code. Any other code gets 409 (Conflict), because the request does not fit the state
@@ -47,15 +57,21 @@ const STATUS: ReadonlyMap<unknown, number> = new Map([
 export class Console {
   readonly #replica: ReplicaHandle
   readonly #options: ConsoleOptions
+  readonly #directory: Directory
   readonly #history: History
   readonly #session: ConsoleSession | undefined
 
   /** @param from The session through which the console reads and writes. */
-  constructor(from: { readonly replica: ReplicaHandle }, options: ConsoleOptions) {
+  constructor(
+    from: { readonly replica: ReplicaHandle },
+    options: ConsoleOptions,
+    directory: Directory,
+  ) {
     this.#replica = from.replica
     this.#session = from instanceof Session ? new ConsoleSession(from) : undefined
     this.#options = options
-    this.#history = new History(from.replica)
+    this.#directory = directory
+    this.#history = new History(from.replica, directory)
   }
 
   close(): void {
@@ -71,15 +87,16 @@ export class Console {
     const file = pageFile(path)
     if (file !== undefined) return refusedMethod(request, READS) ?? this.#page(request, file)
     const read = Object.hasOwn(this.#reads, path) ? this.#reads[path] : undefined
-    if (read === undefined) return undefined
-    const canWrite = path === ZNODE && this.#options.write
+    const [methods = [], write] = (this.#options.write && WRITES.get(path)) || []
+    if (read === undefined && write === undefined) return undefined
     const refusal =
-      refusedMethod(request, canWrite ? [...READS, ...WRITES] : READS) ??
+      refusedMethod(request, read === undefined ? methods : [...READS, ...methods]) ??
       refusedClient(request, this.#options.token)
     if (refusal !== undefined) return refusal
-    const isWrite = WRITES.includes(request.method ?? '')
-    const act = isWrite ? () => this.#write(request) : () => read(request.url ?? '')
-    return settle(act)
+    if (write === undefined || !methods.includes(request.method ?? '')) {
+      return read && settle(() => read(request.url ?? ''))
+    }
+    return settle(async () => refusedWrite(request) ?? write(await this.#current(), request))
   }
 
   /**
@@ -107,15 +124,23 @@ export class Console {
       const headers = { 'content-disposition': 'attachment; filename="data"' }
       return { status: 200, type: 'application/octet-stream', body: data, headers }
     },
-    '/api/sessions': (url) =>
-      json(sessionsReport(this.#replica, new Query(url, SESSION_PARAMETERS))),
+    '/api/members': async () => json(await membersReport(this.#replica, this.#directory)),
+    '/api/sessions': async (url) => {
+      const query = new Query(url, SESSION_PARAMETERS)
+      return json(sessionsReport(this.#replica, query, await this.#processes()))
+    },
+    '/api/search': async (url) => {
+      return json(await searchReport(await this.#current(), new Query(url, SEARCH_PARAMETERS)))
+    },
     '/api/recipes': async (url) => {
-      return json(await recipesReport(await this.#current(), new Query(url, RECIPE_PARAMETERS)))
+      const query = new Query(url, RECIPE_PARAMETERS)
+      const report = await recipesReport(await this.#current(), query, await this.#processes())
+      return json({ ...report, canWrite: this.#options.write })
     },
   }
 
-  async #write(request: IncomingMessage): Promise<Answer> {
-    return refusedWrite(request) ?? (await writeZnode(await this.#current(), request))
+  #processes(): Promise<Processes> {
+    return Processes.of(this.#replica, this.#directory)
   }
 
   #current(): Promise<Session> {

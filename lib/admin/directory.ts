@@ -25,13 +25,20 @@ export class Directory {
 
   /** The status of this process, with the `peers` of its leader if that runs in the directory. */
   async status(): Promise<Status> {
-    return withLeadersPeers(this.#replica.status(), await this.members())
+    const members = await this.members()
+    return withLeadersPeers(this.#replica.status(), members)
   }
 }
 
 export function withLeadersPeers(own: Status, members: readonly DirectoryMember[]): Status {
   const leader = members.find(({ id }) => id === own.leader)?.status
-  return leader !== undefined && isLeading(leader) ? { ...own, peers: leader.peers } : own
+  if (leader === undefined || !isLeading(leader)) return own
+  // A replica's own entry does not name its adopter.
+  const { id, adopter } = leader
+  return {
+    ...own,
+    peers: leader.peers.map((peer) => (peer.id === id ? { ...peer, adopter } : peer)),
+  }
 }
 
 /** True if this process runs the leader in place of a process that has ended. */

@@ -27,7 +27,7 @@ export function refusedMethod(
   allowed: readonly string[],
 ): Answer | undefined {
   if (allowed.includes(method)) return undefined
-  const why = allowed.length > 2 ? `use ${allowed.join(', ')}` : 'this path is read-only'
+  const why = allowed.includes('POST') ? `use ${allowed.join(', ')}` : 'this path is read-only'
   const body = `${method} is not supported: ${why}\n`
   return { status: 405, body, headers: { allow: allowed.join(', ') } }
 }

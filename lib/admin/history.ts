@@ -3,7 +3,9 @@
  * a console also shows the minutes before it was opened.
  */
 import { counterOf, epochOf } from '../protocol/zxid.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle, Status } from '../session/handle.js'
+import { hostsLeader } from './directory.js'
+import type { Directory } from './directory.js'
 
 const INTERVAL_MS = 2000
 const SAMPLES_MAX = 150
@@ -36,13 +38,16 @@ interface Positions {
 
 export class History {
   readonly #replica: ReplicaHandle
+  readonly #directory: Directory
   readonly #timer: NodeJS.Timeout
   readonly #samples: Sample[] = []
   #before: Positions | undefined
+  #readAt: number = -Infinity
 
-  constructor(replica: ReplicaHandle) {
+  constructor(replica: ReplicaHandle, directory: Directory) {
+    this.#directory = directory
     this.#replica = replica
-    this.#timer = setInterval(() => this.#sample(), INTERVAL_MS).unref()
+    this.#timer = setInterval(() => this.#onTimer(), INTERVAL_MS).unref()
   }
 
   close(): void {
@@ -55,14 +60,23 @@ export class History {
    * @param after Only samples after this time in ms since 1970.
    */
   since(after: number): { readonly intervalMs: number; readonly samples: readonly Sample[] } {
+    this.#readAt = performance.now()
     return {
       intervalMs: INTERVAL_MS,
       samples: this.#samples.filter(({ at }) => at > after),
     }
   }
 
-  #sample(): void {
-    const { lastZxid: applied, peers, established } = this.#replica.status()
+  /** Only the leader knows the lag of others. A process asks it only if it hosts it, or while somebody looks. */
+  #onTimer(): void {
+    const own = this.#replica.status()
+    const isRead = performance.now() - this.#readAt < INTERVAL_MS * SAMPLES_MAX
+    const asks = hostsLeader(own) || (isRead && own.leader !== own.id)
+    if (asks) void this.#directory.status().then((status) => this.#sample(status))
+    else this.#sample(own)
+  }
+
+  #sample({ lastZxid: applied, peers, established }: Status): void {
     const acked = new Map(
       peers.flatMap(({ id, acked: to }) => (to === undefined ? [] : [[id, to]])),
     )

@@ -24,6 +24,8 @@ export class RecipeGroup {
   readonly #first: Smallest<Contender>
   /** The locks of a queue's items. Other recipes have none. */
   readonly #locks: Smallest<Contender>
+  readonly #dead: Smallest<Contender>
+  #deadCount = 0
   #count = 0
   #lockCount = 0
   /** For a read-write lock: the sequence numbers of its readers, and that of the first writer. */
@@ -37,9 +39,20 @@ export class RecipeGroup {
     this.#shown = shown
     this.#first = new Smallest(KNOWN, inOrder)
     this.#locks = new Smallest(KNOWN, inOrder)
+    this.#dead = new Smallest(shown, inOrder)
+  }
+
+  /** The number of a queue's dead letters, and the newest of them. */
+  get dead(): { readonly count: number; readonly newest: readonly Contender[] } {
+    return { count: this.#deadCount, newest: this.#dead.all() }
   }
 
   add(contender: Contender): void {
+    if (contender.role === 'dead') {
+      this.#deadCount += 1
+      this.#dead.add(contender)
+      return
+    }
     if (this.kind === 'queue' && contender.role !== 'item') {
       this.#lockCount += 1
       this.#locks.add(contender)
@@ -79,6 +92,7 @@ export class RecipeGroup {
   /** Returns how many contenders may hold the recipe at a time. */
   #places(data: string): number {
     if (this.kind === 'semaphore') return Number(data) || 1
+    if (this.kind === 'shards' || this.kind === 'group') return Infinity
     if (this.kind !== 'readWriteLock') return 1
     return Math.max(1, this.#readers.filter((sequence) => sequence < this.#writer).length)
   }

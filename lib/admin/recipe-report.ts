@@ -1,41 +1,60 @@
 /**
- * Reports the holders and the waiting contenders of every lock, election, queue and barrier in the tree. The recipes
+ * Reports the holders and the waiting contenders of every recipe in the tree. The recipes
  * with the most waiters come first. The search visits all znodes, and yields to the event loop every few ms.
  */
 import { codeOf } from '../base/kind.js'
+import { parseItemName, folderOf } from '../recipes/znode-names.js'
+import { pathIn } from '../recipes/queue-folders.js'
 import type { Session } from '../session/session.js'
 import { wholeState } from '../session/whole-state.js'
 import type { WholeState } from '../session/whole-state.js'
 import { Smallest } from './smallest.js'
+import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
+import { deadLetterOf, payloadOf, rateOf, scheduleOf, shardsOf } from './recipe-details.js'
+import type {
+  DeadLetterReport,
+  Payload,
+  RateReport,
+  ScheduleReport,
+  ShardsReport,
+} from './recipe-details.js'
 import { RecipeGroup } from './recipe-group.js'
 import type { Contention } from './recipe-group.js'
 import { placeOf } from './recipe-znodes.js'
 import type { Contender, RecipeKind } from './recipe-znodes.js'
 import { compareText } from './znode-report.js'
 
-export const RECIPE_PARAMETERS: readonly string[] = ['path', 'filter', 'kind', 'contended', 'limit']
+export const RECIPE_PARAMETERS: readonly string[] = [
+  'path',
+  'filter',
+  'kind',
+  'contended',
+  'all',
+  'limit',
+]
 
 const RECIPES_DEFAULT = 100
 const RECIPES_MAX = 500
 const CONTENDERS_IN_LIST = 10
 /** The maximum number of holders, and of waiters, to list when the request asks for one recipe (`path`). */
 const CONTENDERS_MAX = 1000
-const DATA_UNITS_MAX = 200
 
-export interface ContenderReport {
+/** Holders and items have the data of their znode. The holder of an item has that of the item. */
+export interface ContenderReport extends OwnerReport, Payload {
   readonly znode: string
-  readonly role?: 'reader' | 'writer' | 'item'
+  readonly role?: Contender['role']
   /** The owner's session. Missing for an item of a queue, which has no owner. */
   readonly session?: number
-  /** The replica to which the session is connected. */
-  readonly member?: number
   /** The fencing token. */
   readonly token: number
   /** The time at which the znode was created, in ms since 1970. */
   readonly since: number
-  /** For the leader of an election recipe: the data of its znode, truncated to 200 characters. */
-  readonly data?: string
+  /** For an item and its holder: the path of the item, and how often its processing has failed. */
+  readonly item?: string
+  readonly failures?: number
+  /** When a delayed item can be taken, in ms since 1970. */
+  readonly dueAt?: number
 }
 
 export interface RecipeReport {
@@ -48,6 +67,12 @@ export interface RecipeReport {
   readonly holders: readonly ContenderReport[]
   /** The first waiters, in the order of their turns. */
   readonly waiters: readonly ContenderReport[]
+  /** For a queue: the number of its dead letters, and the newest of them. */
+  readonly dead?: number
+  readonly deadLetters?: readonly DeadLetterReport[]
+  readonly schedule?: ScheduleReport | undefined
+  readonly shards?: ShardsReport
+  readonly rate?: RateReport | undefined
 }
 
 export interface RecipesReport {
@@ -66,11 +91,16 @@ interface Found {
  * @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter.
  * @throws ZooKeeperError if the session cannot read, for example because it has ended.
  */
-export async function recipesReport(session: Session, query: Query): Promise<RecipesReport> {
+export async function recipesReport(
+  session: Session,
+  query: Query,
+  processes: Processes,
+): Promise<RecipesReport> {
   const path = query.text('path')
   const filter = query.text('filter') ?? ''
   const kind = query.text('kind')
   const contendedOnly = query.integer('contended', 0, 0, 1) === 1
+  const withAll = query.integer('all', 0, 0, 1) === 1 || kind !== undefined
   const limit = query.integer('limit', RECIPES_DEFAULT, 1, RECIPES_MAX)
   // This call throws if the session has ended.
   session.existsSync('/')
@@ -86,12 +116,25 @@ export async function recipesReport(session: Session, query: Query): Promise<Rec
     if (data === undefined) return
     const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
     const contention = group.contention(state.znodes, data, round)
-    if (contention.holding + contention.waiting === 0) return
+    if (!isShown(session, group, contention, withAll)) return
     if (contendedOnly && contention.waiting === 0) return
     total += 1
     found.add({ group, contention, data })
   })
-  return { total, recipes: found.all().map((one) => reportOf(session, state, one)) }
+  return { total, recipes: found.all().map((one) => reportOf(session, processes, one)) }
+}
+
+/** By default only recipes are shown that somebody holds or waits for, or that have dead letters. */
+function isShown(
+  session: Session,
+  { kind, path, dead }: RecipeGroup,
+  { holding, waiting }: Contention,
+  withAll: boolean,
+): boolean {
+  if (holding + waiting + dead.count > 0) return withAll || kind !== 'group'
+  if (!withAll) return false
+  if (kind === 'schedule') return scheduleOf(session, path) !== undefined
+  return kind === 'rateLimiter' ? rateOf(session, path) !== undefined : kind === 'shards'
 }
 
 async function groupsOf(
@@ -107,7 +150,7 @@ async function groupsOf(
     const key = `${place.kind} ${place.path}`
     const group = groups.get(key) ?? new RecipeGroup(place, shown)
     groups.set(key, group)
-    group.add(place.contender)
+    if (place.contender !== undefined) group.add(place.contender)
   })
   return groups.values()
 }
@@ -138,55 +181,86 @@ function roundOf(session: Session, path: string): readonly string[] {
 
 function reportOf(
   session: Session,
-  state: WholeState,
+  processes: Processes,
   { group, contention, data }: Found,
 ): RecipeReport {
-  const { kind, path } = group
+  const { kind, path, dead } = group
   const { holding, waiting, holders, waiters } = contention
-  const toReport = (contender: Contender): ContenderReport => contenderReport(state, contender)
-  const withData = (contender: Contender): ContenderReport => {
-    const said = dataOf(session, contender.znode)?.slice(0, DATA_UNITS_MAX)
-    return { ...toReport(contender), ...(said === undefined || said === '' ? {} : { data: said }) }
-  }
+  const toReport = (contender: Contender, isHolder: boolean): ContenderReport => ({
+    ...contenderReport(processes, contender),
+    ...(kind === 'queue'
+      ? itemReport(session, path, contender)
+      : isHolder && payloadOf(session, contender.znode)),
+  })
   return {
     kind,
     path,
-    ...(kind === 'semaphore' ? { permits: Number(data) } : {}),
+    ...(kind === 'semaphore' && { permits: Number(data) }),
     holding,
     waiting,
-    holders: holders.map(kind === 'election' ? withData : toReport),
-    waiters: waiters.map(toReport),
+    holders: holders.map((one) => toReport(one, true)),
+    waiters: waiters.map((one) => toReport(one, false)),
+    ...(dead.count > 0 && {
+      dead: dead.count,
+      deadLetters: dead.newest.map((one) => deadLetterOf(session, one)),
+    }),
+    ...(kind === 'schedule' && { schedule: scheduleOf(session, path) }),
+    ...(kind === 'shards' && { shards: shardsOf(session, path, processes) }),
+    ...(kind === 'rateLimiter' && { rate: rateOf(session, path) }),
   }
 }
 
-function contenderReport({ sessions }: WholeState, contender: Contender): ContenderReport {
+function contenderReport(processes: Processes, contender: Contender): ContenderReport {
   const { znode, role, session, czxid: token, ctime: since } = contender
-  const member = sessions.get(session)?.origin.replica
   return {
     znode,
     ...(role === undefined ? {} : { role }),
     ...(session === 0 ? {} : { session }),
-    ...(member === undefined ? {} : { member }),
+    ...processes.ofSession(session),
     token,
     since,
   }
 }
 
+/** Describes an item of a queue, or the item that a lock of the same name stands for. */
+function itemReport(
+  session: Session,
+  queue: string,
+  { name, ctime }: Contender,
+): Omit<ContenderReport, 'znode' | 'token' | 'since'> {
+  const parsed = parseItemName(name)
+  if (parsed === undefined) return {}
+  const item = pathIn(queue, folderOf(parsed), name)
+  const payload = payloadOf(session, item)
+  // Each failure writes the item's data again (retries.ts).
+  const failures = payload.bytes === undefined ? 0 : (session.existsSync(item)?.version ?? 0)
+  return {
+    item,
+    ...payload,
+    failures,
+    ...(parsed.delayMs > 0 && { dueAt: ctime + parsed.delayMs }),
+  }
+}
+
 const SLICE_MS = 4
-/** `inSlices` checks the elapsed time once per this many items. */
-const ITEMS = 256
 
 /**
  * Visits all items of a long collection in short steps. In between, the application's event loop runs. If the
  * collection is a Map or a Set and items are added meanwhile, they may be visited or not.
+ *
+ * @param stride The elapsed time is checked once per this many items.
  */
-export async function inSlices<T>(items: Iterable<T>, visit: (item: T) => void): Promise<void> {
+export async function inSlices<T>(
+  items: Iterable<T>,
+  visit: (item: T) => void,
+  stride: number = 256,
+): Promise<void> {
   let count = 0
   let begun = performance.now()
   for (const item of items) {
     visit(item)
     count += 1
-    if (count % ITEMS !== 0 || performance.now() - begun < SLICE_MS) continue
+    if (count % stride !== 0 || performance.now() - begun < SLICE_MS) continue
     await new Promise((resolve) => setImmediate(resolve))
     begun = performance.now()
   }

@@ -2,6 +2,7 @@
 import type { ReplicaHandle } from '../session/handle.js'
 import { wholeState } from '../session/whole-state.js'
 import type { SessionEntry } from '../session/whole-state.js'
+import type { ProcessReport, Processes } from './processes.js'
 import type { Query } from './query.js'
 
 export const SESSION_PARAMETERS: readonly string[] = ['id', 'after', 'member', 'owners', 'limit']
@@ -12,7 +13,7 @@ const SESSIONS_MAX = 1000
 const PATHS_IN_LIST = 5
 const PATHS_MAX = 1000
 
-export interface SessionReport {
+export interface SessionReport extends ProcessReport {
   readonly id: number
   readonly timeoutMs: number
   /** The replica to which the session is connected. */
@@ -33,12 +34,19 @@ export interface SessionsReport {
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) for wrong parameters. */
-export function sessionsReport(replica: ReplicaHandle, query: Query): SessionsReport {
+export function sessionsReport(
+  replica: ReplicaHandle,
+  query: Query,
+  processes: Processes,
+): SessionsReport {
   const { sessions } = wholeState(replica)
   const total = sessions.size
   if (query.text('id') !== undefined) {
     const session = sessions.get(query.integer('id', 0, 0, Number.MAX_SAFE_INTEGER))
-    return { total, sessions: session === undefined ? [] : [reportOf(session, PATHS_MAX)] }
+    return {
+      total,
+      sessions: session === undefined ? [] : [reportOf(session, PATHS_MAX, processes)],
+    }
   }
   const limit = query.integer('limit', SESSIONS_DEFAULT, 1, SESSIONS_MAX)
   const after = query.integer('after', 0, 0, Number.MAX_SAFE_INTEGER)
@@ -53,17 +61,27 @@ export function sessionsReport(replica: ReplicaHandle, query: Query): SessionsRe
     const last = shown.at(-1)
     if (shown.length === limit && last !== undefined)
       return { total, sessions: shown, next: last.id }
-    shown.push(reportOf(session, PATHS_IN_LIST))
+    shown.push(reportOf(session, PATHS_IN_LIST, processes))
   }
   return { total, sessions: shown }
 }
 
-function reportOf(session: SessionEntry, pathsMax: number): SessionReport {
+function reportOf(session: SessionEntry, pathsMax: number, processes: Processes): SessionReport {
   const { id, timeoutMs, isRemote, origin, ephemerals } = session
   const paths: string[] = []
   for (const path of ephemerals) {
     if (paths.length === pathsMax) break
     paths.push(path)
   }
-  return { id, timeoutMs, member: origin.replica, isRemote, ephemerals: ephemerals.size, paths }
+  const { pid, host } = processes.ofSession(id)
+  return {
+    id,
+    timeoutMs,
+    member: origin.replica,
+    pid,
+    host,
+    isRemote,
+    ephemerals: ephemerals.size,
+    paths,
+  }
 }

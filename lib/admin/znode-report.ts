@@ -1,6 +1,8 @@
 /** One znode for the console: its stat, ACL and data, and a page of its children. */
 import { codeOf } from '../base/kind.js'
+import { CONTAINER, KEPT } from '../protocol/retention.js'
 import type { Session } from '../session/session.js'
+import { retentionAt } from '../session/whole-state.js'
 import { Smallest } from './smallest.js'
 import type { Query } from './query.js'
 
@@ -35,6 +37,9 @@ export interface ChildReport {
 export interface ZnodeReport {
   readonly path: string
   readonly stat: Stat
+  /** The time to live in ms, if the znode has one. */
+  readonly ttl?: number
+  readonly isContainer?: boolean
   /** Missing while there is no leader. */
   readonly acl?: Acl | undefined
   readonly data: DataReport
@@ -64,9 +69,12 @@ export async function znodeReport(session: Session, query: Query): Promise<Znode
   )
   const shown = names.slice(0, limit)
   const next = names.length > limit ? shown.at(-1) : undefined
+  const retention = retentionAt(session.replica, session.scope.toTreePath(path)) ?? KEPT
   return {
     path,
     stat,
+    ...(retention > KEPT && { ttl: retention }),
+    ...(retention === CONTAINER && { isContainer: true }),
     acl,
     data: dataReport(data),
     children: shown.map((name) => childReport(session, path, name)),

@@ -1,10 +1,14 @@
-/** The writes of the console: they create, change or delete one znode. The body of the request is the new data. */
+/** The writes of the console: they create, change or delete one znode, or settle a dead letter. */
 import type { IncomingMessage } from 'node:http'
+import { DeadLetter } from '../recipes/dead-letter.js'
+import { abortable } from '../recipes/requests.js'
 import { argumentError, badArguments } from '../session/arguments.js'
+import { outcomeUnknown } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 import { json } from './answer.js'
 import type { Answer } from './answer.js'
 import { Query } from './query.js'
+import { queueOfDeadLetter } from './recipe-znodes.js'
 
 /** The greatest size of a znode's data. */
 const DATA_BYTES_MAX = 1024 * 1024
@@ -14,6 +18,8 @@ const WAIT_MS = 10_000
 const ANY = -1
 
 /**
+ * The body of the request is the new data.
+ *
  * @throws TypeError (`BAD_ARGUMENTS`) if a parameter is invalid, or a body parser has consumed the body.
  * @throws TypeError (`DATA_TOO_LARGE`) if the body is too large for a znode.
  * @throws ZooKeeperError if the write fails. After `OUTCOME_UNKNOWN`, the write may still take effect.
@@ -34,6 +40,31 @@ export async function writeZnode(session: Session, request: IncomingMessage): Pr
     return json({ path, stat })
   }
   await session.delete(path, version, options)
+  return json({ path })
+}
+
+/**
+ * POST puts a dead letter back into its queue, and DELETE drops it.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if the path is not that of a dead letter.
+ * @throws ZooKeeperError `NO_NODE` if it was put back or deleted before, or another error of the write.
+ */
+export async function writeDeadLetter(session: Session, request: IncomingMessage): Promise<Answer> {
+  const path = new Query(request.url ?? '', ['path']).required('path')
+  const queue = queueOfDeadLetter(path)
+  if (queue === undefined)
+    throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
+  const letter = new DeadLetter(session, path, queue)
+  const signal = AbortSignal.timeout(WAIT_MS)
+  try {
+    await abortable(
+      request.method === 'POST' ? letter.retry() : letter.delete(),
+      signal,
+      () => undefined,
+    )
+  } catch (error) {
+    throw error === signal.reason ? outcomeUnknown(`no answer came within ${WAIT_MS} ms`) : error
+  }
   return json({ path })
 }
 

@@ -2,8 +2,12 @@
  * The whole state in this thread's memory, for tools that show it to operators. ACLs are not checked here. A tool that
  * shows more than paths must read the znodes through a session.
  */
+import type { Retention } from '../protocol/retention.js'
 import type { SessionId, SessionOrigin } from '../protocol/request.js'
+import type { Stat } from '../protocol/stat.js'
 import type { Zxid } from '../protocol/zxid.js'
+import type { MemberRecord } from '../tree/record.js'
+import { retentionOf } from '../tree/expired.js'
 import { badArguments } from './arguments.js'
 import type { ReplicaHandle } from './handle.js'
 import { viewOf } from './remote-sessions.js'
@@ -24,6 +28,7 @@ export interface ZnodeEntry {
   readonly owner: SessionId
   readonly czxid: Zxid
   readonly ctime: number
+  readonly stat: Stat
   /** `undefined` if the znode has no data (null in ZooKeeper). */
   readonly data: Uint8Array | undefined
 }
@@ -32,8 +37,16 @@ export interface ZnodeEntry {
 export interface WholeState {
   /** The sessions in the order in which they were opened. */
   readonly sessions: ReadonlyMap<SessionId, SessionEntry>
+  /** The newest incarnation of each member that a leader has served, by id. */
+  readonly members: ReadonlyMap<number, MemberRecord>
   /** The znodes by path, parents before their children. */
   readonly znodes: ReadonlyMap<string, ZnodeEntry>
+}
+
+/** Returns when the leader deletes the znode by itself; `undefined` if there is no such znode. */
+export function retentionAt(replica: ReplicaHandle, path: string): Retention | undefined {
+  const znode = viewOf(replica)?.localState.tree.get(path)
+  return znode && retentionOf(znode)
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if `replica` is not a replica of this library. */

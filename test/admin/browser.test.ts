@@ -4,13 +4,14 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import test from 'ava'
 import { admin } from '../../lib/admin/index.js'
+import { Queue } from '../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
 import { isInstalled, Page } from './chromium.js'
 
 const inChromium = isInstalled ? test : test.skip
 
 inChromium(
-  'in Chromium the console escapes HTML in names and data, and saves edited data',
+  'in Chromium the console escapes HTML in names and data, checks JSON, and retries a dead letter',
   async (t) => {
     const zk = await (await world(t, { size: 1 })).join(1)
     const name = '<img src=x onerror=hit()><script>hit()<'
@@ -44,6 +45,29 @@ inChromium(
     await page.until(press('Save'))
     await page.until('document.querySelector("pre")?.textContent === "typed"')
     t.is(zk.getDataSync(`/${name}`, { encoding: 'utf8' }).data, 'typed')
+
+    // Invalid JSON replaces valid JSON only on request.
+    await zk.setData(`/${name}`, '[1]')
+    await page.until('document.querySelector("pre")?.textContent.startsWith("[")')
+    await page.until(press('Change data'))
+    await page.until('document.querySelector("dialog textarea").value = "[1,]"')
+    await page.until(press('Save'))
+    await page.until('document.querySelector("dialog .problem").textContent.includes("Not saved")')
+    t.is(zk.getDataSync(`/${name}`, { encoding: 'utf8' }).data, '[1]')
+    await page.until('document.querySelector("dialog [type=checkbox]").checked = true')
+    await page.until(press('Save'))
+    await page.until('document.querySelector("pre")?.textContent === "[1,]"')
+
+    const queue = new Queue(zk, '/mails')
+    await queue.put(name)
+    await (await queue.takeLocked()).bury(new Error(name))
+    await page.until('location.hash = "#recipes"')
+    t.is(await page.until('document.querySelector(".dead .problem")?.textContent'), name)
+    await page.until(press('Retry'))
+    await page.until('(document.querySelector("dialog .main").click(), true)')
+    t.is(await page.until('document.querySelector("ol .payload")?.textContent'), name)
+    await page.until('location.hash = "#search?text=ONERROR"')
+    t.is(await page.until('document.querySelector("mark")?.textContent'), 'onerror')
 
     t.deepEqual(page.problems, [])
     const elsewhere = page.requests.filter((url) => !url.startsWith(origin))

@@ -213,6 +213,8 @@ test('with a token all clients can load the page, and only clients with the toke
   t.is((await answerTo('/', options, { headers: far })).status, 200)
   for (const url of [
     '/api/history',
+    '/api/members',
+    '/api/search?text=a',
     '/api/sessions',
     '/api/recipes',
     '/api/data?path=/',

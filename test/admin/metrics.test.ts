@@ -3,9 +3,12 @@ import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { get } from 'node:http'
+import { hostname } from 'node:os'
 import { text } from 'node:stream/consumers'
 import test from 'ava'
 import { admin } from '../../lib/admin/index.js'
+import type { MembersReport } from '../../lib/admin/member-report.js'
+import type { SessionsReport } from '../../lib/admin/session-report.js'
 import { startWorkers } from '../../lib/cluster/index.js'
 import { join } from '../../lib/index.js'
 import type { Status } from '../../lib/index.js'
@@ -61,6 +64,19 @@ test('every way to scrape workers counts each member once, also a hosted leader'
   const statuses = (await ownPorts('/status')).map((body) => JSON.parse(body) as Status)
   t.is(Math.max(...statuses.map(({ peers }) => peers.length)), 3)
   t.is(sumOf([await scrape(port)], 'leading'), 1)
+  const pids = workers.status().map(({ pid }) => pid)
+  for (const body of await ownPorts('/api/members')) {
+    const { members } = JSON.parse(body) as MembersReport
+    t.deepEqual(new Set(members.map(({ pid }) => pid)), new Set(pids))
+    t.like(members, [
+      { id: 1, host: hostname(), adopter: statuses.find(({ adopted }) => adopted.length > 0)?.id },
+    ])
+  }
+  const { sessions } = JSON.parse(await scrape(port, '/api/sessions')) as SessionsReport
+  t.deepEqual(
+    new Set(sessions.map(({ pid, host }) => `${pid} ${host}`)),
+    new Set(pids.map((pid) => `${pid} ${hostname()}`)),
+  )
   for (const body of await ownPorts('/metrics?scope=directory')) {
     t.is(sumOf([body], 'member_answers'), 3)
     t.true((seriesOf(body, 'fsyncs_total')['{member="1"}'] ?? 0) > 0)

@@ -9,17 +9,22 @@ import type { Session } from '../../lib/index.js'
 import {
   Barrier,
   DoubleBarrier,
+  GroupMembership,
   LeaderElection,
   Lock,
   Queue,
+  RateLimiter,
   ReadWriteLock,
   Semaphore,
   SimpleLock,
+  schedule,
+  shards,
 } from '../../lib/recipes/index.js'
 import { world } from '../testing/support.js'
 import { ask } from './support.js'
 
 interface Scene {
+  readonly advance: (ms: number) => Promise<unknown>
   readonly one: Session
   readonly two: Session
   /** Returns the report of the console in the first process. */
@@ -47,7 +52,7 @@ async function scene(t: ExecutionContext): Promise<Scene> {
     }
     throw new Error(`there are never ${waiting} waiting`)
   }
-  return { one, two, recipes, withWaiters }
+  return { one, two, recipes, withWaiters, advance: (ms) => three.advance(ms) }
 }
 
 /** Marks waiting calls as handled, because they reject when the ensemble ends. */
@@ -138,6 +143,119 @@ test('the report of a double barrier has the members inside, and those that wait
   wait(new DoubleBarrier(one, '/start', 2).enter())
   const { kind, holding, waiters } = await withWaiters(1)
   t.deepEqual([kind, holding, waiters[0]?.session], ['doubleBarrier', 2, one.id])
+})
+
+test('a temporary double barrier is recognized too', async (t) => {
+  const { one, withWaiters } = await scene(t)
+  wait(new DoubleBarrier(one, '/start', 2, { temporary: true }).enter())
+  t.is((await withWaiters(1)).kind, 'doubleBarrier')
+})
+
+test('shards are one recipe, with the shards of each process', async (t) => {
+  const { one, two, recipes, advance } = await scene(t)
+  const owners = new Map<number, number>()
+  for (const zk of [one, two]) {
+    wait(shards(zk, 'orders', 5, (_, { shard }) => owners.set(shard, zk.id)))
+  }
+  await advance(1000)
+  const {
+    total,
+    recipes: [found],
+  } = await recipes('?all=1')
+  t.is(total, 1)
+  t.like(found, { kind: 'shards', path: '/shards/orders', holding: 5, shards: { count: 5 } })
+  const shown = found?.shards?.owners.flatMap(({ session, shards: own }) =>
+    own.map((shard) => [shard, session] as const),
+  )
+  t.deepEqual(Object.fromEntries(shown ?? []), Object.fromEntries(owners))
+})
+
+test('a schedule has its last and its next run, also when no process runs it any more', async (t) => {
+  const { one, recipes, advance } = await scene(t)
+  const times: number[] = []
+  const ending = new AbortController()
+  const options = { signal: ending.signal, timeZone: 'Asia/Tokyo' }
+  let isLast = false
+  const job = (_: unknown, { time }: { readonly time: Date }): void => {
+    times.push(time.getTime())
+    if (isLast) ending.abort()
+  }
+  wait(schedule(one, 'sync', '*/10 * * * * *', job, options))
+  await advance(25_000)
+  const expected = { kind: 'schedule', path: '/schedules/sync' }
+  t.like((await recipes()).recipes, [{ ...expected, holding: 1 }])
+  isLast = true
+  await advance(25_000)
+  t.is((await recipes()).total, 0)
+  const lastRun = times.at(-1) ?? NaN
+  const runs = { lastRun, nextRun: lastRun + 10_000, timeZone: 'Asia/Tokyo' }
+  t.like((await recipes('?all=1')).recipes, [{ ...expected, holding: 0, schedule: runs }])
+  wait(schedule(one, 'sync', '7 3 29 2 *', () => undefined))
+  await advance(1000)
+  t.like((await recipes()).recipes[0]?.schedule, { expression: '7 3 29 2 *', lastRun: undefined })
+})
+
+test('groups and rate limiters are listed only on request', async (t) => {
+  const { one, two, recipes } = await scene(t)
+  await new GroupMembership(two, '/web', { temporary: true }).join({ port: 80 })
+  await new RateLimiter(one, '/limits/100%2F', { limit: 5, interval: 60_000 }).acquire()
+  t.is((await recipes()).total, 0)
+  t.like((await recipes('?all=1')).recipes, [
+    { kind: 'rateLimiter', path: '/limits/100%2F', rate: { taken: 1 } },
+    { kind: 'group', path: '/web', holders: [{ session: two.id, data: '{"port":80}' }] },
+  ])
+})
+
+test('items and dead letters have their data, and a dead letter can be retried once', async (t) => {
+  const { one, recipes } = await scene(t)
+  const queue = new Queue(one, '/mails')
+  for (const data of ['first', 'second']) {
+    await queue.put(data)
+    await (await queue.takeLocked()).bury(new Error(`no ${data} address`))
+  }
+  const [found] = (await recipes()).recipes
+  t.like(found, {
+    kind: 'queue',
+    path: '/mails',
+    dead: 2,
+    deadLetters: [{ data: 'second', error: 'no second address', attempts: 1 }, { data: 'first' }],
+  })
+  const [second = '', first = ''] = found?.deadLetters?.map(({ znode }) => znode) ?? []
+  const [writer, reader] = [admin(one, { write: true }), admin(one)]
+  t.teardown(() => [writer, reader].forEach((handler) => handler.close()))
+  const settle = async (
+    method: string,
+    path: string,
+    handler = writer,
+    headers: Record<string, string> = { 'x-vivarium-write': '1' },
+  ): Promise<number | undefined> =>
+    (await ask(handler, `/api/dead-letter?path=${path}`, { method, headers })).status
+  t.deepEqual(
+    [
+      await settle('POST', second, reader),
+      await settle('POST', second, writer, {}),
+      await settle('GET', second),
+      await settle('DELETE', '/mails'),
+    ],
+    [404, 403, 405, 400],
+  )
+  t.deepEqual(
+    [await settle('POST', second), await settle('POST', second), await settle('DELETE', first)],
+    [200, 404, 200],
+  )
+  await queue.put('é'.repeat(1000))
+  await queue.put(Buffer.from([0xff]))
+  await queue.takeLocked()
+  t.like((await recipes()).recipes, [
+    {
+      dead: undefined,
+      holders: [{ data: 'second' }],
+      waiters: [
+        { data: 'é'.repeat(200), bytes: 2000 },
+        { data: undefined, bytes: 1 },
+      ],
+    },
+  ])
 })
 
 test('recipes are found by path and kind, those with waiting contenders first', async (t) => {

@@ -36,9 +36,9 @@ export async function readData(path) {
  * @param data Text or bytes.
  * @throws {Refusal} if the request fails.
  */
-export async function write(method, parameters, data) {
+export async function write(method, parameters, data, path = 'api/znode') {
   const headers = { 'x-vivarium-write': '1', 'content-type': 'application/octet-stream' }
-  const response = await ask('api/znode', parameters, { method, headers, body: data })
+  const response = await ask(path, parameters, { method, headers, body: data })
   return response.json()
 }
 

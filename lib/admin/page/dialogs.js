@@ -1,6 +1,7 @@
 /** The dialogs in which the user confirms a write, and the dialog that asks for the token. */
 import { readData, useToken, write } from './api.js'
 import { element } from './elements.js'
+import { faultOf } from './json-text.js'
 import { plural } from './words.js'
 
 const CONFLICTS = {
@@ -81,12 +82,29 @@ export async function askToCreate(parent) {
 export async function askToSet({ path, stat }) {
   const bytes = await readData(path)
   const { fields, data } = dataFields(textOf(bytes))
-  const act = async () => write('PUT', { path, version: stat.version }, await data())
+  const wasJson = faultOf(new TextDecoder().decode(bytes)) === undefined
+  const anyway = element('input', { type: 'checkbox' })
+  const consent = element(
+    'label',
+    { class: 'check', hidden: true },
+    anyway,
+    'Save it although it is not JSON',
+  )
+  const act = async () => {
+    const next = await data()
+    const fault = wasJson ? faultOf(await new Blob([next]).text()) : undefined
+    consent.hidden = fault === undefined
+    if (fault !== undefined && !anyway.checked) {
+      throw new Error(`Not saved: the znode has valid JSON, and this is not. ${fault}`)
+    }
+    await write('PUT', { path, version: stat.version }, next)
+  }
   return ask(
     { title: 'Change the data', button: 'Save', act },
     element('p', { class: 'path' }, path),
     fields,
     element('p', { class: 'quiet' }, `Saved only if it still has version ${stat.version}.`),
+    consent,
   )
 }
 
@@ -103,6 +121,29 @@ export function askToDelete({ path, stat }) {
     element('p', { class: 'path' }, path),
     notes.map((note) => element('p', { class: 'problem' }, note)),
     element('p', { class: 'quiet' }, `Deleted only if it still has version ${stat.version}.`),
+  )
+}
+
+/** @param isRetry True to put the dead letter back into its queue, false to delete it. */
+export function askToSettle({ znode, data }, isRetry) {
+  const act = () =>
+    write(isRetry ? 'POST' : 'DELETE', { path: znode }, undefined, 'api/dead-letter').catch(
+      (error) => {
+        throw error.code === 'NO_NODE' ? new Error('It was retried or deleted meanwhile.') : error
+      },
+    )
+  const [title, button, note] = isRetry
+    ? [
+        'Retry this item?',
+        'Retry',
+        'It goes behind the items of its priority, with all its attempts again.',
+      ]
+    : ['Delete this dead letter?', 'Delete', 'Its data cannot be brought back.']
+  return ask(
+    { title, button, isDangerous: !isRetry, act },
+    element('p', { class: 'path' }, znode),
+    data !== undefined && element('p', { class: 'payload' }, data),
+    element('p', { class: 'quiet' }, note),
   )
 }
 

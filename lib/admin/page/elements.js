@@ -61,6 +61,12 @@ export function sessionLink(id) {
   return element('a', { href, class: 'number', 'data-key': `session ${id}` }, String(id))
 }
 
+/** Names a process by the known parts of its pid and host; `undefined` if neither is known. */
+export function processText({ pid, host }) {
+  if (pid === undefined) return host && `on ${host}`
+  return host === undefined ? `pid ${pid}` : `pid ${pid} on ${host}`
+}
+
 /** A table whose rows become blocks with labels on narrow screens. */
 export function table(label, heads, rows) {
   const head = heads.map((text) => element('th', { scope: 'col' }, text))

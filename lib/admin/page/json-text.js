@@ -1,4 +1,14 @@
-/** Indents JSON without parsing it into values. */
+/** Checks JSON, and indents it without parsing it into values. */
+
+/** Returns why the text is not JSON; `undefined` if it is. A byte order mark does not count. */
+export function faultOf(text) {
+  try {
+    JSON.parse(text.replace(/^\uFEFF/, ''))
+    return undefined
+  } catch (error) {
+    return error.message
+  }
+}
 
 /**
  * Indents JSON for display. Returns `undefined` unless the text is a JSON object or array. Only white space changes, so

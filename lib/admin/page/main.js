@@ -7,11 +7,12 @@ import { askForToken } from './dialogs.js'
 import { element, isSelected, replace } from './elements.js'
 import { members } from './members.js'
 import { recipes } from './recipes.js'
+import { search } from './search.js'
 import { sessions } from './sessions.js'
 import { setServerTime } from './words.js'
 import { znodes } from './znode.js'
 
-const VIEWS = { ensemble: members, znodes, recipes, sessions }
+const VIEWS = { ensemble: members, znodes, recipes, sessions, search }
 const ROLES = {
   leading: 'leader',
   following: 'follower',
@@ -79,6 +80,8 @@ async function refresh() {
     if (error.status === 401) return logIn()
     showProblem(error)
   }
+  // A search reads all data, so it is repeated only when the user asks for it.
+  if (view.isOnce && shown !== '') return
   const pause = Math.max(INTERVAL_MS, PAUSE_FACTOR * (performance.now() - begun))
   timer = setTimeout(() => void (document.hidden ? undefined : refresh()), pause)
 }
@@ -176,9 +179,9 @@ document.addEventListener('keydown', (event) => {
   if (event.ctrlKey || event.metaKey || event.altKey) return
   if (key === '/' && !target.closest('input, textarea, select, dialog')) {
     const filter = controls.querySelector('input')
-    if (filter === null) return
     event.preventDefault()
-    filter.focus()
+    if (filter === null) location.hash = '#search'
+    else filter.focus()
   }
   const step = { ArrowDown: 1, ArrowUp: -1 }[key]
   const list = target.closest('[data-arrows]')
@@ -201,7 +204,8 @@ document.querySelector('.skip').addEventListener('click', (event) => {
 addEventListener('hashchange', () => {
   open()
   scrollTo(0, 0)
-  main.focus({ preventScroll: true })
+  const first = controls.querySelector('[data-first]') ?? main
+  first.focus({ preventScroll: true })
 })
 
 open()

@@ -1,6 +1,6 @@
 /** The console's view of the ensemble: the role and lag of each member, and the writes per second. */
 import { read } from './api.js'
-import { element, empty, table } from './elements.js'
+import { element, empty, processText, table } from './elements.js'
 import { measured, sparkline } from './plot.js'
 import { count, duration, rate, size } from './words.js'
 
@@ -20,16 +20,19 @@ export const members = {
 
   async load(_, status) {
     const after = samples.at(-1)?.at
-    const history = await read('api/history', { after })
+    const [history, report] = await Promise.all([
+      read('api/history', { after }),
+      read('api/members'),
+    ])
     intervalMs = history.intervalMs
     // Overlapping requests may return the same samples, so only newer samples are added.
     samples.push(...history.samples.filter(({ at }) => at > (samples.at(-1)?.at ?? 0)))
     samples.splice(0, samples.length - SAMPLES_MAX)
-    return { status, latest: samples.at(-1)?.at }
+    return { status, ...report, latest: samples.at(-1)?.at }
   },
 
-  show({ status }) {
-    return [tiles(status), memberTable(status), hint(status)]
+  show({ status, members: all, isFromLeader }) {
+    return [tiles(status), memberTable(status, all), !isFromLeader && hint(status)]
   },
 }
 
@@ -80,18 +83,21 @@ function tile(name, figure, note) {
   )
 }
 
-function memberTable(status) {
-  const heads = ['Member', 'Role', 'State', 'Epoch', 'Txns behind', 'Writes a second']
-  const rows = status.peers.map((peer) => {
+function memberTable(status, peers) {
+  const heads = ['Member', 'Role', 'Process', 'State', 'Epoch', 'Txns behind', 'Writes a second']
+  const rows = peers.map((peer) => {
     const of = (name) => samples.map(({ members: all }) => all[peer.id]?.[name])
     const epoch = peer.acked === undefined ? undefined : Math.floor(peer.acked / COUNTERS)
     const isOwn = peer.id === status.id
     return [
       element('span', {}, element('b', {}, String(peer.id)), isOwn ? ' this one' : ''),
       role(peer, status),
+      processText(peer) ?? '–',
       stateOf(peer),
       count(epoch),
-      peer.id === status.leader ? '0' : measured('Txns behind', of('lagTxns'), span()),
+      peer.id === status.leader
+        ? '0'
+        : measured('Txns behind', of('lagTxns'), span(), peer.lagTxns),
       measured('Writes a second', of('writesPerSecond'), span()),
     ]
   })
@@ -104,15 +110,16 @@ function role({ id, voter }, { leader }) {
   return element('span', { class: 'badge' }, voter ? 'follower' : 'observer')
 }
 
-function stateOf({ connected, adopter, state }) {
+function stateOf({ connected, adopter, state, isSilent }) {
+  if (isSilent) return element('span', { class: 'badge bad' }, 'does not answer')
   if (adopter !== undefined) return `hosted by member ${adopter}`
   if (!connected) return element('span', { class: 'badge bad' }, 'not connected')
   if (state === 'synchronizing') return element('span', { class: 'badge warn' }, 'catching up')
   return state === 'upToDate' ? 'up to date' : 'connected'
 }
 
-function hint({ role: own, leader }) {
-  if (own === 'leading' || leader === undefined) return undefined
-  const text = `Only the leader knows the lag of the members: see the console of member ${leader}.`
+function hint({ leader }) {
+  if (leader === undefined) return undefined
+  const text = `Only the leader knows all members and their lag: see a console on the machine of member ${leader}.`
   return element('p', { class: 'quiet' }, text)
 }

@@ -37,8 +37,7 @@ export function sparkline(label, values, span) {
 }
 
 /** Shows the latest value as a number, with a plot of all values beside it. */
-export function measured(label, values, span) {
-  const now = values.at(-1)
+export function measured(label, values, span, now = values.at(-1)) {
   return element(
     'div',
     { class: 'measured' },

@@ -1,27 +1,16 @@
-/** The console's view of the holders and waiters of locks, elections, queues and barriers. */
+/** The console's view of the recipes that are in use. */
 import { read } from './api.js'
-import { address, element, empty, sessionLink, znodeLink } from './elements.js'
-import { count, since } from './words.js'
-
-/** The title of each kind, and the headings of its holders and its waiters. */
-const KINDS = {
-  lock: ['Lock', 'Held by', 'Waiting'],
-  readWriteLock: ['Read-write lock', 'Held by', 'Waiting'],
-  semaphore: ['Semaphore', 'Permits taken', 'Waiting'],
-  election: ['Election', 'Leader', 'Candidates'],
-  queue: ['Queue', 'At work', 'Waiting items'],
-  doubleBarrier: ['Double barrier', 'Inside', 'Waiting to enter'],
-  simpleLock: ['Simple lock', 'Held by'],
-  barrier: ['Barrier', 'Closed by'],
-}
+import { address, element, empty, znodeLink } from './elements.js'
+import { card, isTroubled, KINDS } from './recipe-cards.js'
+import { count } from './words.js'
 
 export const recipes = {
-  title: 'Locks & queues',
+  title: 'Recipes',
 
   controls({ path, filter = '', kind = '', contended }, change) {
     if (path !== undefined) {
       return [
-        element('a', { href: address('recipes') }, 'All locks and queues'),
+        element('a', { href: address('recipes') }, 'All recipes'),
         element('h1', {}, znodeLink(path)),
       ]
     }
@@ -53,7 +42,7 @@ export const recipes = {
   },
 
   async load({ path, filter, kind, contended }) {
-    const report = await read('api/recipes', { path, filter, kind, contended })
+    const report = await read('api/recipes', { path, filter, kind, contended, all: 1 })
     return {
       ...report,
       isAll: path !== undefined,
@@ -61,7 +50,7 @@ export const recipes = {
     }
   },
 
-  show({ total, recipes: shown, isAll, isFiltered }) {
+  show({ total, recipes: shown, isAll, isFiltered, canWrite }, refresh) {
     if (shown.length === 0 && isAll) return empty('Nobody holds it or waits for it now.')
     if (shown.length === 0 && isFiltered) return empty('No recipe matches the filter.')
     if (shown.length === 0) {
@@ -69,99 +58,14 @@ export const recipes = {
         'Nobody holds a lock, leads or waits. Recipes of vivarium/recipes appear here while they are in use.',
       )
     }
-    const cards = shown.map((recipe) => card(recipe, isAll))
+    const cards = shown
+      .toSorted((left, right) => isTroubled(right) - isTroubled(left))
+      .map((recipe) => card(recipe, { isAll, canWrite, refresh }))
     const note =
       total > shown.length && `The ${count(shown.length)} most wanted of ${count(total)}.`
     return [
       note ? element('p', { class: 'quiet' }, note) : undefined,
-      element('div', { class: 'cards' }, cards),
+      element('div', { class: isAll ? 'cards single' : 'cards' }, cards),
     ]
   },
-}
-
-function card({ kind, path, permits, holding, waiting, holders, waiters }, isAll) {
-  const [name, first, others] = KINDS[kind]
-  const target = isAll ? undefined : path
-  const taken = permits === undefined ? count(holding) : `${count(holding)} of ${count(permits)}`
-  const heading = (text, number) => element('h3', {}, text, ' ', element('b', {}, number))
-  return element(
-    'article',
-    { class: 'panel card' },
-    element(
-      'div',
-      { class: 'row' },
-      element('span', { class: 'badge' }, name),
-      element('h2', {}, znodeLink(path)),
-    ),
-    element(
-      'section',
-      { class: 'holders' },
-      heading(first, taken),
-      element(
-        'ul',
-        {},
-        holders.map((one) => element('li', {}, holder(one, kind))),
-      ),
-      rest(holding - holders.length, target),
-    ),
-    others !== undefined &&
-      element(
-        'section',
-        {},
-        heading(others, count(waiting)),
-        element(
-          'ol',
-          {},
-          waiters.map((one) => element('li', {}, waiter(one))),
-        ),
-        rest(waiting - waiters.length, target),
-      ),
-  )
-}
-
-/** Shows "and N more" below a truncated list. With `path`, the text links to the page of that recipe. */
-function rest(more, path) {
-  if (more <= 0) return undefined
-  const text = `and ${count(more)} more`
-  return path === undefined
-    ? element('p', { class: 'quiet' }, text)
-    : element('a', { href: address('recipes', { path }), 'data-key': `more ${path}` }, text)
-}
-
-function holder(contender, kind) {
-  const { znode, since: at, token, data } = contender
-  // The name of a temporary item ends in two numbers with a dot between them.
-  const folder = /\.\d+$/.test(znode) ? 'temporary' : 'items'
-  const item = znode.replace('/locks/item-', `/${folder}/item-`)
-  return [
-    element('p', { class: 'who' }, who(contender)),
-    kind === 'queue' && element('p', {}, znodeLink(item, nameOf(item))),
-    data !== undefined && element('p', { class: 'path' }, data),
-    element(
-      'p',
-      { class: 'quiet' },
-      'token ',
-      element('a', { href: address('znodes', { path: znode }), class: 'number' }, String(token)),
-      ' · ',
-      since(at),
-    ),
-  ]
-}
-
-function waiter(contender) {
-  const { znode, role, since: at } = contender
-  const first = role === 'item' ? znodeLink(znode, nameOf(znode)) : who(contender)
-  return element('p', { class: 'who' }, first, element('span', { class: 'quiet' }, since(at)))
-}
-
-function who({ role, member, session }) {
-  return [
-    role !== undefined && element('span', { class: `badge ${role}` }, role),
-    element('b', {}, member === undefined ? 'ended' : `member ${member}`),
-    element('span', { class: 'quiet' }, 'session ', sessionLink(session)),
-  ]
-}
-
-function nameOf(path) {
-  return path.slice(path.lastIndexOf('/') + 1)
 }

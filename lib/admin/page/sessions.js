@@ -1,6 +1,6 @@
 /** The sessions of the ensemble and the ephemerals that they own. */
 import { read } from './api.js'
-import { address, element, empty, sessionLink, table, znodeLink } from './elements.js'
+import { address, element, empty, processText, sessionLink, table, znodeLink } from './elements.js'
 import { count, duration, plural } from './words.js'
 
 export const sessions = {
@@ -48,7 +48,7 @@ export const sessions = {
       'section',
       { class: 'panel' },
       element('p', { class: 'quiet' }, `${plural(total, 'session')} in the ensemble`),
-      table('Sessions', ['Session', 'Of', 'Timeout', 'Ephemerals'], shown.map(row)),
+      table('Sessions', ['Session', 'Of', 'Process', 'Timeout', 'Ephemerals'], shown.map(row)),
       element(
         'p',
         { class: 'buttons' },
@@ -59,7 +59,7 @@ export const sessions = {
   },
 }
 
-function row({ id, member, isRemote, timeoutMs, ephemerals, paths }) {
+function row({ id, member, pid, host, isRemote, timeoutMs, ephemerals, paths }) {
   const more = ephemerals - paths.length
   const owned = [
     paths.map((path) => element('div', {}, znodeLink(path))),
@@ -68,6 +68,7 @@ function row({ id, member, isRemote, timeoutMs, ephemerals, paths }) {
   return [
     sessionLink(id),
     whose(member, isRemote),
+    processText({ pid, host }) ?? '–',
     duration(timeoutMs),
     ephemerals === 0 ? element('span', { class: 'quiet' }, 'none') : element('div', {}, owned),
   ]
@@ -81,7 +82,9 @@ function single(session, id) {
   if (session === undefined)
     return empty(`Session ${id} has ended, or this replica has not heard of it.`)
   const { member, isRemote, timeoutMs, ephemerals, paths } = session
-  const text = `It belongs to ${isRemote ? 'a ' : ''}${whose(member, isRemote)}, and ends after ${duration(timeoutMs)} of silence.`
+  const process = processText(session)
+  const owner = `${isRemote ? 'a ' : ''}${whose(member, isRemote)}${process ? ` (${process})` : ''}`
+  const text = `It belongs to ${owner}, and ends after ${duration(timeoutMs)} of silence.`
   const items = paths.map((path) => element('li', {}, znodeLink(path)))
   const heading = `${plural(ephemerals, 'ephemeral')}`
   return element(

@@ -55,14 +55,44 @@ export function duration(ms) {
 
 /** Returns an element that shows the time elapsed since `at`. The timer below keeps it up to date. */
 export function since(at) {
+  return timeElement(at, 'since')
+}
+
+/** Like `since`, with the words "in 5 min" or "5 min ago". */
+export function when(at) {
+  return timeElement(at, 'when')
+}
+
+export function isPast(at, byMs = 0) {
+  return Date.now() + aheadMs > at + byMs
+}
+
+/** Formats a moment as the clocks of a time zone show it. */
+export function clockTime(at, timeZone) {
+  const format = { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' }
+  try {
+    return new Date(at).toLocaleString('en', { ...format, timeZone })
+  } catch {
+    // This browser does not know the zone.
+    return new Date(at).toISOString()
+  }
+}
+
+function timeElement(at, form) {
   const date = new Date(at)
-  const properties = { datetime: date.toISOString(), title: date.toLocaleString(), 'data-at': at }
-  return element('time', properties, duration(Date.now() + aheadMs - at))
+  const properties = { datetime: date.toJSON(), title: date.toLocaleString() }
+  return element('time', { ...properties, 'data-at': at, 'data-form': form }, timeText(at, form))
+}
+
+function timeText(at, form) {
+  const elapsedMs = Date.now() + aheadMs - at
+  if (form === 'since') return duration(elapsedMs)
+  return elapsedMs < 0 ? `in ${duration(-elapsedMs)}` : `${duration(elapsedMs)} ago`
 }
 
 setInterval(() => {
   for (const time of document.querySelectorAll('time[data-at]')) {
-    const text = duration(Date.now() + aheadMs - Number(time.dataset.at))
+    const text = timeText(Number(time.dataset.at), time.dataset.form)
     if (time.textContent !== text) time.textContent = text
   }
 }, SECOND_MS)

@@ -2,7 +2,7 @@
 import { read } from './api.js'
 import { askToCreate, askToDelete, askToSet } from './dialogs.js'
 import { address, element, empty, sessionLink, table, znodeLink } from './elements.js'
-import { count, plural, since, size } from './words.js'
+import { count, duration, plural, since, size, when } from './words.js'
 import { dataPanel } from './znode-data.js'
 
 const PERMISSIONS = ['read', 'write', 'create', 'delete', 'admin']
@@ -37,7 +37,7 @@ export const znodes = {
         { class: 'stack' },
         report.canWrite ? actions(report, refresh) : undefined,
         element('section', { class: 'panel' }, dataPanel(report)),
-        element('section', { class: 'panel' }, element('h2', {}, 'Stat'), statList(report.stat)),
+        element('section', { class: 'panel' }, element('h2', {}, 'Stat'), statList(report)),
         element('section', { class: 'panel' }, element('h2', {}, 'Access'), aclList(report.acl)),
       ),
     )
@@ -125,11 +125,11 @@ function actions(report, refresh) {
   )
 }
 
-function statList(stat) {
+function statList({ stat, ttl, isContainer }) {
   const entries = [
     ['Created', ago(stat.ctime)],
     ['Changed', ago(stat.mtime)],
-    ['Owner', stat.ephemeralOwner === 0 ? 'none: it stays' : sessionLink(stat.ephemeralOwner)],
+    ...lifeOf(stat, ttl, isContainer),
     ['Version', count(stat.version)],
     ['Version of children', count(stat.cversion)],
     ['Version of access', count(stat.aversion)],
@@ -139,6 +139,19 @@ function statList(stat) {
   ]
   const rows = entries.map(([name, value]) => [element('dt', {}, name), element('dd', {}, value)])
   return element('dl', {}, rows)
+}
+
+/** Returns the entries that say when the znode ends. */
+function lifeOf({ ephemeralOwner, mtime, numChildren }, ttl, isContainer) {
+  if (ephemeralOwner !== 0) return [['Ends', ['with session ', sessionLink(ephemeralOwner)]]]
+  if (isContainer) return [['Ends', 'when its last child is gone (container)']]
+  if (ttl === undefined) return [['Ends', 'only when it is deleted']]
+  const end =
+    numChildren > 0 ? 'not while it has children' : [when(mtime + ttl), ', unless it is set again']
+  return [
+    ['Time to live', `${duration(ttl)} (${count(ttl)} ms)`],
+    ['Ends', end],
+  ]
 }
 
 /** Shows how long ago a ctime or mtime was. The initial znodes of an ensemble have the time 0. */

@@ -1,0 +1,256 @@
+/** The card of one recipe: its holders and waiters, and what only its kind has. */
+import { askToSettle } from './dialogs.js'
+import { address, element, processText, sessionLink, znodeLink } from './elements.js'
+import { clockTime, count, isPast, plural, since, size, when } from './words.js'
+
+/** The title of each kind, and the headings of its holders and its waiters. */
+export const KINDS = {
+  lock: ['Lock', 'Held by', 'Waiting'],
+  readWriteLock: ['Read-write lock', 'Held by', 'Waiting'],
+  semaphore: ['Semaphore', 'Permits taken', 'Waiting'],
+  election: ['Election', 'Leader', 'Candidates'],
+  schedule: ['Schedule', 'Has the turn', 'Standing by'],
+  shards: ['Shards'],
+  queue: ['Queue', 'At work', 'Waiting items'],
+  group: ['Group', 'Members'],
+  rateLimiter: ['Rate limiter'],
+  doubleBarrier: ['Double barrier', 'Inside', 'Waiting to enter'],
+  simpleLock: ['Simple lock', 'Held by'],
+  barrier: ['Barrier', 'Closed by'],
+}
+
+/** A run that has not begun this long after its time is marked. */
+const OVERDUE_MS = 10_000
+
+/** @param view `isAll` is true on the page of this one recipe. */
+export function card(recipe, view) {
+  const { path, schedule, shards, rate, dead, holding } = recipe
+  const [name, first, others] = wordsOf(recipe)
+  const target = view.isAll ? undefined : path
+  return element(
+    'article',
+    { class: `panel card ${recipe.kind}` },
+    element(
+      'div',
+      { class: 'row' },
+      element('span', { class: 'badge' }, name),
+      element('h2', {}, znodeLink(path)),
+      schedule && holding === 0 && badge('bad', 'no process runs it'),
+      dead && badge('bad', plural(dead, 'dead letter')),
+    ),
+    schedule && scheduleFacts(schedule),
+    rate && rateFacts(rate),
+    shards && shardOwners(shards, holding),
+    first && holders(recipe, first, others === undefined, target),
+    others && waiters(recipe, others, target),
+    dead && deadLetters(recipe, view, target),
+  )
+}
+
+/** True if an operator should look at the recipe before the others. */
+export function isTroubled({ dead, schedule, shards, holding }) {
+  return dead > 0 || (schedule !== undefined && holding === 0) || shards?.count > holding
+}
+
+function wordsOf({ kind, path, holders: all }) {
+  if (kind === 'election' && /\/singletons\/[^/]+$/.test(path))
+    return ['Singleton', 'Runs in', 'Standing by']
+  // The members of a group have JSON. Other ephemerals are listed by their parent too.
+  if (kind === 'group' && !all.every(({ data }) => /^([[{"]|null$)/.test(data)))
+    return ['Ephemerals', 'Children']
+  return KINDS[kind]
+}
+
+function holders({ kind, permits, holding, holders: shown }, title, isWhole, target) {
+  const taken = permits === undefined ? count(holding) : `${count(holding)} of ${count(permits)}`
+  const items = shown.map((one) => element('li', {}, holder(one, kind)))
+  return element(
+    'section',
+    { class: isWhole ? 'holders whole' : 'holders' },
+    heading(title, taken),
+    element('ul', {}, items),
+    rest(holding - shown.length, target),
+  )
+}
+
+function waiters({ waiting, waiters: shown }, title, target) {
+  const items = shown.map((one) => element('li', {}, waiter(one)))
+  return element(
+    'section',
+    {},
+    heading(title, count(waiting)),
+    element('ol', {}, items),
+    rest(waiting - shown.length, target),
+  )
+}
+
+function holder(contender, kind) {
+  const { znode, item, since: at, token } = contender
+  const named = kind === 'group' ? znode : item
+  const link = element(
+    'a',
+    { href: address('znodes', { path: znode }), class: 'number' },
+    String(token),
+  )
+  return [
+    element(
+      'p',
+      { class: 'who' },
+      who(contender),
+      element('span', { class: 'quiet' }, 'token ', link, ' · ', since(at)),
+    ),
+    named && element('p', { class: 'who' }, znodeLink(named, nameOf(named)), marks(contender)),
+    payload(contender),
+  ]
+}
+
+function waiter(contender) {
+  const { znode, role, since: at } = contender
+  const time = element('span', { class: 'quiet' }, since(at))
+  const line =
+    role === 'item'
+      ? [znodeLink(znode, nameOf(znode)), marks(contender), time]
+      : who(contender, time)
+  return [element('p', { class: 'who' }, line), payload(contender)]
+}
+
+function who({ role, member, session, isRemote, pid, host }, time) {
+  const process = processText({ pid, host }) ?? `member ${member}`
+  const name = isRemote ? `client of ${process}` : process
+  return [
+    role !== undefined && badge(role, role),
+    element('b', {}, member === undefined ? 'ended' : name),
+    time,
+    element(
+      'span',
+      { class: 'quiet' },
+      member !== undefined && `member ${member} · `,
+      'session ',
+      sessionLink(session),
+    ),
+  ]
+}
+
+function marks({ failures, dueAt }) {
+  return [
+    failures > 0 && badge('warn', plural(failures, 'failure')),
+    dueAt !== undefined && badge('', 'due ', when(dueAt)),
+  ]
+}
+
+function payload({ data, bytes }) {
+  if (!bytes) return undefined
+  if (data === undefined) return element('p', { class: 'payload' }, `${size(bytes)}, not text`)
+  const isCut = new Blob([data]).size < bytes
+  return element('p', { class: 'payload' }, isCut ? `${data}… (${size(bytes)})` : data)
+}
+
+function scheduleFacts({ expression, timeZone, lastRun, nextRun }) {
+  const time = (at) => [clockTime(at, timeZone), ' ', element('span', { class: 'quiet' }, when(at))]
+  const overdue = isPast(nextRun, OVERDUE_MS) && [' ', badge('warn', 'overdue')]
+  return facts([
+    ['Times', [element('span', { class: 'path' }, expression), ` (${timeZone})`]],
+    ['Last run', lastRun === undefined ? 'none with these times' : time(lastRun)],
+    ['Next run', nextRun === undefined ? 'none' : [time(nextRun), overdue]],
+  ])
+}
+
+function rateFacts({ taken, end }) {
+  return facts([
+    ['Permits taken', count(taken)],
+    ['End of that interval', when(end)],
+  ])
+}
+
+function facts(entries) {
+  const rows = entries.map(([name, value]) => [element('dt', {}, name), element('dd', {}, value)])
+  return element('dl', { class: 'whole' }, rows)
+}
+
+function shardOwners({ count: all, owners }, holding) {
+  const items = owners.map((owner) => {
+    const { shards } = owner
+    const text =
+      shards.length === 0 ? 'no shard' : `${plural(shards.length, 'shard')}: ${ranges(shards)}`
+    return element('li', {}, element('p', { class: 'who' }, who(owner)), element('p', {}, text))
+  })
+  return element(
+    'section',
+    { class: 'holders whole' },
+    heading('Owned', all === undefined ? count(holding) : `${count(holding)} of ${count(all)}`),
+    all > holding && badge('warn', `${count(all - holding)} without an owner`),
+    element('ul', {}, items),
+  )
+}
+
+/** Formats ascending numbers as in "0–3, 7". */
+function ranges(numbers) {
+  const runs = []
+  for (const number of numbers) {
+    const last = runs.at(-1)
+    if (last?.to === number - 1) last.to = number
+    else runs.push({ from: number, to: number })
+  }
+  return runs.map(({ from, to }) => (from === to ? from : `${from}–${to}`)).join(', ')
+}
+
+function deadLetters({ dead, deadLetters: shown }, view, target) {
+  const items = shown.map((letter) => deadLetter(letter, view))
+  return element(
+    'section',
+    { class: 'whole dead' },
+    heading('Dead letters, newest first', count(dead)),
+    element('ul', {}, items),
+    rest(dead - shown.length, target),
+    !view.canWrite && element('p', { class: 'quiet' }, 'A retry needs a console that may write.'),
+  )
+}
+
+function deadLetter(letter, { canWrite, refresh }) {
+  const { znode, error, attempts, since: at } = letter
+  const button = (text, isRetry) => {
+    const onclick = async () => (await askToSettle(letter, isRetry)) && refresh()
+    const properties = { class: !isRetry && 'danger', 'data-key': `${text} ${znode}`, onclick }
+    return element('button', properties, text)
+  }
+  const history = [attempts !== undefined && `${plural(attempts, 'attempt')} · `, when(at)]
+  return element(
+    'li',
+    {},
+    element(
+      'div',
+      {},
+      element(
+        'p',
+        { class: 'who' },
+        znodeLink(znode, nameOf(znode)),
+        element('span', { class: 'quiet' }, history),
+      ),
+      element('p', { class: 'payload problem', title: error }, error),
+      payload(letter),
+    ),
+    canWrite &&
+      element('div', { class: 'buttons' }, button('Retry', true), button('Delete', false)),
+  )
+}
+
+/** Shows "and N more" below a truncated list. With `path`, the text links to the page of that recipe. */
+function rest(more, path) {
+  if (more <= 0) return undefined
+  const text = `and ${count(more)} more`
+  return path === undefined
+    ? element('p', { class: 'quiet' }, text)
+    : element('a', { href: address('recipes', { path }), 'data-key': `more ${path}` }, text)
+}
+
+function heading(text, number) {
+  return element('h3', {}, text, ' ', element('b', {}, number))
+}
+
+function badge(kind, ...text) {
+  return element('span', { class: `badge ${kind}` }, text)
+}
+
+function nameOf(path) {
+  return path.slice(path.lastIndexOf('/') + 1)
+}
