@@ -16,7 +16,13 @@ import { Server, type Socket } from 'node:net'
 import type * as NodeIpc from 'node-ipc'
 import { assert } from '../base/assert.js'
 import type { Address } from './address.js'
-import { SocketFile, makeWay, removeTemporary, temporaryName } from './socket-file.js'
+import {
+  SocketFile,
+  makeWay,
+  removeTemporary,
+  socketAdviceOn,
+  temporaryName,
+} from './socket-file.js'
 import { TransportError, realPathsIn } from './transport-error.js'
 
 // This loads the CommonJS file, which contains all dependencies. The ES module would load packages whose versions are
@@ -195,7 +201,12 @@ function listenError(address: Address, cause: Error): TransportError {
     const message = `${place} is not an address of this machine`
     return new TransportError('BAD_ADDRESS', message, { cause })
   }
-  return new TransportError('LISTEN_FAILED', `cannot listen on ${place}: ${cause.message}`, {
-    cause,
-  })
+  const advice = address.kind === 'unix' ? socketAdviceOn(cause) : ''
+  return new TransportError(
+    'LISTEN_FAILED',
+    `cannot listen on ${place}: ${cause.message}${advice}`,
+    {
+      cause,
+    },
+  )
 }

@@ -9,6 +9,9 @@
  *
  * The mode of a new socket depends on the umask, and may allow all users to connect. So the temporary name is in a
  * directory that only this user can enter. The socket gets its final mode before it gets the real name.
+ *
+ * Some file systems refuse `link` for sockets (gVisor), and some `chmod` (a Mac's folder in a container). There the socket
+ * is renamed, and keeps its mode if that lets no stranger connect.
  */
 import {
   chmodSync,
@@ -18,6 +21,7 @@ import {
   mkdtempSync,
   renameSync,
   rmSync,
+  statSync,
 } from 'node:fs'
 import type { Stats } from 'node:fs'
 import { connect } from 'node:net'
@@ -25,6 +29,20 @@ import { dirname, join } from 'node:path'
 import { codeOf, reasonOf } from '../base/kind.js'
 import { checkSocketPath } from './address.js'
 import { TransportError } from './transport-error.js'
+
+/** The codes by which a file system refuses a whole kind of call. */
+const UNSUPPORTED: readonly string[] = [
+  'EINVAL',
+  'ENOSYS',
+  'ENOTSUP',
+  'EOPNOTSUPP',
+  'EPERM',
+  'EXDEV',
+]
+const GROUP_WRITES = 0o020
+const GROUP_ENTERS = 0o010
+const OTHERS_WRITE = 0o002
+const OTHERS_ENTER = 0o001
 
 /**
  * Creates a private directory beside `path`, and returns a temporary socket path inside that directory.
@@ -86,13 +104,12 @@ export class SocketFile {
    */
   constructor(temporary: string, path: string, group: number | undefined) {
     try {
-      if (group !== undefined) lchownSync(temporary, -1, group)
-      chmodSync(temporary, group === undefined ? 0o600 : 0o660)
-      linkSync(temporary, path)
+      restrict(temporary, dirname(path), group)
+      giveName(temporary, path)
       this.#own = lstatSync(path)
     } catch (cause) {
       if (codeOf(cause) === 'EEXIST') throw taken(path)
-      throw listenFailed(path, cause)
+      throw cause instanceof TransportError ? cause : listenFailed(path, cause)
     }
     this.#path = path
   }
@@ -102,6 +119,49 @@ export class SocketFile {
     const found = statOf(this.#path)
     if (found !== undefined && isSameFile(found, this.#own)) rmSync(this.#path, { force: true })
   }
+}
+
+function restrict(socket: string, dir: string, group: number | undefined): void {
+  try {
+    if (group !== undefined) lchownSync(socket, -1, group)
+    chmodSync(socket, group === undefined ? 0o600 : 0o660)
+  } catch (cause) {
+    if (!isUnsupported(cause)) throw cause
+    const [own, parent] = [lstatSync(socket), statSync(dir)]
+    // A user needs the permissions to enter the directory and to write to the socket.
+    const mayWrite = own.mode & (own.gid === group ? OTHERS_WRITE : OTHERS_WRITE | GROUP_WRITES)
+    const mayEnter =
+      parent.mode & (parent.gid === group ? OTHERS_ENTER : OTHERS_ENTER | GROUP_ENTERS)
+    if (mayWrite === 0 || mayEnter === 0) return
+    throw new TransportError(
+      'LISTEN_FAILED',
+      `the file system of ${dir} refuses to set the mode of a socket (${codeOf(cause)}), so other users could connect. Close the directory to them (chmod go-rwx), or use a local file system`,
+      { cause },
+    )
+  }
+}
+
+/** @throws An error with the code EEXIST if a file has that name. */
+function giveName(socket: string, path: string): void {
+  try {
+    linkSync(socket, path)
+  } catch (cause) {
+    if (!isUnsupported(cause)) throw cause
+    // Another file could appear between these two calls. The lock of a slot excludes that for the sockets of a directory.
+    if (statOf(path) !== undefined) throw Object.assign(new Error('EEXIST'), { code: 'EEXIST' })
+    renameSync(socket, path)
+  }
+}
+
+function isUnsupported(error: unknown): boolean {
+  return UNSUPPORTED.includes(codeOf(error) ?? '')
+}
+
+/** Returns the advice for an error that says that a file system has no sockets; otherwise the empty string. */
+export function socketAdviceOn(error: unknown): string {
+  return isUnsupported(error)
+    ? '. Its file system does not support Unix sockets: use a local one, such as a volume of the container'
+    : ''
 }
 
 /** Tries to connect. Resolves with `undefined` if a process answers, otherwise with the error code. */
@@ -141,7 +201,7 @@ function removeStale(path: string, probed: Stats): void {
 
 function putBack(aside: string, path: string): void {
   try {
-    linkSync(aside, path)
+    giveName(aside, path)
   } catch (cause) {
     // EEXIST: a third process has created its socket at the path. The process whose socket was moved has lost the path
     // to that third process.
@@ -177,9 +237,13 @@ function isSameFile(left: Stats, right: Stats): boolean {
 
 function listenFailed(path: string, cause: unknown): TransportError {
   const reason = reasonOf(cause)
-  return new TransportError('LISTEN_FAILED', `a socket cannot be created at ${path}: ${reason}`, {
-    cause,
-  })
+  return new TransportError(
+    'LISTEN_FAILED',
+    `a socket cannot be created at ${path}: ${reason}${socketAdviceOn(cause)}`,
+    {
+      cause,
+    },
+  )
 }
 
 function taken(path: string): TransportError {
