@@ -1,24 +1,20 @@
 /** A disk that is full for seconds under living replicas: they come back by themselves, and so do their sessions. */
-import { spawn, spawnSync } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { text } from 'node:stream/consumers'
-import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Scenario, Telling } from './full-disk-program.js'
+import { afterMounts, testWithMounts } from './mounts.js'
 import { programPath, temporaryDirectory } from './support.js'
 
 /** This timeout only guards against a hang. */
 const HANG_MS = 240_000
-/** Mounts a small file system on its argument, in a namespace of its own. */
-const MOUNT = ['-Urm', '--propagation', 'private', 'sh', '-c']
-const SCRIPT = 'mount -t tmpfs -o size=40m tmpfs "$1" && shift && exec "$@"'
 
 for (const scenario of ['alone', 'shared', 'one of three'] as const) {
-  test.serial(
+  testWithMounts(
     `a disk that is full for 3 s costs no write and no session: ${scenario}`,
     async (t) => {
       t.timeout(HANG_MS)
       const told = await run(t, scenario)
-      if (told === undefined) return t.log('skipped: no file system of its own can be had here')
       t.true(
         told.some(({ attempts }) => attempts.length > 0),
         'it was full',
@@ -40,20 +36,12 @@ for (const scenario of ['alone', 'shared', 'one of three'] as const) {
   )
 }
 
-/** Wraps the command so that it runs with a private file system at `directory`. */
-function within(directory: string, command: readonly string[]): string[] {
-  return [...MOUNT, SCRIPT, 'sh', directory, ...command]
-}
-
-async function run(
-  t: ExecutionContext,
-  scenario: Scenario,
-): Promise<readonly Telling[] | undefined> {
+async function run(t: ExecutionContext, scenario: Scenario): Promise<readonly Telling[]> {
   const full = temporaryDirectory(t)
-  if (spawnSync('unshare', within(full, ['true'])).status !== 0) return undefined
   const program = programPath('full-disk-program.js')
   const command = [process.execPath, program, full, temporaryDirectory(t), scenario]
-  const child = spawn('unshare', within(full, command), { stdio: ['ignore', 'pipe', 'inherit'] })
+  const [unshare, ...alone] = afterMounts(`mount -t tmpfs -o size=40m tmpfs "${full}"`)
+  const child = spawn(unshare, [...alone, ...command], { stdio: ['ignore', 'pipe', 'inherit'] })
   t.teardown(() => child.kill('SIGKILL'))
   return JSON.parse(await text(child.stdout)) as readonly Telling[]
 }

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { joinWith } from '../../lib/session/join.js'
+import { afterMounts, testWithMounts } from './mounts.js'
 import { canRunAs } from './other-user.js'
 import { Remote, RemoteError } from './remote.js'
 import type { RemoteOptions } from './remote.js'
@@ -122,15 +123,10 @@ test('a permission error names the owner, the mode and the required access', asy
   t.is(await remote.close(), 0)
 })
 
-test('the error for a read-only file system says that it is read-only', async (t) => {
+testWithMounts('the error for a read-only file system says that it is read-only', async (t) => {
   const dir = temporaryDirectory(t)
   const mount = `mount --bind "${dir}" "${dir}" && mount -o remount,bind,ro "${dir}"`
-  const wrapper = ['unshare', '-Urm', 'sh', '-c', `${mount} && exec "$0" "$@"`]
-  if (spawnSync(wrapper[0]!, [...wrapper.slice(1), 'true']).status !== 0) {
-    t.pass()
-    return t.log('skipped: this user cannot have a mount namespace here')
-  }
-  const remote = Remote.start(t, { wrapper })
+  const remote = Remote.start(t, { wrapper: afterMounts(mount) })
   t.regex(await refusalOf(remote, dir), new RegExp(`STORAGE: .*EROFS: ${dir} is on a read-only`))
   t.regex(await refusalOf(remote, join(dir, 'new')), /STORAGE: .*EROFS: /)
   t.is(await remote.release(), 0)

@@ -19,6 +19,7 @@ import type { ExecutionContext } from 'ava'
 import { joinWith } from '../../lib/session/join.js'
 import type { Session } from '../../lib/session/session.js'
 import { SlotLock } from '../../lib/storage/slot-lock.js'
+import { afterMounts, testWithMounts } from './mounts.js'
 import { Remote, agreed } from './remote.js'
 import type { RemoteOptions } from './remote.js'
 import { temporaryDirectory } from './support.js'
@@ -28,16 +29,7 @@ const test = ava.serial
 
 /** Runs a command in a mount namespace of its own, after these mounts. They stand for a container. */
 function container(mounts: string): RemoteOptions {
-  const shell = ['sh', '-c', `${mounts} && exec "$0" "$@"`] as const
-  return { wrapper: ['unshare', '-Urm', '--propagation', 'private', ...shell] }
-}
-
-function canUnshare(t: ExecutionContext): boolean {
-  const isAllowed = spawnSync('unshare', ['-Urm', 'mount', '-t', 'tmpfs', 'x', '/tmp']).status === 0
-  if (isAllowed) return true
-  t.log('skipped: this user cannot have a mount namespace here')
-  t.pass()
-  return false
+  return { wrapper: afterMounts(mounts) }
 }
 
 function made(...parts: readonly string[]): string {
@@ -109,21 +101,22 @@ test('a copy is a separate ensemble, also if the original runs', async (t) => {
   await Promise.all([copy, original, liveCopy].map((zk) => zk.close()))
 })
 
-test('containers that share a volume form one ensemble, under any path, each with its own /tmp', async (t) => {
-  if (!canUnshare(t)) return
-  const base = temporaryDirectory(t)
-  const volume = made(base, 'volume')
-  const env = { TMPDIR: made(base, 'tmp') }
-  const remotes: Remote[] = []
-  for (const dir of [made(base, 'data'), made(base, 's'.repeat(150)), made(base, 'data')]) {
-    const mounts = `mount --bind "${volume}" "${dir}" && mount -t tmpfs tmpfs "${env.TMPDIR}"`
-    remotes.push(await Remote.join(t, { dir }, { ...container(mounts), env }))
-  }
-  await expectOne(t, remotes)
-})
+testWithMounts(
+  'containers that share a volume form one ensemble, under any path, each with its own /tmp',
+  async (t) => {
+    const base = temporaryDirectory(t)
+    const volume = made(base, 'volume')
+    const env = { TMPDIR: made(base, 'tmp') }
+    const remotes: Remote[] = []
+    for (const dir of [made(base, 'data'), made(base, 's'.repeat(150)), made(base, 'data')]) {
+      const mounts = `mount --bind "${volume}" "${dir}" && mount -t tmpfs tmpfs "${env.TMPDIR}"`
+      remotes.push(await Remote.join(t, { dir }, { ...container(mounts), env }))
+    }
+    await expectOne(t, remotes)
+  },
+)
 
-test('processes with and without /proc find each other', async (t) => {
-  if (!canUnshare(t)) return
+testWithMounts('processes with and without /proc find each other', async (t) => {
   const base = temporaryDirectory(t)
   const env = { TMPDIR: made(base, 'tmp') }
   const hidden = { ...container('mount -t tmpfs tmpfs /proc'), env }
