@@ -9,20 +9,16 @@
 import createDebug from 'debug'
 import { assert, unreachable } from '../base/assert.js'
 import { reasonOf } from '../base/kind.js'
-import type { Random } from '../base/random.js'
 import type { ErrorCode } from '../protocol/error-code.js'
 import type { Member } from '../protocol/member.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
-import type { Zxid } from '../protocol/zxid.js'
 import type { Effect } from '../replica/effect.js'
 import type { Input, Ticket } from '../replica/input.js'
 import { continued } from '../replica/load.js'
 import type { Recovered } from '../replica/load.js'
-import type { ReplicaOptions } from '../replica/options.js'
 import { Replica } from '../replica/replica.js'
 import type { ReplicaStatus, StalledVoter, ViewInput, ViewOutput } from '../replica/view-message.js'
 import { StorageError } from '../storage/storage-error.js'
-import type { Storage } from '../storage/storage.js'
 import type { Link, Transport } from '../transport/transport.js'
 import { decodeMessages } from '../wire/message.js'
 import { storeTxn } from '../wire/txn.js'
@@ -30,49 +26,17 @@ import { Admission } from './admission.js'
 import { instant, mono } from './clock.js'
 import { DeadlineTimer } from './deadline-timer.js'
 import { Disk } from './disk.js'
+import type { HostOptions } from './host-options.js'
 import { databaseIdentityOf, identityOf } from './identity.js'
-import type { DatabaseIdentity, Place } from './identity.js'
+import type { DatabaseIdentity } from './identity.js'
 import { KnownVoters, voterAddressesOf } from './known-voters.js'
-import type { MemoryLimit } from './memory-limit.js'
 import { PACE_MS, Pacing } from './pacing.js'
 import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
-import type { Starting } from './starting-lock.js'
 import { Traffic } from './traffic.js'
 import { ViewBatches } from './view-batches.js'
 import { ViewOutputs } from './view-outputs.js'
-
-/** The options of a host: its replica, the slot with the recovered data, and callbacks for its events. */
-interface HostOptions {
-  readonly replica: ReplicaOptions
-  readonly place: Place
-  readonly random: Random
-  /** Returns a new storage that is not open yet. Called each time the disk is loaded again. */
-  readonly storage: () => Storage
-  /** Releases the slot. Called after the storage was closed for the last time. */
-  readonly releaseSlot: () => void
-  /** Held while this process starts. The host releases it. */
-  readonly starting?: Starting | undefined
-  /** Limits the state. Absent: there is no limit. */
-  readonly memory?: MemoryLimit | undefined
-  /** The storage, which is already open, and the data that it has recovered. */
-  readonly opened: { readonly storage: Storage; readonly recovered: Recovered }
-  readonly transport: (context: {
-    readonly identity: () => Member
-    readonly accept: (peer: Member) => string | undefined
-  }) => Transport
-  /** Called with each decided list of voters. Returns the same voters with the addresses at which to dial them. */
-  readonly onVoters: (voters: readonly ListedVoter[], decidedAt: Zxid) => readonly ListedVoter[]
-  /** Returns a voter list that is newer than this replica's, if one is known. Called while there is no leader. */
-  readonly newerVoters?: (() => readonly ListedVoter[] | undefined) | undefined
-  /** Sends a batch of inputs to a View. With `isPreload`, it may first wait for a View that lags. */
-  readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
-  /** Called with each status of the replica, before any View gets it. */
-  readonly status: (status: ReplicaStatus) => void
-  /** The replica has stopped for good. Its database is released right after this call. */
-  readonly failed: (code: ErrorCode, reason: string) => void
-}
 
 const log = createDebug('vivarium:host')
 
@@ -90,9 +54,10 @@ export class Host {
   readonly #outputs: ViewOutputs
   readonly #admission: Admission
   readonly #voters: KnownVoters
-  readonly #processes = new ProcessWatch((replica, incarnationKey) => {
-    this.#enqueue({ kind: 'processGone', replica, incarnationKey })
-  })
+  readonly #processes = new ProcessWatch(
+    (replica, incarnationKey) => this.#enqueue({ kind: 'processGone', replica, incarnationKey }),
+    async (replica, key) => (await this.#options.hasDied?.(replica, key)) === true,
+  )
   readonly #disk: Disk
   readonly #traffic = new Traffic()
   readonly #pacing = new Pacing()
@@ -205,7 +170,7 @@ export class Host {
   /** Releases the database synchronously. Used when the process is about to exit. */
   release(): void {
     this.#stop()
-    this.#closeDiskAndReleaseSlot()
+    this.#closeDiskAndReleaseSlot(true)
   }
 
   /** Closes everything. Resolves when no socket, timer or file is open any more. */
@@ -216,9 +181,9 @@ export class Host {
     await this.#transport.close()
   }
 
-  #closeDiskAndReleaseSlot(): void {
+  #closeDiskAndReleaseSlot(isExit = false): void {
     this.#disk.close()
-    this.#options.releaseSlot()
+    this.#options.releaseSlot(isExit)
   }
 
   #stop(): void {

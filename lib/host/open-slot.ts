@@ -2,6 +2,7 @@
  * Opens the replica of one slot: takes the slot's lock, reads the database, starts the host and listens on the address.
  */
 import { randomBytes } from 'node:crypto'
+import { dirname } from 'node:path'
 import { Random } from '../base/random.js'
 import type { ErrorCode } from '../protocol/error-code.js'
 import type { Recovered } from '../replica/load.js'
@@ -21,6 +22,7 @@ import { Host } from './host.js'
 import { isAnswered } from './probe.js'
 import { MemoryLimit } from './memory-limit.js'
 import { ownProcess } from './process-identity.js'
+import { hasDied } from './slot-death.js'
 import { eraseHolder, recordHolder } from './slot-holder.js'
 import type { Slot } from './slots.js'
 import type { StartingLock } from './starting-lock.js'
@@ -71,6 +73,7 @@ export async function openSlot(
   try {
     for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
     const opened = { storage, recovered: storage.open() }
+    recordHolder(slot, opened.recovered.incarnationKey)
     if (options.ensemble.kind === 'shared') checkSharedVoters(slot, opened.recovered)
     // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
     // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
@@ -83,6 +86,7 @@ export async function openSlot(
       random: new Random(randomBytes(6).readUIntBE(0, 6)),
       storage: create,
       releaseSlot,
+      hasDied: (replica, key) => hasDied(dirname(slot.lockPath), replica, key),
       starting,
       memory: new MemoryLimit(options),
       opened,
@@ -117,13 +121,13 @@ export async function openSlot(
 }
 
 /** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */
-function hold(slot: Slot, lock: SlotLock): () => void {
+function hold(slot: Slot, lock: SlotLock): (isExit?: boolean) => void {
   lock.acquire()
   recordHolder(slot)
   let isHeld = true
-  return () => {
-    // After the first call, the file may belong to the next holder.
-    if (isHeld) eraseHolder(slot)
+  return (isExit = false) => {
+    // After the first call, the file may belong to the next holder. After an exit, it helps to prove the death.
+    if (isHeld && !isExit) eraseHolder(slot)
     isHeld = false
     lock.release()
   }

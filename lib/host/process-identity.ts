@@ -2,8 +2,8 @@
  * Identifies this process, and proves that another one has ended (promise P7 in docs/promises.md).
  *
  * A pid is not enough. It is used again for later processes, and means another process in another pid namespace.
- * Together with the boot id, the namespaces and the start time it is unique. Only Linux provides these values. On other
- * systems no death can be proved.
+ * Together with the boot id, the namespaces and the start time it is unique. Only Linux provides these values. Other
+ * systems have the proof of slot-death.ts.
  */
 import { readFileSync, readlinkSync } from 'node:fs'
 import { codeOf } from '../base/kind.js'

@@ -9,9 +9,12 @@ const OFTEN_MS = 20
 const OFTEN_FOR_MS = 1000
 const SELDOM_MS = 200
 
+/** Proves by the files of its slot that the process of this incarnation has ended. Never rejects. */
+export type HasDied = (replica: number, incarnationKey: number) => Promise<boolean>
+
 interface Watched {
   readonly incarnationKey: number
-  readonly process: ProcessIdentity
+  readonly process: ProcessIdentity | undefined
   readonly since: number
   timer: NodeJS.Timeout | undefined
 }
@@ -19,13 +22,15 @@ interface Watched {
 export class ProcessWatch {
   readonly #watched = new Map<number, Watched>()
   readonly #gone: (replica: number, incarnationKey: number) => void
+  readonly #hasDied: HasDied
 
   /** @param gone Called once per watched process when it has ended, never during a call of `watch`. */
-  constructor(gone: (replica: number, incarnationKey: number) => void) {
+  constructor(gone: (replica: number, incarnationKey: number) => void, hasDied: HasDied) {
     this.#gone = gone
+    this.#hasDied = hasDied
   }
 
-  watch(replica: number, incarnationKey: number, process: ProcessIdentity): void {
+  watch(replica: number, incarnationKey: number, process: ProcessIdentity | undefined): void {
     this.unwatch(replica)
     const watched = { incarnationKey, process, since: performance.now(), timer: undefined }
     this.#watched.set(replica, watched)
@@ -43,13 +48,17 @@ export class ProcessWatch {
   }
 
   #schedule(replica: number, watched: Watched, delayMs: number): void {
-    watched.timer = setTimeout(() => this.#check(replica, watched), delayMs)
+    watched.timer = setTimeout(() => void this.#check(replica, watched), delayMs)
   }
 
-  #check(replica: number, watched: Watched): void {
-    if (isGone(watched.process)) {
+  async #check(replica: number, watched: Watched): Promise<void> {
+    const { process, incarnationKey } = watched
+    const isDead =
+      (process !== undefined && isGone(process)) || (await this.#hasDied(replica, incarnationKey))
+    if (this.#watched.get(replica) !== watched) return
+    if (isDead) {
       this.#watched.delete(replica)
-      return this.#gone(replica, watched.incarnationKey)
+      return this.#gone(replica, incarnationKey)
     }
     const sinceMs = performance.now() - watched.since
     // The links of a killed process close a few ms before the process has ended. Its ephemerals are removed only after

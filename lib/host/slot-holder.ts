@@ -1,8 +1,9 @@
 /**
  * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock does not
- * tell its owner. The file serves only for messages: the lock alone decides which process has the slot.
+ * tell its owner. The lock alone decides which process has the slot. The file serves for messages, and as a part of the
+ * proof of a death (slot-death.ts).
  */
-import { closeSync, readFileSync, rmSync, writeSync } from 'node:fs'
+import { closeSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
 import { hostname } from 'node:os'
 import createDebug from 'debug'
 import { codeOf } from '../base/kind.js'
@@ -20,6 +21,10 @@ interface HolderFile {
   readonly host: string
   /** Only Linux provides it. */
   readonly identity?: ProcessIdentity | undefined
+  /** Identifies the lock file. A copy of the directory has another one. */
+  readonly lock?: string | undefined
+  /** Set once the holder has opened the database. */
+  readonly incarnationKey?: number | undefined
 }
 
 /** What this process knows of the process that holds a slot. */
@@ -35,9 +40,10 @@ export interface Holder {
 const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid', isStopped: false }
 
 /** Names this process. Call it while this process holds the lock. If the file cannot be written, the replica works without it. */
-export function recordHolder(slot: Place): void {
-  const holder: HolderFile = { pid: process.pid, host: hostname(), identity: ownProcess() }
+export function recordHolder(slot: Place, incarnationKey?: number): void {
   try {
+    const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
+    const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
     rmSync(pathOf(slot), { force: true })
     const file = openNewFile(pathOf(slot))
     try {
@@ -50,7 +56,7 @@ export function recordHolder(slot: Place): void {
   }
 }
 
-/** Call it before this process releases the lock. */
+/** Call it before this process releases the lock, unless the process exits. */
 export function eraseHolder(slot: Place): void {
   try {
     rmSync(pathOf(slot), { force: true })
@@ -70,6 +76,23 @@ export function holderOf(slot: Place): Holder {
   }
   if (identity === undefined ? !exists(pid) : isGone(identity)) return UNKNOWN
   return { pid, name: `process ${pid}`, isStopped: identity !== undefined && isStopped(pid) }
+}
+
+/**
+ * True if the file names that incarnation, on this host and with this lock file, and the kernel knows no such pid. False
+ * if both processes have /proc, which alone decides then.
+ */
+export function isHolderGone(slot: Place, incarnationKey: number): boolean {
+  const file = read(pathOf(slot))
+  if (file?.incarnationKey !== incarnationKey) return false
+  if (file.identity !== undefined && ownProcess() !== undefined) return false
+  if (file.lock === undefined || file.lock !== lockOf(slot)) return false
+  return file.host === hostname() && !exists(file.pid)
+}
+
+function lockOf({ lockPath }: Place): string | undefined {
+  const stats = statSync(lockPath, { bigint: true, throwIfNoEntry: false })
+  return stats && `${stats.dev} ${stats.ino}`
 }
 
 /** True if the holder's pid means the same process here. */

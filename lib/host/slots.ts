@@ -274,6 +274,6 @@ function databasePathOf(dir: string, id: number): string {
   return join(dir, `${id}.db`)
 }
 
-function lockPathOf(dir: string, id: number): string {
+export function lockPathOf(dir: string, id: number): string {
   return join(dir, `${id}.lock`)
 }

@@ -10,7 +10,7 @@ import type { Effect } from './effect.js'
 interface Owner {
   readonly replica: number
   readonly incarnationKey: number
-  readonly process: ProcessIdentity
+  readonly process: ProcessIdentity | undefined
 }
 
 export class DeathWatch {

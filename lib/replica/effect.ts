@@ -26,7 +26,7 @@ export type Effect =
       readonly kind: 'watchProcess'
       readonly replica: number
       readonly incarnationKey: number
-      readonly process: ProcessIdentity
+      readonly process: ProcessIdentity | undefined
     }
   | { readonly kind: 'unwatchProcess'; readonly replica: number }
   /** The identity that this member sends in handshakes has changed (cluster id, database id, empty). */

@@ -219,7 +219,7 @@ export class Proposer {
   owners(): {
     readonly replica: number
     readonly incarnationKey: number
-    readonly process: ProcessIdentity
+    readonly process: ProcessIdentity | undefined
   }[] {
     const keys = new Set(
       [...this.#tree.sessions.values()]
@@ -229,8 +229,7 @@ export class Proposer {
     const owners = []
     for (const { replica, incarnation, process } of this.#tree.members.values()) {
       const { incarnationKey } = incarnation
-      if (process !== undefined && keys.has(incarnationKey))
-        owners.push({ replica, incarnationKey, process })
+      if (keys.has(incarnationKey)) owners.push({ replica, incarnationKey, process })
     }
     return owners
   }

@@ -422,6 +422,8 @@ export class Process implements Endpoint {
 
   #watch(watched: Effect & { readonly kind: 'watchProcess' }): void {
     const { replica, incarnationKey, process } = watched
+    // The process runs on another machine.
+    if (process === undefined) return
     const world = this.#world
     world.scheduler.after(5 + this.#random.integer(20), () => {
       if (!this.isAlive || this.#watched.get(replica) !== watched) return

@@ -20,10 +20,13 @@ test('the death of a process is reported, and a living process is not', async (t
   const told: number[] = []
   let tell: () => void = () => undefined
   const isTold = new Promise<void>((resolve) => (tell = resolve))
-  const watch = new ProcessWatch((replica) => {
-    told.push(replica)
-    tell()
-  })
+  const watch = new ProcessWatch(
+    (replica) => {
+      told.push(replica)
+      tell()
+    },
+    () => Promise.resolve(false),
+  )
   t.teardown(() => watch.close())
   watch.watch(1, 10, ownProcess()!)
   watch.watch(2, 20, identity)

@@ -1,0 +1,36 @@
+/**
+ * Proves that the process of a replica in this directory has ended, on a system without /proc (promises P7 and P8 in
+ * docs/promises.md). All of these must hold:
+ *
+ * - The slot's pid file names this incarnation and this very lock file. So the process ran here, and not on another
+ *   machine or in a directory of which this one is a copy.
+ * - The kernel knows no such pid. A free lock alone is not enough: the replica's thread can die of a full heap, while
+ *   the application still trusts its lease.
+ * - The lock is free, and nothing answers on the slot's socket. On Linux the pid may belong to another pid namespace,
+ *   which only /proc would show.
+ */
+import { join } from 'node:path'
+import { isLocked } from '../storage/slot-lock.js'
+import { isAnswered } from './probe.js'
+import { querySocketNameOf } from './query-message.js'
+import { SharedDirectory } from './shared-directory.js'
+import { isHolderGone } from './slot-holder.js'
+import { lockPathOf } from './slots.js'
+
+/** True only if the process has certainly ended. Never rejects. */
+export async function hasDied(
+  dir: string,
+  replica: number,
+  incarnationKey: number,
+): Promise<boolean> {
+  try {
+    const lockPath = lockPathOf(dir, replica)
+    if (!isHolderGone({ lockPath }, incarnationKey) || isLocked(lockPath)) return false
+    const directory = new SharedDirectory(dir)
+    const socket = join(directory.shortName, querySocketNameOf(replica))
+    return !(await isAnswered(`unix:${socket}`).finally(() => directory.close()))
+  } catch {
+    // A file that cannot be read proves nothing.
+    return false
+  }
+}
