@@ -1,8 +1,7 @@
 /** The machine's clocks. The replica and the Views get the time from here. */
-import { performance } from 'node:perf_hooks'
-// The timers are imported, because jsdom replaces the global `setTimeout` with one that returns a number.
-import { clearTimeout, setTimeout } from 'node:timers'
 import type { Instant } from '../replica/input.js'
+import { clearTimeout, performance, setTimeout, wallMs } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 
 /** Reads the monotonic clock, in ms. */
 export function mono(): number {
@@ -11,7 +10,7 @@ export function mono(): number {
 
 /** Reads the monotonic clock and the wall clock together. */
 export function instant(): Instant {
-  return { mono: performance.now(), wall: Date.now() }
+  return { mono: performance.now(), wall: wallMs() }
 }
 
 /**
@@ -21,13 +20,11 @@ export function instant(): Instant {
 export const systemClock: {
   mono(): number
   wall(): number
-  setTimer(delayMs: number, fire: () => void): NodeJS.Timeout
+  setTimer(delayMs: number, fire: () => void): Timer
   clearTimer(timer: unknown): void
 } = {
   mono,
-  wall: () => Date.now(),
+  wall: wallMs,
   setTimer: (delayMs, fire) => setTimeout(fire, delayMs).unref(),
-  clearTimer: (timer) => {
-    if (timer !== undefined) clearTimeout(timer as NodeJS.Timeout)
-  },
+  clearTimer: (timer) => clearTimeout(timer as Timer | undefined),
 }

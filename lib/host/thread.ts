@@ -9,6 +9,7 @@ import { Worker } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import type { ErrorCode } from '../protocol/error-code.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import { performance } from '../time/real-time.js'
 import { openingFailureOf } from './opening-failure.js'
 import { ownFile } from './own-file.js'
 import {

@@ -1,5 +1,6 @@
 /**
  * The original `queueMicrotask`, saved at import. Sessions must keep working when an application's tests replace the
- * global with fake timers.
+ * global. If the fake timers of Jest, Vitest or Sinon have replaced it already, a promise does the work.
  */
-export const microtask: (run: () => void) => void = queueMicrotask
+export const microtask: (run: () => void) => void =
+  'clock' in queueMicrotask ? (run) => void Promise.resolve().then(run) : queueMicrotask

@@ -2,7 +2,6 @@
  * An ensemble in memory, for tests of applications: the real replicas, Views and sessions, on simulated machines, disks
  * and networks. Tests can cause faults. Nothing here opens a file, a socket or a thread.
  */
-import { performance } from 'node:perf_hooks'
 import { reasonOf } from '../base/kind.js'
 import { DEFAULT_BOUNDS } from '../replica/options.js'
 import { badArguments, describe } from '../session/arguments.js'
@@ -10,6 +9,7 @@ import { Session } from '../session/session.js'
 import { DEFAULT_TIMING } from '../zab/options.js'
 import { Disk } from './disk.js'
 import { checkEnsembleOptions, checkMs } from './ensemble-options.js'
+import { performance, wallMs } from '../time/real-time.js'
 import { checkReplicaJoinOptions, checkUntilOptions } from './ensemble-options.js'
 import type { CheckedEnsemble, EnsembleOptions } from './ensemble-options.js'
 import type { ReplicaJoinOptions, UntilOptions } from './ensemble-options.js'
@@ -25,9 +25,6 @@ import { World } from './world.js'
 
 /** Latency between a replica's thread and its View's thread, ms. */
 const VIEW_LATENCY_MS = 0.05
-
-/** Copied when this module is loaded, so that fake clocks of a test do not replace it. */
-const realNow: () => number = performance.now.bind(performance)
 
 /** `ensemble()` rejects if no leader is elected within this time. */
 const LEADER_MS_MAX = 60_000
@@ -444,11 +441,11 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
     new Trace(false, options.trace),
     new Scheduler(time === 'real' ? clockFromNow() : undefined),
   )
-  if (time === 'real') for (const machine of world.machines) machine.wallOffset = Date.now()
+  if (time === 'real') for (const machine of world.machines) machine.wallOffset = wallMs()
   return world
 }
 
 function clockFromNow(): () => number {
-  const start = realNow()
-  return () => realNow() - start
+  const start = performance.now()
+  return () => performance.now() - start
 }

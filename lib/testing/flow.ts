@@ -2,13 +2,7 @@
  * A Flow drives time in a test ensemble. It tracks the calls that wait for a time or a condition, and decides when the
  * next simulated event runs. virtual-flow.ts and real-flow.ts implement the two kinds of time.
  */
-import timers from 'node:timers'
 import type { Scheduler } from './scheduler.js'
-
-/** Copied when this module is loaded, so that fake timers of a test do not replace it. */
-export const setImmediate: typeof timers.setImmediate = timers.setImmediate
-export const setTimeout: typeof timers.setTimeout = timers.setTimeout
-export const clearTimeout: typeof timers.clearTimeout = timers.clearTimeout
 
 /** After this many events the event loop gets a turn, so that the time-outs of a test runner work. */
 export const EVENTS_PER_TURN = 1000

@@ -1,5 +1,7 @@
 /** Runs the simulated events in real time, with Node's timers, until the ensemble is closed. */
-import { clearTimeout, EVENTS_PER_TURN, setTimeout, Waits } from './flow.js'
+import { clearTimeout, setTimeout } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
+import { EVENTS_PER_TURN, Waits } from './flow.js'
 import type { Flow, FlowOptions } from './flow.js'
 
 /** The longest delay of a timer in Node.js. */
@@ -8,7 +10,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 export class RealFlow implements Flow {
   readonly #options: FlowOptions
   readonly #waits: Waits
-  #timer: NodeJS.Timeout | undefined
+  #timer: Timer | undefined
   #isRunning = false
   #isStopped = false
 

@@ -5,7 +5,8 @@
  * Simulated events run in batches, during which Node runs only microtasks and `nextTick` callbacks, no real timers or
  * I/O. So code that awaits only the simulation sees the same order of events in each run.
  */
-import { EVENTS_PER_TURN, setImmediate, Waits } from './flow.js'
+import { setImmediate } from '../time/real-time.js'
+import { EVENTS_PER_TURN, Waits } from './flow.js'
 import type { Flow, FlowOptions } from './flow.js'
 
 export class VirtualFlow implements Flow {

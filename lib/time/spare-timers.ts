@@ -1,0 +1,106 @@
+/**
+ * Timers that need nothing of `node:timers`, for a process that has replaced them before it loads this package. They
+ * wait with `Atomics.waitAsync`, which does not keep a process running. So a message port does that for them.
+ */
+import type { MessagePort } from 'node:worker_threads'
+
+export interface Timer {
+  /** From now on the timer does not keep the process running. */
+  unref(): Timer
+}
+
+export interface Timers {
+  readonly setTimeout: (fire: () => void, delayMs: number) => Timer
+  readonly setInterval: (fire: () => void, delayMs: number) => Timer
+  readonly setImmediate: (fire: () => void) => void
+  readonly clearTimeout: (timer: Timer | undefined) => void
+}
+
+export const SPARE_TIMERS: Timers = {
+  setTimeout: (fire, delayMs) => new SpareTimer(fire, delayMs, false),
+  setInterval: (fire, delayMs) => new SpareTimer(fire, delayMs, true),
+  setImmediate: (fire) => turns().next(fire),
+  clearTimeout: (timer) => (timer as SpareTimer | undefined)?.clear(),
+}
+
+/** Runs callbacks in later turns of the event loop, and keeps the process running while something is due. */
+class Turns {
+  readonly #channel = new MessageChannel()
+  readonly #due: (() => void)[] = []
+  #holds = 0
+
+  constructor() {
+    this.#receiver.on('message', () => {
+      this.hold(-1)
+      this.#due.shift()?.()
+    })
+    this.#receiver.unref()
+  }
+
+  get #receiver(): MessagePort {
+    return this.#channel.port1
+  }
+
+  next(fire: () => void): void {
+    this.hold(1)
+    this.#due.push(fire)
+    this.#channel.port2.postMessage(0)
+  }
+
+  hold(change: 1 | -1): void {
+    this.#holds += change
+    if (this.#holds === 0) this.#receiver.unref()
+    else this.#receiver.ref()
+  }
+}
+
+let shared: Turns | undefined
+
+function turns(): Turns {
+  shared ??= new Turns()
+  return shared
+}
+
+class SpareTimer implements Timer {
+  readonly #cell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT))
+  readonly #fire: () => void
+  readonly #delayMs: number
+  readonly #repeats: boolean
+  #isCleared = false
+  #isHolding = true
+
+  constructor(fire: () => void, delayMs: number, repeats: boolean) {
+    this.#fire = fire
+    this.#delayMs = delayMs >= 1 ? delayMs : 1
+    this.#repeats = repeats
+    turns().hold(1)
+    this.#wait()
+  }
+
+  unref(): Timer {
+    if (this.#isHolding) turns().hold(-1)
+    this.#isHolding = false
+    return this
+  }
+
+  clear(): void {
+    this.#isCleared = true
+    this.unref()
+    Atomics.notify(this.#cell, 0)
+  }
+
+  #wait(): void {
+    const { value } = Atomics.waitAsync(this.#cell, 0, 0, this.#delayMs)
+    // In a turn of its own, an error of the callback is an uncaught exception, as with Node's timers.
+    void Promise.resolve(value).then(() => {
+      if (!this.#isCleared) turns().next(() => this.#onDue())
+    })
+  }
+
+  #onDue(): void {
+    if (this.#isCleared) return
+    if (this.#repeats) this.#wait()
+    else this.unref()
+    this.#fire()
+  }
+}
