@@ -32,9 +32,12 @@ export class WorkerReporter {
       this.#failure = replica.status().error?.message ?? String(error)
       this.report()
     })
-    replica.on('quorum', () => this.report())
+    // Several sessions can share one replica.
+    replica.off('quorum', this.#onQuorum).on('quorum', this.#onQuorum)
     this.report()
   }
+
+  readonly #onQuorum = (): void => this.report()
 
   /** The program has called `ready`. */
   serves(): void {
@@ -81,12 +84,12 @@ export class WorkerReporter {
   async #leave(): Promise<void> {
     const disconnected = once(this.#worker, 'disconnect')
     this.#worker.disconnect()
-    const drained = this.#sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs)
+    const drained = this.#sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
     // This drain is never over, so that no call of the program rejects.
     for (const jobs of drained) jobs.drain(new Promise(() => undefined))
     await within(this.#drainMs, Promise.all([disconnected, ...drained.map((jobs) => jobs.idle())]))
     // The end is orderly, so a queue must not count it as a death.
-    for (const { jobs } of this.#sessions) jobs.close()
+    for (const { jobs } of this.#sessions) jobs.all.close()
     // A sync settles after all earlier requests of its session.
     const connected = this.#sessions.filter(({ state }) => state === 'connected')
     await within(SETTLE_MS_MAX, Promise.allSettled(connected.map((session) => session.sync())))

@@ -84,7 +84,7 @@ export function takeAttachPort(given: unknown): AttachPort | undefined {
   if (!isPortInfo(info)) return undefined
   throw new ZooKeeperError(
     'INSTALLATION',
-    `this thread has vivarium ${packageVersion()}, but the replica of this process has ${info.version}: use the same version in all threads`,
+    `this code has vivarium ${packageVersion()}, but the replica of this process has ${info.version}: use the same version in the whole process`,
   )
 }
 

@@ -1,6 +1,6 @@
 /**
- * Ensures that a process has at most one replica per directory. The application's thread claims the directory before it
- * starts a replica.
+ * Ensures that a process has at most one replica per directory, and none while it restores or reads the files. The
+ * application's thread claims the directory before it opens any file.
  */
 import { statSync } from 'node:fs'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'

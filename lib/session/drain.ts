@@ -1,5 +1,6 @@
 /** The orderly end of a session: it takes no new work, waits for its running jobs, and closes. */
 import { checkDuration, checkOptions } from './arguments.js'
+import type { Jobs } from './jobs.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
 import type { Session } from './session.js'
 import { warn } from './warning.js'
@@ -22,25 +23,28 @@ export function drainTimeoutMs(options: DrainOptions | undefined): number {
 }
 
 /**
+ * @param jobs The jobs that end with the session.
  * @param hasUnsettled Tells whether the session has unsettled requests.
  * @returns false if a job was still running when the session ended.
  */
 export function drain(
   session: Session,
   timeoutMs: number,
+  jobs: Jobs,
   hasUnsettled: () => boolean,
 ): Promise<boolean> {
-  const drained = closeAfterJobs(session, timeoutMs, hasUnsettled)
-  session.jobs.drain(drained)
+  const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
+  jobs.drain(drained)
   return drained
 }
 
 async function closeAfterJobs(
   session: Session,
   timeoutMs: number,
+  jobs: Jobs,
   hasUnsettled: () => boolean,
 ): Promise<boolean> {
-  const { jobs, clock } = session
+  const { clock } = session
   let stop = (): void => undefined
   await new Promise<void>((resolve) => {
     const onState = (): void => {
@@ -53,7 +57,7 @@ async function closeAfterJobs(
       session.off('state', onState)
     }
     onState()
-    void finished(session, hasUnsettled).then(resolve)
+    void finished(session, jobs, hasUnsettled).then(resolve)
   })
   stop()
   const { names } = jobs
@@ -68,9 +72,9 @@ async function closeAfterJobs(
 }
 
 /** Waits for the jobs and for their last requests. The answer to a request may begin another job, such as a further write. */
-async function finished(session: Session, hasUnsettled: () => boolean): Promise<void> {
+async function finished(session: Session, jobs: Jobs, hasUnsettled: () => boolean): Promise<void> {
   do {
-    await session.jobs.idle()
+    await jobs.idle()
     if (hasUnsettled()) await session.patient.sync().catch(() => undefined)
-  } while (session.jobs.size > 0)
+  } while (jobs.size > 0)
 }

@@ -20,6 +20,11 @@ export class Jobs {
     this.#parent = parent
   }
 
+  /** The jobs of all sessions of the thread. */
+  get all(): Jobs {
+    return this.#parent ?? this
+  }
+
   /** Resolves when the drain is over; `undefined` if none has begun. */
   get drained(): Promise<unknown> | undefined {
     return this.#drained ?? this.#parent?.drained

@@ -67,6 +67,11 @@ export interface JoinOptions {
    * (`QUOTA_EXCEEDED`). Default: what fits into the heaps, and into the memory of the container or machine.
    */
   readonly maxStateBytes?: number | undefined
+  /**
+   * A name for this call. A later `join` of this directory in this process with the same name first drains the session
+   * of this one. So a hot reload ends the jobs and watches of the old code.
+   */
+  readonly replace?: string | undefined
   /** Aborts the call of `join`. Has no effect after `join` has resolved. */
   readonly signal?: AbortSignal | undefined
 }
@@ -87,6 +92,7 @@ const NAMES: readonly string[] = [
   'insecure',
   'throttle',
   'maxStateBytes',
+  'replace',
   'signal',
 ]
 const SIZE_MAX = 99
@@ -113,6 +119,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly insecure: boolean
   readonly throttle: boolean
   readonly maxStateBytes: number | undefined
+  readonly replace: string | undefined
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
@@ -137,6 +144,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     insecure: given.insecure === true,
     throttle: given.throttle !== false,
     maxStateBytes: checkMaxStateBytes(given.maxStateBytes),
+    replace: checkReplace(given.replace),
   }
 }
 
@@ -208,6 +216,11 @@ function checkMaxStateBytes(bytes: unknown): number | undefined {
   throw badArguments(
     `option 'maxStateBytes' must be a number of bytes from ${STATE_BYTES_MIN} to Infinity, not ${describe(bytes)}`,
   )
+}
+
+function checkReplace(name: unknown): string | undefined {
+  if (name === undefined || (typeof name === 'string' && name !== '')) return name
+  throw badArguments(`option 'replace' must be a name, not ${describe(name)}`)
 }
 
 function checkSuperDigest(digest: unknown): string | undefined {

@@ -1,19 +1,19 @@
 /**
- * `join` makes this process a replica of an ensemble and opens a session. With a port, it attaches this thread to the
- * replica that the process already has. This file waits for the session, warns if that takes long, and cleans up after
- * an error. host/ has the code that runs the replica. Only this file of the folder uses Node.js timers.
+ * `join` makes this process a replica of an ensemble and opens a session. A further call for the same directory shares
+ * that replica, and a call with a port attaches another thread to it. This file waits for the session, warns if that
+ * takes long, and cleans up after an error. host/ has the code that runs the replica.
  */
 import { channel } from 'node:diagnostics_channel'
-import { clearTimeout, setTimeout } from 'node:timers'
 import { reasonOf } from '../base/kind.js'
 import type { Ensemble, ThreadOptions } from '../host/thread-options.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { ReplicaStatus } from '../replica/view-message.js'
 import type { CheckedTls } from '../tls/credentials.js'
-import { claimDirectory } from '../host/claim.js'
+import { systemClock } from '../host/clock.js'
 import { exposureOf, makeDirectory } from '../host/data-directory.js'
 import { badArguments, describe } from './arguments.js'
 import { adviceFor } from './join-advice.js'
+import { Deferred } from './deferred.js'
 import type { ReplicaHandle } from './handle.js'
 import { checkAttachOptions, checkJoinOptions, isAttaching } from './join-options.js'
 import type {
@@ -24,13 +24,16 @@ import type {
   JoinOptions,
 } from './join-options.js'
 import type { OpenReplica } from './open-replica-handle.js'
+import { CLOSE_TIMEOUT_MS } from './session-chain.js'
 import type { Session } from './session.js'
+import { SharedReplica } from './shared-replica.js'
+import type { Settings, Share } from './shared-replica.js'
 
 /** If `join` waits longer than this for its session, a warning names the missing members. */
 const WARN_AFTER_MS = 3000
 
 /**
- * Publishes each replica that starts in this process. A monitor or `vivarium/cluster` can subscribe without any code in
+ * Publishes each session of `join` with its replica. A monitor or `vivarium/cluster` can subscribe without any code in
  * the application.
  */
 const joined = channel('vivarium:replica')
@@ -63,12 +66,13 @@ export function join(options: AttachOptions): Promise<Session>
  * Joins the ensemble and opens a session.
  *
  * Resolves when the session is committed and applied here; with `readOnly`, once local state is recovered. Waits
- * for that without limit, and warns once if it takes long (`process.emitWarning`). Closing the session closes the
- * replica.
+ * for that without limit, and warns once if it takes long (`process.emitWarning`). Calls for one directory share
+ * one replica, which closes with the last of their sessions.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
  * @throws ZooKeeperError `NO_SLOT` if living processes hold all slots of the directory.
- * @throws ZooKeeperError `SLOT_TAKEN` if another process or replica holds the slot, directory or address.
+ * @throws ZooKeeperError `SLOT_TAKEN` if another process holds the slot or address, or if this process has the
+ *   directory open with other options.
  * @throws ZooKeeperError `FOREIGN_REPLICA` if the directory belongs to another replica id or another set of voters.
  * @throws ZooKeeperError `FOREIGN_CLUSTER` if the directory belongs to another cluster.
  * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the files.
@@ -90,16 +94,44 @@ export async function joinWith(options: JoinOptions, internals: JoinInternals): 
   const dir = makeDirectory(checked.dir)
   const exposure = exposureOf(dir, checked.ensemble.kind === 'shared')
   if (exposure !== undefined) process.emitWarning(exposure, { type: 'VivariumWarning' })
+  const settings = settingsOf(checked)
   for (;;) {
-    const release = claimDirectory(dir)
-    try {
-      const session = await open({ ...checked, tls }, dir, internals, release)
+    const shared = SharedReplica.of(dir)
+    if (shared === undefined) {
+      const starting = new SharedReplica(dir, settings)
+      const session = await start(starting, { ...checked, tls }, dir, internals)
       if (session !== undefined) return session
-    } catch (error) {
-      release()
-      throw error
+      continue
     }
+    const share = shared.share(settings)
+    if (share !== undefined) return joinAgain(shared, share, checked, dir)
+    await unlessAborted(shared.changed, checked.signal)
   }
+}
+
+function settingsOf({ ensemble, secret, tls, insecure, maxStateBytes }: CheckedJoin): Settings {
+  const [shared, listed] = ensemble.kind === 'shared' ? [ensemble] : [undefined, ensemble]
+  return {
+    peers: listed?.peers,
+    id: listed?.id,
+    listen: listed?.listen,
+    size: shared?.size,
+    observer: shared?.observer,
+    secret,
+    tls,
+    insecure,
+    maxStateBytes,
+  }
+}
+
+function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  signal?.throwIfAborted()
+  const answer = new Deferred<T>(signal, (reason) => answer.reject(reason))
+  promise.then(
+    (value) => answer.resolve(value),
+    (error: unknown) => answer.reject(error),
+  )
+  return answer.promise
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if the option `tls` is invalid, or names a file that cannot be used. */
@@ -116,14 +148,16 @@ async function checkMemberTls(options: unknown): Promise<CheckedTls | undefined>
 }
 
 /**
- * @returns `undefined` if another process held the requested replica id and has now released it. The caller then calls
- *   `open` again, to get that id.
+ * Starts the replica of a directory, and opens its first session.
+ *
+ * @returns `undefined` if another process held the requested replica id and has now released it. The caller then starts
+ *   a replica again, to get that id.
  */
-async function open(
+async function start(
+  shared: SharedReplica,
   checked: CheckedJoin & { readonly tls: CheckedTls | undefined },
   dir: string,
   internals: JoinInternals,
-  release: () => void,
 ): Promise<Session | undefined> {
   const { ensemble, secret, insecure, tls, throttle, readOnly, superDigest } = checked
   const { bounds = {}, timing = {} } = internals
@@ -141,14 +175,22 @@ async function open(
     bounds,
     timing,
   }
+  const onEnd = (): void => shared.ended()
   // Loaded here and not at import, so that importing the package loads no native code.
-  const { startReplica } = await import('./start-replica.js')
-  const replica = await startReplica(threadOptions, { readOnly, superDigest }, release)
+  const replica = await import('./start-replica.js')
+    .then(({ startReplica }) => startReplica(threadOptions, { readOnly, superDigest }, onEnd))
+    .catch((error: unknown) => {
+      onEnd()
+      throw error
+    })
   const signal = AbortSignal.any([replica.vacancy, ...(checked.signal ? [checked.signal] : [])])
   const name = `the replica in ${dir}`
   const advise: Advise = (reported) => adviceFor(reported, ensemble, dir)
   try {
-    const session = await openFirstSession(replica, name, { ...checked, signal }, advise)
+    const share = shared.firstShare(replica)
+    const session = await openSession(share, name, { ...checked, signal }, advise)
+    if (checked.replace !== undefined) shared.named.set(checked.replace, Promise.resolve(session))
+    shared.started(replica)
     warnOfOtherVoters(session, dir, ensemble)
     return session
   } catch (error) {
@@ -157,18 +199,64 @@ async function open(
   }
 }
 
+/** Opens a further session of a running replica. With `replace`, the former session of that name is drained first. */
+function joinAgain(
+  shared: SharedReplica,
+  share: Share,
+  checked: CheckedJoin,
+  dir: string,
+): Promise<Session> {
+  const { replace, signal } = checked
+  const former = replace === undefined ? undefined : shared.named.get(replace)
+  const drained = Promise.resolve(former).then((session) => session?.drain())
+  const open = async (): Promise<Session> => {
+    try {
+      await unlessAborted(drained, signal)
+      const isOwn = shared instanceof SharedReplica && share.replica.hasView(checked)
+      const own = isOwn ? share : await attachedShare(share.replica.attach(), checked, share)
+      return await openSession(own, `the replica in ${dir}`, checked)
+    } catch (error) {
+      await share.close(CLOSE_TIMEOUT_MS)
+      throw causeOf(error)
+    }
+  }
+  const opening = open()
+  if (replace !== undefined) {
+    const failed = (): Promise<undefined> => drained.then(() => undefined)
+    shared.named.set(replace, opening.catch(failed))
+  }
+  return opening
+}
+
 async function attach(checked: CheckedAttach): Promise<Session> {
   checked.signal?.throwIfAborted()
+  const share = await attachedShare(checked.port, checked)
+  return openSession(share, 'the replica of this process', checked)
+}
+
+/**
+ * Makes a View with its own copy of the state. Another thread needs one. So do another copy of this package, and a call
+ * with other options for the View.
+ *
+ * @param outer  The share of the replica, which ends with this View.
+ */
+async function attachedShare(
+  given: unknown,
+  checked: CheckedSession,
+  outer?: Share,
+): Promise<Share> {
   const { takeAttachPort } = await import('../host/attach-port.js')
-  const port = takeAttachPort(checked.port)
+  const port = takeAttachPort(given)
   if (port === undefined) {
-    const given = describe(checked.port)
-    throw badArguments(`option 'port' must be an unused port from replica.attach(), not ${given}`)
+    throw badArguments(
+      `option 'port' must be an unused port from replica.attach(), not ${describe(given)}`,
+    )
   }
   const { readOnly, superDigest } = checked
   const { OpenReplica: Replica } = await import('./open-replica-handle.js')
-  const replica = Replica.attached(port, { readOnly, superDigest })
-  return openFirstSession(replica, 'the replica of this process', checked)
+  const onEnd = (): Promise<void> | undefined => outer?.close(CLOSE_TIMEOUT_MS)
+  const replica = Replica.attached(port, { readOnly, superDigest }, onEnd)
+  return { replica, leave: () => true, close: (timeoutMs) => replica.closeWithin(timeoutMs) }
 }
 
 /**
@@ -194,23 +282,24 @@ function differenceOf(
   return `the voters are ${voters.join(', ')}, and option 'peers' has ${given.join(', ')}: update the option, which does not change the voters (only \`vivarium member\` does)`
 }
 
-/**
- * Opens the session that `join` returns. Closing this session closes the replica. If the session cannot be opened, the
- * replica is closed too.
- */
-async function openFirstSession(
-  replica: OpenReplica,
+/** Opens the session that `join` returns. The share ends with this session, or if the session cannot be opened. */
+async function openSession(
+  share: Share,
   name: string,
   { sessionTimeoutMs, resume, signal }: CheckedSession,
   advise?: Advise,
 ): Promise<Session> {
+  const { replica } = share
   const stopWarning = warnWhileWaiting(replica, name, advise)
   try {
-    const session = await replica.openOwningSession({ timeout: sessionTimeoutMs, resume, signal })
+    const session = await replica.openJoinedSession(
+      { timeout: sessionTimeoutMs, resume, signal },
+      { onLeave: () => share.leave(), onClose: (timeoutMs) => share.close(timeoutMs) },
+    )
     joined.publish({ replica, session } satisfies ReplicaMessage)
     return session
   } catch (error) {
-    await replica.close()
+    await share.close(CLOSE_TIMEOUT_MS)
     throw causeOf(error)
   } finally {
     stopWarning()
@@ -225,16 +314,15 @@ function causeOf(error: unknown): unknown {
 
 /** If the replica waits long, warns once. The warning names the missing members and says how to start them. */
 function warnWhileWaiting(replica: OpenReplica, name: string, advise?: Advise): () => void {
-  const timer = setTimeout(() => {
+  const timer = systemClock.setTimer(WARN_AFTER_MS, () => {
     const { reported } = replica
     // The replica has warned of a stalled voter already.
     if (reported?.stalled?.[0] !== undefined) return
     const waitingFor = reported?.waitingFor ?? 'the commit of its session'
     const advice = reported && advise ? advise(reported) : ''
     process.emitWarning(`${name} waits for ${waitingFor}${advice}`, { type: 'VivariumWarning' })
-  }, WARN_AFTER_MS)
-  timer.unref()
-  return () => clearTimeout(timer)
+  })
+  return () => systemClock.clearTimer(timer)
 }
 
 type Advise = (reported: ReplicaStatus) => string

@@ -34,15 +34,19 @@ import { StateWarning } from './state-limit.js'
 import { metricsOf, silent } from './status.js'
 import { ThreadPort } from './thread-port.js'
 import { View } from './view.js'
-import type { ViewOptions } from './view.js'
+import type { SessionOwner, ViewOptions } from './view.js'
 import { bindThread } from './wanted-size.js'
 
 /** The options of `join` that concern the View. */
 export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest'>
 
+/** Called when the replica has released its files and its thread, for any reason. May be called twice. */
+type OnEnd = () => Promise<void> | void
+
 export class OpenReplica implements ReplicaHandle {
   readonly #reports = new ReplicaReports()
-  readonly #onEnd: () => void
+  readonly #options: ReplicaViewOptions
+  readonly #onEnd: OnEnd
   readonly #thread: ViewChannel
   readonly #view: View
   readonly #pulse: PulseWatch
@@ -57,15 +61,8 @@ export class OpenReplica implements ReplicaHandle {
   readonly vacancy: AbortSignal
   #closing: Promise<void> | undefined
 
-  /**
-   * @param onEnd Called when the replica has released its files and its thread, for any reason. May be called twice.
-   */
-  constructor(
-    thread: ViewChannel,
-    port: ThreadPort,
-    options: ReplicaViewOptions,
-    onEnd: () => void,
-  ) {
+  constructor(thread: ViewChannel, port: ThreadPort, options: ReplicaViewOptions, onEnd: OnEnd) {
+    this.#options = options
     this.#thread = thread
     this.#onEnd = onEnd
     this.vacancy = port.vacancy.signal
@@ -97,19 +94,29 @@ export class OpenReplica implements ReplicaHandle {
     bindDirectory(this, thread.dir)
     if (port.failure !== undefined) this.#view.fail(port.failure)
     port.onFailure = (error) => this.#view.fail(error)
-    port.onClosing = (timeoutMs) => void this.#close(timeoutMs)
+    port.onClosing = (timeoutMs) => void this.closeWithin(timeoutMs)
     void thread.ended.then(onEnd)
   }
 
   /** Attaches a View to the replica that made the port. `close` then ends only this View. */
-  static attached(given: AttachPort, viewOptions: ReplicaViewOptions): OpenReplica {
+  static attached(given: AttachPort, viewOptions: ReplicaViewOptions, onEnd: OnEnd): OpenReplica {
     const port = new ThreadPort()
-    return new OpenReplica(new AttachedThread(given, port), port, viewOptions, () => undefined)
+    return new OpenReplica(new AttachedThread(given, port), port, viewOptions, onEnd)
   }
 
   /** The last status that the replica has reported. */
   get reported(): ReplicaStatus | undefined {
     return this.#reports.last
+  }
+
+  /** True if the replica closes or has failed. */
+  get isEnding(): boolean {
+    return this.#closing !== undefined || this.#view.isOver
+  }
+
+  /** True if the View of this handle has these options. */
+  hasView({ readOnly, superDigest }: ReplicaViewOptions): boolean {
+    return readOnly === this.#options.readOnly && superDigest === this.#options.superDigest
   }
 
   status(): Status {
@@ -125,10 +132,12 @@ export class OpenReplica implements ReplicaHandle {
     return this.#view.openSession(options, { replica: this })
   }
 
-  /** Opens the session that `join` returns. Closing it closes the replica and all its sessions. */
-  openOwningSession(options: SessionOptions): Promise<Session> {
-    const onClose = (timeoutMs: number): Promise<void> => this.#close(timeoutMs)
-    return this.#view.openSession(options, { replica: this, onClose })
+  /** Opens the session that `join` returns. */
+  openJoinedSession(
+    options: SessionOptions,
+    owner: Omit<SessionOwner, 'replica'>,
+  ): Promise<Session> {
+    return this.#view.openSession(options, { ...owner, replica: this })
   }
 
   attach(): MessagePort {
@@ -143,7 +152,7 @@ export class OpenReplica implements ReplicaHandle {
   }
 
   close(): Promise<void> {
-    return this.#close(CLOSE_TIMEOUT_MS)
+    return this.closeWithin(CLOSE_TIMEOUT_MS)
   }
 
   on<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this {
@@ -171,7 +180,7 @@ export class OpenReplica implements ReplicaHandle {
     this.#reports.onStatus(this.#pulse.isSilent ? silent(status) : status)
   }
 
-  #close(timeoutMs: number): Promise<void> {
+  closeWithin(timeoutMs: number): Promise<void> {
     this.#closing ??= this.#end(timeoutMs)
     return this.#closing
   }
@@ -182,7 +191,7 @@ export class OpenReplica implements ReplicaHandle {
     this.#pulse.close()
     this.#view.close()
     await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
-    this.#onEnd()
+    await this.#onEnd()
   }
 }
 

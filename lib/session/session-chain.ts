@@ -56,8 +56,10 @@ export interface ChainOptions {
   readonly resumes: boolean
   /** Called when a chain that resumes has opened its next session. */
   readonly onResume: () => void
-  /** Called by the first `close`. A chain with this option owns the replica, so its jobs are those of all sessions. */
+  /** Called by the first `close`. */
   readonly onClose: OnClose | undefined
+  /** Called by the first `drain`. Returns true if all sessions of the View will end with this chain. */
+  readonly onLeave: (() => boolean) | undefined
 }
 
 export class SessionChain {
@@ -81,7 +83,7 @@ export class SessionChain {
   constructor(host: SessionHost, options: ChainOptions) {
     this.#host = host
     this.#options = options
-    this.jobs = options.onClose === undefined ? new Jobs(host.jobs) : host.jobs
+    this.jobs = new Jobs(host.jobs)
     this.#newest = this.#plain(undefined)
     this.first = options.resumes ? this.#resuming() : this.#newest
   }
@@ -93,6 +95,11 @@ export class SessionChain {
 
   get hasUnsettled(): boolean {
     return this.#newest.core.pending > 0
+  }
+
+  /** Announces a drain. Returns the jobs that will end with this chain. */
+  leave(): Jobs {
+    return this.#options.onLeave?.() === true ? this.jobs.all : this.jobs
   }
 
   /**

@@ -181,7 +181,7 @@ export class Session {
   /**
    * Ends the session in order, as after SIGTERM. Recipes take no new items, runs, turns or shards, and the signals of
    * the jobs of `singleton` and `shards` are aborted. Running jobs and held locks get `timeout` ms to end; they can still
-   * use the session. Then it is closed. For the session from `join` this covers all sessions of the thread.
+   * use the session. Then it is closed. For the last session from `join` this covers all sessions of the thread.
    *
    * @returns false, after a warning, if the time was not enough. Every call returns the same promise.
    */
@@ -189,7 +189,13 @@ export class Session {
     const { chain } = this.#target
     const whole = this.#like(chain.first)
     return attempt(
-      () => (chain.draining ??= drain(whole, drainTimeoutMs(options), () => chain.hasUnsettled)),
+      () =>
+        (chain.draining ??= drain(
+          whole,
+          drainTimeoutMs(options),
+          chain.leave(),
+          () => chain.hasUnsettled,
+        )),
     )
   }
 

@@ -70,6 +70,8 @@ export interface SessionOwner {
    * `onClose` has resolved.
    */
   readonly onClose?: OnClose | undefined
+  /** Called by the session's `drain`. Returns true if all sessions of the View will end with this one. */
+  readonly onLeave?: (() => boolean) | undefined
 }
 
 export class View implements SessionHost {
@@ -253,6 +255,7 @@ export class View implements SessionHost {
       resumes: options?.resume === true,
       onResume: () => first.listeners.emit('resume', session.current),
       onClose: owner.onClose,
+      onLeave: owner.onLeave,
     })
     const session: Session = new Session(new Namespace(first), owner.replica)
     const answer = new Deferred<Session>(options?.signal, (reason) => {

@@ -75,7 +75,8 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
     this.isJoined = true
     const onClose = (timeoutMs: number): Promise<void> => this.#close(timeoutMs)
     try {
-      return await this.#open(this.view.openSession(options, { replica: this, onClose }))
+      const owner = { replica: this, onClose, onLeave: () => true }
+      return await this.#open(this.view.openSession(options, owner))
     } catch (error) {
       await this.close()
       throw error

@@ -174,10 +174,9 @@ const programs: Readonly<Record<string, () => Promise<void>>> = {
   'second-in-process': async () => {
     const zk = await opened()
     for (const name of [dir, `${dir}/.`, extra]) {
-      await join({ dir: name, size: 1 }).then(
-        () => say('JOINED'),
-        (error: { code: string }) => say(error.code),
-      )
+      const again = await join({ dir: name, size: 1 })
+      say(again.replica === zk.replica ? 'shared' : 'another replica')
+      await again.close()
     }
     say(zk.state)
     await zk.close()

@@ -148,13 +148,13 @@ test.serial(
 )
 
 test.serial(
-  'a second replica on a directory that is open in this process is refused, under any path',
+  'a second join of a directory shares the replica of this process, under any path',
   async (t) => {
     const dir = temporaryDirectory(t)
     const link = join(temporaryDirectory(t), 'link')
     symlinkSync(dir, link)
     const ended = await start(t, 'second-in-process', { dir, extra: link }).end()
-    t.deepEqual(linesOf(ended), ['SLOT_TAKEN', 'SLOT_TAKEN', 'SLOT_TAKEN', 'connected'])
+    t.deepEqual(linesOf(ended), ['shared', 'shared', 'shared', 'connected'])
     t.is(ended.code, 0)
   },
 )
