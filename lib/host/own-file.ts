@@ -13,6 +13,6 @@ export function ownFile(name: string, place: string | undefined): URL {
   throw new ZooKeeperError(
     'INSTALLATION',
     `vivarium cannot find its file ${name}; bundling causes this. Install vivarium beside the bundle and exclude it: ` +
-      'esbuild --external:vivarium, or externals of webpack and Rollup',
+      "esbuild --external:vivarium, externals of webpack and Rollup, or serverExternalPackages: ['vivarium'] of Next.js",
   )
 }

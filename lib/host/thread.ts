@@ -6,6 +6,7 @@
  * process exits, the thread is asked to release the database. The exit waits for that, up to a short limit.
  */
 import { Worker } from 'node:worker_threads'
+import type { WorkerOptions } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import type { ErrorCode } from '../protocol/error-code.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
@@ -54,7 +55,7 @@ export class ReplicaThread extends ViewChannel {
     this.dir = options.dir
     this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
     const { NODE_OPTIONS: _, ...env } = process.env
-    this.port = new Worker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
+    this.port = startWorker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
       name: 'vivarium replica',
       workerData: { options, flags: this.gone, taken: this.#taken },
       // An empty list, so that flags of the application, such as a loader or a debugger, do not apply to this thread. A
@@ -157,6 +158,11 @@ export class ReplicaThread extends ViewChannel {
     // `wait` returns at once if the flag is already set.
     Atomics.wait(this.gone, FLAG_RELEASED, 0, Math.max(0, end - performance.now()))
   }
+}
+
+/** Turbopack replaces `new Worker(…)` with code that fails for a file that it has not bundled. */
+function startWorker(file: URL, options: WorkerOptions): Worker {
+  return Reflect.construct(Worker, [file, options])
 }
 
 /** The exit listener of the process. There is one for all replicas, and none without replicas. */

@@ -100,7 +100,7 @@ function isMissing(error: unknown): boolean {
 }
 
 function refusal(major: number, { node }: Versions, cause: unknown, advice: string): Error {
-  const [what] = reasonOf(cause).split('\n')
+  const what = reasonOf(cause).replace(/(\. Tried:)?\n.*/s, '')
   const message = `Node ${node} needs better-sqlite3 ${major}, which cannot be loaded (${what}). ${advice}`
   return new ZooKeeperError('INSTALLATION', message, { cause })
 }
