@@ -41,6 +41,8 @@ const closeAsync = promisify(close)
 
 /** The maximum length of a backup file's first line. Future formats must keep to it too. */
 const MAGIC_BYTES_MAX = 64
+/** The checksum of a larger frame is first computed in pieces of this size. */
+const PIECE_BYTES = 1024 * 1024
 
 export interface WrittenBackup extends BackupEnd {
   readonly path: string
@@ -150,7 +152,7 @@ export class BackupWriter {
   async #takeFrame(header: FrameHeader, frame: Uint8Array): Promise<void> {
     const bytes = frame.subarray(HEADER_BYTES)
     if (header.kind === 'about') await this.#begin()
-    if (!isSound(header, this.#place, bytes)) {
+    if (!isSound(header, this.#place, [bytes])) {
       throw new StorageError(
         'STORAGE',
         `${this.#path} was not written: the data from the replica has a wrong checksum`,
@@ -296,8 +298,13 @@ function* framesIn(path: string): Generator<Frame> {
       if (header === undefined || (place === 0) !== (header.kind === 'about')) {
         throw changed(path, start)
       }
+      // The length is not to be trusted yet. A large frame gets its memory only if its checksum is right.
+      if (header.length > PIECE_BYTES) {
+        const pieces = piecesOf(path, file, start + HEADER_BYTES, header.length, size)
+        if (!isSound(header, place, pieces)) throw changed(path, start)
+      }
       const bytes = readWhole(path, file, start + HEADER_BYTES, header.length, size)
-      if (!isSound(header, place, bytes)) throw changed(path, start)
+      if (!isSound(header, place, [bytes])) throw changed(path, start)
       const end = start + HEADER_BYTES + bytes.length
       yield { header, bytes, start, end, size }
       start = end
@@ -324,7 +331,9 @@ function opened(path: string): number {
 function checkMagic(path: string, line: Uint8Array): void {
   const format = formatIn(line)
   if (format === undefined) {
-    throw new StorageError('DAMAGED', `${path} is not a backup of vivarium`)
+    const isZooKeepers = /^ZK(?:SN|LG)/.test(Buffer.from(line).toString('latin1'))
+    const advice = isZooKeepers ? ': it is a file of ZooKeeper, for vivarium convert' : ''
+    throw new StorageError('DAMAGED', `${path} is not a backup of vivarium${advice}`)
   }
   if (format === FORMAT_VERSION) return
   const code = format > FORMAT_VERSION ? 'NEWER_FORMAT' : 'OLDER_FORMAT'
@@ -343,8 +352,26 @@ function readWhole(
 ): Uint8Array {
   const bytes = at + length > size ? undefined : readAt(path, file, at, length)
   if (bytes?.length === length) return bytes
+  throw cut(path, size)
+}
+
+function* piecesOf(
+  path: string,
+  file: number,
+  start: number,
+  length: number,
+  size: number,
+): Generator<Uint8Array> {
+  const end = start + length
+  if (end > size) throw cut(path, size)
+  for (let at = start; at < end; at += PIECE_BYTES) {
+    yield readWhole(path, file, at, Math.min(PIECE_BYTES, end - at), size)
+  }
+}
+
+function cut(path: string, size: number): StorageError {
   const message = `${path} is cut or changed: it has ${size} bytes, and its end is missing`
-  throw new StorageError('DAMAGED', message)
+  return new StorageError('DAMAGED', message)
 }
 
 function readAt(path: string, file: number, at: number, length: number): Uint8Array {

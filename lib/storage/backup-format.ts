@@ -6,6 +6,7 @@
  * come in this order: `about`, any number of `znodes`, `tail` (absent if there is no snapshot), any number of `log`,
  * `end`. A frame has a kind, a length, a checksum that also covers its index, and its bytes.
  */
+import { crc32 } from 'node:zlib'
 import type { SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Digest, Txn } from '../tree/txn.js'
 import type { Zxid } from '../protocol/zxid.js'
@@ -88,13 +89,23 @@ export function readHeader(bytes: Uint8Array): FrameHeader | undefined {
   return { kind, length: view.getUint32(1, true), checksum: view.getUint32(5, true) }
 }
 
-/** True if the frame's checksum is right. `place` is the index of the frame in the file, from 0. */
+/**
+ * True if the frame's checksum is right.
+ *
+ * @param place The index of the frame in the file, from 0.
+ * @param pieces The bytes of the frame, in at least one piece.
+ */
 export function isSound(
   { kind, checksum }: FrameHeader,
   place: number,
-  bytes: Uint8Array,
+  pieces: Iterable<Uint8Array>,
 ): boolean {
-  return checksumOf(keyOf(place, KINDS.indexOf(kind)), bytes) === checksum
+  let sum: number | undefined
+  for (const bytes of pieces) {
+    sum =
+      sum === undefined ? checksumOf(keyOf(place, KINDS.indexOf(kind)), bytes) : crc32(bytes, sum)
+  }
+  return sum === checksum
 }
 
 function keyOf(place: number, kind: number): number {
