@@ -11,7 +11,8 @@ export function parseAcl(text: string): WireAcl[] {
   // Only a comma after permissions ends an entry, because the subject of a certificate contains commas too.
   return text.split(/(?<=:[a-z]*\s*),/i).map((entry) => {
     const parsed = parseAclEntry(entry)
-    if (parsed !== undefined) return parsed
+    // In a typed option, missing permissions are a mistake.
+    if (parsed !== undefined && parsed.perms !== 0) return parsed
     throw usageFailure(
       `--acl ${entry}: expected SCHEME:ID:PERMS, where PERMS consists of letters from cdrwa`,
     )
@@ -19,12 +20,13 @@ export function parseAcl(text: string): WireAcl[] {
 }
 
 /**
- * Parses one entry. The id may contain colons (`digest:user:hash:rw`) or be empty (`auth::rw`).
+ * Parses one entry. The id may contain colons (`digest:user:hash:rw`) or be empty (`auth::rw`). An entry
+ * may have no permission (`ip:10.0.0.1:`).
  *
  * @returns `undefined` if the text is not an entry.
  */
 export function parseAclEntry(text: string): WireAcl | undefined {
-  const [, scheme, id, letters] = /^([^:]+):(.*):([cdrwa]+)$/.exec(text.trim()) ?? []
+  const [, scheme, id, letters] = /^([^:]+):(.*):([cdrwa]*)$/s.exec(text.trim()) ?? []
   if (scheme === undefined || id === undefined || letters === undefined) return undefined
   let perms = 0
   for (const letter of letters) perms |= PERMS[letter] ?? 0

@@ -5,6 +5,7 @@ import { CONNECT_DEFAULT } from './connect-string.js'
 import { JSON_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 import { lockCommand } from './lock-usage.js'
+import { movingCommands } from './moving-usage.js'
 
 const CONNECT: OptionTable = {
   connect: {
@@ -310,39 +311,7 @@ is lost then.`,
     },
   },
   lockCommand({ ...CLIENT, ...SESSION, ...JSON_OPTION }),
-  {
-    name: 'export',
-    usage: '[options] PATH',
-    summary: 'print a subtree as JSON lines, for import',
-    details: `A line is a znode: "path" below PATH, and "data" as text or "base64". "acl", "container" and "ttl"
-are printed only if they are set. Ephemerals are omitted.`,
-    options: { ...CLIENT, ...FILES, ...JSON_OPTION },
-    words: [1, 1],
-    run: async (given, words, output) => {
-      const { exportTree } = await import('./export.js')
-      return exportTree(given, words, output)
-    },
-  },
-  {
-    name: 'import',
-    usage: '[options] PATH [FILE|-]',
-    summary: 'create and change znodes below PATH from an export',
-    details: `Znodes that are not in the file stay. All lines are checked before anything is written.`,
-    options: {
-      'dry-run': { help: 'only print what would change' },
-      dir: {
-        value: 'DIR',
-        help: 'write to the replicas of this directory, not to a server',
-      },
-      ...CLIENT,
-      ...JSON_OPTION,
-    },
-    words: [1, 2],
-    run: async (given, words, output) => {
-      const { importTree } = await import('./import.js')
-      return importTree(given, words, output)
-    },
-  },
+  ...movingCommands(CLIENT, FILES),
   {
     name: 'backup',
     usage: '--dir DIR [options] FILE',

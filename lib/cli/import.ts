@@ -1,56 +1,84 @@
 /** `vivarium import`: creates and changes znodes, so that they match a file from `vivarium export`. */
-import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
-import { CREATE_FLAGS } from '../gateway/jute/opcodes.js'
-import type { WireAcl } from '../gateway/jute/records.js'
-import { digestIdentity } from '../session/auth.js'
-import { aclTexts } from './acl-text.js'
-import { isSet, standardInput, textOf } from './command.js'
+import { createReadStream } from 'node:fs'
+import { KEPT, SCAFFOLD } from '../protocol/retention.js'
+import { isSet, textOf } from './command.js'
 import type { Given } from './command.js'
-import { underChroot } from './connect-string.js'
-import { joinDirectory } from './directory-session.js'
+import { withoutChroot } from './connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
+import { DirectoryTarget } from './import-directory.js'
+import { planImport } from './import-plan.js'
+import { survey } from './import-survey.js'
+import type { Placed } from './import-survey.js'
+import { ServerTarget } from './import-target.js'
+import type { Target } from './import-target.js'
+import { writeSteps } from './import-writes.js'
+import type { Report } from './import-writes.js'
+import type { Step } from './import-znode.js'
+import { Interruption } from './interruption.js'
 import type { Output } from './output.js'
 import { openRemote } from './remote.js'
-import type { Remote } from './remote.js'
-import { parseTree } from './tree-lines.js'
+import { integerOf } from './serve-plan.js'
+import { subtreeOf } from './subtree.js'
+import { cut, parseTree } from './tree-lines.js'
 import type { WantedZnode } from './tree-lines.js'
 import { openReader } from './znode-reader.js'
-import type { ZnodeReader } from './znode-reader.js'
 
-/** The number of requests that are sent at once. */
-const REQUESTS_AT_ONCE = 256
-
-interface Step {
-  readonly action: 'create' | 'set' | 'acl'
-  readonly path: string
-  run(writer: TreeWriter): Promise<unknown>
-}
+const RAISE_MAX_DEFAULT = 10_000_000
+/** A note announces more writes than this that only raise numbers. */
+const RAISES_NOTED = 100_000
 
 export async function importTree(
-  given: Given,
-  [root = '/', file = '-']: readonly string[],
+  options: Given,
+  [path = '/', file = '-']: readonly string[],
   output: Output,
 ): Promise<ExitCode> {
-  const name = file === '-' ? 'standard input' : file
-  const wanted = parseTree(name, file === '-' ? await standardInput() : readInput(file))
+  const { given, root, chroot } = subtreeOf(options, path)
+  const raiseMax = integerOf('--raise-max', textOf(given, 'raise-max') ?? String(RAISE_MAX_DEFAULT))
+  const isPlain = isSet(given, 'plain')
+  const lines = await readLines(file)
+  const wanted = isPlain ? lines.map(plain) : lines
   const dir = textOf(given, 'dir')
   if (dir !== undefined) checkIdentities(wanted)
   const remote = dir === undefined ? await openRemote(given) : undefined
   const reader = remote ?? (await openReader(given, output))
+  const target =
+    remote === undefined ? new DirectoryTarget(dir ?? '', given) : new ServerTarget(remote.client)
+  const printer = new Printer(output, chroot)
   try {
-    const steps = await stepsFor(reader, root, wanted)
+    const lose = (znode: Placed, what: string): void => printer.lose(znode, what)
+    const raisesExisting = isSet(given, 'raise-existing')
+    const planning = { target, raiseMax, raisesExisting, infers: !isPlain, lose }
+    const steps = await planImport(planning, reader, await survey(reader, root, wanted))
+    if (printer.losses > 0 && isSet(given, 'exact')) {
+      const message = 'the notes above name what cannot be kept, so --exact has written nothing'
+      throw new Failure(EXIT.refused, 'INEXACT', message)
+    }
+    printer.announce(steps)
     const isTrial = isSet(given, 'dry-run')
-    if (isTrial || steps.length === 0) printSteps(steps, output)
-    else if (remote !== undefined) await write(steps, serverWriter(remote), output)
-    else await write(steps, await directoryWriter(dir ?? '', given), output)
+    if (isTrial) for (const step of steps) printer.made(step)
+    else if (steps.length > 0) await write(target, steps, printer)
     const made = isTrial ? 'would be made' : 'made'
     output.note(`${wanted.length} znodes read, ${steps.length} changes ${made}`)
   } finally {
+    await target.close()
     await reader.close()
   }
   return EXIT.ok
+}
+
+async function readLines(file: string): Promise<readonly WantedZnode[]> {
+  if (file === '-') return parseTree('standard input', process.stdin)
+  try {
+    return await parseTree(file, createReadStream(file))
+  } catch (error) {
+    if (error instanceof Failure) throw error
+    throw new Failure(EXIT.usage, 'BAD_ARGUMENTS', `${file}: ${failureOf(error).message}`, error)
+  }
+}
+
+function plain({ place, path, data, acl, retention }: WantedZnode): WantedZnode {
+  return { place, path, data, acl, retention: retention === SCAFFOLD ? KEPT : retention }
 }
 
 /**
@@ -63,149 +91,69 @@ function checkIdentities(wanted: readonly WantedZnode[]): void {
   throw usageFailure(`${found.place}: an ACL with the scheme 'auth' needs --connect and --auth`)
 }
 
-function printSteps(steps: readonly Step[], output: Output): void {
-  for (const { action, path } of steps) {
-    output.result({ action, path }, () => `${action} ${path}\n`)
-  }
-}
-
-/** Sends the requests. They take effect in their order, parents first. */
-async function write(steps: readonly Step[], writer: TreeWriter, output: Output): Promise<void> {
+async function write(target: Target, steps: readonly Step[], printer: Printer): Promise<void> {
+  await target.open()
+  const interruption = new Interruption()
   try {
-    for (const some of chunksOf(steps)) {
-      const results = await Promise.allSettled(some.map((step) => step.run(writer)))
-      for (const result of results) if (result.status === 'rejected') throw result.reason
-      printSteps(some, output)
-    }
+    await writeSteps(target, steps, printer, interruption.signal)
+  } catch (error) {
+    const { exitCode, code, message, cause } = failureOf(error)
+    const state = `${printer.changes} changes were made, and are printed. To continue, import the file again with --raise-existing`
+    throw new Failure(exitCode, code, `${message}. ${state}`, cause)
   } finally {
-    await writer.close()
+    interruption.stop()
   }
 }
 
-/**
- * Compares the wanted znodes with the existing ones, and returns the necessary steps.
- *
- * @throws Failure NO_NODE for a znode whose parent neither exists nor is in the file.
- */
-async function stepsFor(
-  reader: ZnodeReader,
-  root: string,
-  wanted: readonly WantedZnode[],
-): Promise<readonly Step[]> {
-  const steps: Step[] = []
-  const known = new Set<string>()
-  for (const some of chunksOf(wanted)) {
-    const paths = some.map(({ path }) => underChroot(root === '/' ? '' : root, path))
-    const found = await Promise.all(paths.map((path) => unlessMissing(reader, path)))
-    for (const [index, znode] of some.entries()) {
-      const path = paths[index] ?? root
-      const there = found[index]
-      const parent = path.slice(0, path.lastIndexOf('/')) || '/'
-      if (there === undefined && !known.has(parent) && !(await unlessMissing(reader, parent))) {
-        const message = `${znode.place}: ${parent}, the parent of ${path}, neither exists nor is in the file`
-        throw new Failure(EXIT.refused, 'NO_NODE', message)
-      }
-      known.add(path)
-      if (there !== undefined) steps.push(...changes(znode, there, path))
-      else steps.push({ action: 'create', path, run: (writer) => writer.create(path, znode) })
+/** Prints changes as results, and everything else as notes. */
+class Printer implements Report {
+  changes: number = 0
+  losses: number = 0
+  readonly #output: Output
+  readonly #chroot: string
+
+  constructor(output: Output, chroot: string) {
+    this.#output = output
+    this.#chroot = chroot
+  }
+
+  lose(znode: Placed, what: string): void {
+    this.losses += 1
+    this.#output.note(`${znode.wanted.place}: ${cut(this.#pathOf(znode))} does not keep ${what}`)
+  }
+
+  announce(steps: readonly Step[]): void {
+    const opened = steps.filter(({ opens }) => opens === true).length
+    const raises = steps.reduce((sum, step) => sum + (step.raises ?? 0), 0)
+    if (opened > 0) {
+      this.#output.note(
+        `${opened} znodes get their ACL last, which raises its version to at least 1. Until then this user may change them`,
+      )
+    }
+    if (raises > RAISES_NOTED) {
+      this.#output.note(
+        `raising versions and sequence counters takes ${raises} writes (--plain leaves them out)`,
+      )
     }
   }
-  return steps
-}
 
-interface Found {
-  readonly data: Uint8Array | undefined
-  readonly version: number
-  readonly acl: readonly string[]
-}
-
-async function unlessMissing(reader: ZnodeReader, path: string): Promise<Found | undefined> {
-  try {
-    const [{ data, stat }, { acl }] = await Promise.all([reader.data(path), reader.settings(path)])
-    return { data, version: stat.version, acl: aclTexts(acl) }
-  } catch (error) {
-    if (failureOf(error).code === 'NO_NODE') return undefined
-    throw error
+  made({ action, znode }: Step): void {
+    const path = this.#pathOf(znode)
+    this.changes += 1
+    this.#output.result({ action, path }, () => `${action} ${path}\n`)
   }
-}
 
-function changes({ data, acl }: WantedZnode, there: Found, path: string): readonly Step[] {
-  const steps: Step[] = []
-  if (!Buffer.from(data ?? []).equals(there.data ?? Buffer.alloc(0))) {
-    const { version } = there
-    steps.push({ action: 'set', path, run: (writer) => writer.setData(path, data, version) })
+  unknown({ action, znode }: Step): void {
+    this.#output.note(`this change may have been made: ${action} ${this.#pathOf(znode)}`)
   }
-  if (aclTexts(acl).sort().join('\n') !== [...there.acl].sort().join('\n')) {
-    steps.push({ action: 'acl', path, run: (writer) => writer.setAcl(path, acl) })
+
+  leftOpen(znode: Placed): void {
+    this.#output.note(
+      `${this.#pathOf(znode)} may still have a temporary ACL, which allows more than its line`,
+    )
   }
-  return steps
-}
 
-function* chunksOf<T>(items: readonly T[]): Generator<readonly T[]> {
-  for (let at = 0; at < items.length; at += REQUESTS_AT_ONCE) {
-    yield items.slice(at, at + REQUESTS_AT_ONCE)
-  }
-}
-
-function readInput(file: string): Uint8Array {
-  try {
-    return readFileSync(file)
-  } catch (error) {
-    throw new Failure(EXIT.usage, 'BAD_ARGUMENTS', failureOf(error).message, error)
-  }
-}
-
-/** Writes znodes. The calls take effect in their order. */
-interface TreeWriter {
-  create(path: string, znode: WantedZnode): Promise<unknown>
-  /** Rejects if the znode's version is not `version`. */
-  setData(path: string, data: Uint8Array | undefined, version: number): Promise<unknown>
-  setAcl(path: string, acl: readonly WireAcl[]): Promise<unknown>
-  close(): Promise<void>
-}
-
-function serverWriter({ client, toServer }: Remote): TreeWriter {
-  return {
-    create: (path, { data, acl, retention }) => {
-      const common = { path: toServer(path), data, acl }
-      const { container, persistentTTL } = CREATE_FLAGS
-      if (retention > 0) {
-        const request = { ...common, flags: persistentTTL, ttl: retention }
-        return client.request({ kind: 'createTTL', ...request })
-      }
-      if (retention === 0) return client.request({ kind: 'create2', ...common, flags: 0 })
-      return client.request({ kind: 'createContainer', ...common, flags: container })
-    },
-    setData: (path, data, version) => {
-      return client.request({ kind: 'setData', path: toServer(path), data, version })
-    },
-    setAcl: (path, acl) => {
-      return client.request({ kind: 'setACL', path: toServer(path), acl, version: -1 })
-    },
-    close: async () => undefined,
-  }
-}
-
-/**
- * Joins the ensemble of the directory without a vote. This writer may change everything, because access to the
- * directory gives access to all data.
- */
-async function directoryWriter(dir: string, given: Given): Promise<TreeWriter> {
-  const password = randomBytes(16).toString('hex')
-  const { id: superDigest } = digestIdentity('super', password)
-  const session = await joinDirectory(dir, { superDigest }, given)
-  await session.addAuth('digest', `super:${password}`)
-  return {
-    create: (path, { data, acl, retention }) => {
-      const container = retention < 0
-      return session.create(path, data, {
-        acl,
-        container,
-        ttl: retention > 0 ? retention : undefined,
-      })
-    },
-    setData: (path, data, version) => session.setData(path, data ?? '', version),
-    setAcl: (path, acl) => session.setACL(path, acl),
-    close: () => session.close(),
+  #pathOf({ path }: Placed): string {
+    return withoutChroot(this.#chroot, path)
   }
 }

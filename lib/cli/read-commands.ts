@@ -69,7 +69,7 @@ function listTable(rows: readonly Listed[]): string {
 async function* list(reader: ZnodeReader, path: string, withStat: boolean): AsyncGenerator<Listed> {
   const { children } = await reader.children(path)
   const sorted = [...children].sort()
-  for (const names of chunks(sorted)) {
+  for (const names of chunksOf(sorted)) {
     const stats = withStat
       ? await Promise.all(names.map((name) => unlessGone(reader.stat(joinPath(path, name)))))
       : []
@@ -104,7 +104,7 @@ async function* walkBelow(
   onHidden: ((path: string) => void) | undefined,
 ): AsyncGenerator<Listed> {
   yield { path, shown: path, stat }
-  for (const names of chunks([...children].sort())) {
+  for (const names of chunksOf([...children].sort())) {
     const paths = names.map((name) => joinPath(path, name))
     const found = await Promise.all(
       paths.map((each) => unlessGone(reader.children(each), onHidden && (() => onHidden(each)))),
@@ -131,8 +131,9 @@ export async function unlessGone<T>(
   }
 }
 
-function* chunks(names: readonly string[]): Generator<readonly string[]> {
-  for (let at = 0; at < names.length; at += READS_AT_ONCE) yield names.slice(at, at + READS_AT_ONCE)
+/** Cuts a list into the parts that are read at the same time. */
+export function* chunksOf<T>(items: readonly T[]): Generator<readonly T[]> {
+  for (let at = 0; at < items.length; at += READS_AT_ONCE) yield items.slice(at, at + READS_AT_ONCE)
 }
 
 export async function get(

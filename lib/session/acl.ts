@@ -4,6 +4,7 @@
  */
 import { OPEN_ACL, PERMS } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
+import { expandAcl } from '../tree/access.js'
 import { digestIdentity } from './auth.js'
 
 export interface AclBuilders {
@@ -37,6 +38,11 @@ export const acl: AclBuilders = {
     return one(perms, scheme, id)
   },
   ip: (address, perms = PERMS.ALL) => one(perms, 'ip', address),
+}
+
+/** True if a leader takes the list from a session that has proved no identity. */
+export function isValidAcl(list: readonly Acl[]): boolean {
+  return expandAcl(list, undefined) !== undefined
 }
 
 function one(perms: number, scheme: string, id: string): readonly Acl[] {

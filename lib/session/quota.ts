@@ -64,10 +64,27 @@ export function getQuota(namespace: Namespace, path: string): () => Quota | unde
     const quota = namespace.core.localState.tree.quotas.get(at)
     if (quota === undefined) return undefined
     const { limits, count, bytes } = quota
-    const shown: { -readonly [Name in keyof QuotaLimits]: QuotaLimits[Name] } = {}
-    for (const name of NAMES) if (limits[FIELDS[name]] >= 0) shown[name] = limits[FIELDS[name]]
-    return { ...shown, used: { count, bytes } }
+    return { ...shownLimits(limits), used: { count, bytes } }
   }
+}
+
+/** Returns the limits that the data of a `zookeeper_limits` znode sets. */
+export function limitsOfData(data: Uint8Array | undefined): QuotaLimits {
+  return shownLimits(parseLimits(data) ?? NO_LIMITS)
+}
+
+/** Returns the data of a `zookeeper_limits` znode. */
+export function dataOfLimits(limits: QuotaLimits): Uint8Array {
+  const { count = -1, bytes = -1, hardCount = -1, hardBytes = -1 } = limits
+  return Buffer.from(
+    `count=${count},bytes=${bytes}=;byteHardLimit=${hardBytes};countHardLimit=${hardCount}`,
+  )
+}
+
+function shownLimits(limits: typeof NO_LIMITS): QuotaLimits {
+  const shown: { -readonly [Name in keyof QuotaLimits]: QuotaLimits[Name] } = {}
+  for (const name of NAMES) if (limits[FIELDS[name]] >= 0) shown[name] = limits[FIELDS[name]]
+  return shown
 }
 
 /** @throws ZooKeeperError `NO_NODE` if the znode has no quota. */
@@ -126,13 +143,9 @@ function guard(tree: Tree): Operation {
 }
 
 function settingOf(tree: Tree, at: string, given: QuotaLimits): Operation[] {
-  const before = parseLimits(tree.get(limitsPath(at))?.data) ?? NO_LIMITS
-  const limits = { ...before }
-  for (const name of NAMES) limits[FIELDS[name]] = given[name] ?? before[FIELDS[name]]
-  const data = Buffer.from(
-    `count=${limits.count},bytes=${limits.bytes}` +
-      `=;byteHardLimit=${limits.byteHardLimit};countHardLimit=${limits.countHardLimit}`,
-  )
+  const limits = { ...limitsOfData(tree.get(limitsPath(at))?.data) }
+  for (const name of NAMES) limits[name] = given[name] ?? limits[name]
+  const data = dataOfLimits(limits)
   const operations: Operation[] = missing(tree, QUOTA_PATH + at).map((path) =>
     create(path, undefined),
   )

@@ -1,0 +1,56 @@
+/** The entries of `vivarium export`, `import` and `convert` in the table of commands. */
+import { JSON_OPTION } from './command.js'
+import type { Command, OptionTable } from './command.js'
+
+const PLAIN: OptionTable = {
+  plain: { help: 'leave out versions, sequence counters and quotas' },
+}
+
+/** The parameters are the options that they share with other commands. */
+export function movingCommands(client: OptionTable, files: OptionTable): readonly Command[] {
+  return [exportCommand(client, files), importCommand(client)]
+}
+
+function exportCommand(client: OptionTable, files: OptionTable): Command {
+  return {
+    name: 'export',
+    usage: '[options] PATH',
+    summary: 'print a subtree as JSON lines, for import',
+    details: `A line is a znode: "path" below PATH, and "data" as text or "base64". Its ACL, kind, versions,
+sequence counter and quota are printed only if they are set. Ephemerals are omitted.`,
+    options: { ...PLAIN, ...client, ...files, ...JSON_OPTION },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { exportTree } = await import('./export.js')
+      return exportTree(given, words, output)
+    },
+  }
+}
+
+function importCommand(client: OptionTable): Command {
+  return {
+    name: 'import',
+    usage: '[options] PATH [FILE|-]',
+    summary: 'create and change znodes below PATH from an export',
+    details: `Znodes that are not in the file stay. All lines are checked before anything is written. A note
+names what cannot be kept. Versions and counters are raised by as many writes as they count.`,
+    options: {
+      'dry-run': { help: 'only print what would change' },
+      exact: { help: 'write nothing if something cannot be kept' },
+      'raise-max': { value: 'N', help: 'raise no version or counter by more than this (10000000)' },
+      'raise-existing': { help: 'also raise those of znodes that exist already' },
+      ...PLAIN,
+      dir: {
+        value: 'DIR',
+        help: 'write to the replicas of this directory, not to a server',
+      },
+      ...client,
+      ...JSON_OPTION,
+    },
+    words: [1, 2],
+    run: async (given, words, output) => {
+      const { importTree } = await import('./import.js')
+      return importTree(given, words, output)
+    },
+  }
+}
