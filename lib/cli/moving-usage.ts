@@ -8,7 +8,7 @@ const PLAIN: OptionTable = {
 
 /** The parameters are the options that they share with other commands. */
 export function movingCommands(client: OptionTable, files: OptionTable): readonly Command[] {
-  return [exportCommand(client, files), importCommand(client)]
+  return [exportCommand(client, files), importCommand(client), CONVERT]
 }
 
 function exportCommand(client: OptionTable, files: OptionTable): Command {
@@ -53,4 +53,22 @@ names what cannot be kept. Versions and counters are raised by as many writes as
       return importTree(given, words, output)
     },
   }
+}
+
+const CONVERT: Command = {
+  name: 'convert',
+  usage: '[options] DATADIR FILE',
+  summary: 'make a backup from the files of Apache ZooKeeper',
+  details: `DATADIR is the dataDir of a stopped ZooKeeper (3.5 to 3.9). It is only read. FILE gets all znodes
+except ephemerals, with their ACLs and stats. vivarium restore makes an ensemble from it.`,
+  options: {
+    'log-dir': { value: 'DIR', help: 'ZooKeeper’s dataLogDir, if it has one' },
+    'without-logs': { help: 'accept a snapshot although there is no log' },
+    ...JSON_OPTION,
+  },
+  words: [2, 2],
+  run: async (given, words, output) => {
+    const { convertFiles } = await import('./convert.js')
+    return convertFiles(given, words, output)
+  },
 }

@@ -26,6 +26,7 @@ import { parsePort } from './server-line.js'
 import type { ServerLine } from './server-line.js'
 import { clientTls, memberTls, tlsBesideFile } from './tls-flags.js'
 import type { TlsFlags } from './tls-flags.js'
+import { notesOnZooKeeperFiles } from './zookeeper-files.js'
 import { parseZooCfg } from './zoo-cfg.js'
 import type { ZooCfg } from './zoo-cfg.js'
 
@@ -102,7 +103,12 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
     },
     internals: { bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS }, servers, formerSecret },
     admin: administration.admin,
-    notes: [...notes, ...logins.notes, ...administration.notes],
+    notes: [
+      ...notesOnZooKeeperFiles(flags.dir),
+      ...notes,
+      ...logins.notes,
+      ...administration.notes,
+    ],
   }
 }
 
@@ -300,9 +306,7 @@ function notesOn(config: ZooCfg, { host, port, tls }: GatewayOptions): string[] 
     const key = tls === undefined ? 'clientPortAddress' : 'secureClientPortAddress'
     notes.push(`clients are served on 127.0.0.1:${port} only: no ${key} (0.0.0.0 is everywhere)`)
   }
-  if (existsSync(joinPaths(dataDir, 'version-2'))) {
-    notes.push(`${joinPaths(dataDir, 'version-2')} holds ZooKeeper's own data, which is not read`)
-  }
+  notes.push(...notesOnZooKeeperFiles(dataDir))
   for (const word of fourLetterWords) {
     if (word !== '*' && !isKnownWord(word)) notes.push(`there is no four-letter word ${word}`)
   }

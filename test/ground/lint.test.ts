@@ -38,8 +38,19 @@ const ARROWS: Readonly<Record<string, Arrows>> = {
   cluster: { values: ['session', 'host', 'protocol', 'time', 'base'], types: [] },
   gateway: { values: ['session', 'protocol', 'tls', 'time', 'base'], types: [] },
   admin: { values: ['recipes', 'session', 'protocol', 'time', 'base'], types: ['host'] },
+  convert: { values: ['gateway', 'storage', 'tree', 'protocol', 'base'], types: [] },
   cli: {
-    values: ['session', 'gateway', 'cluster', 'recipes', 'admin', 'protocol', 'tls', 'base'],
+    values: [
+      'session',
+      'gateway',
+      'cluster',
+      'recipes',
+      'admin',
+      'convert',
+      'protocol',
+      'tls',
+      'base',
+    ],
     types: ['host'],
   },
 }

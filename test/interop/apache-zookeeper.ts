@@ -25,6 +25,10 @@ export interface Server {
   stop(): Promise<void>
 }
 
+export interface ApacheServer extends Server {
+  readonly dataDir: string
+}
+
 /** Why ZooKeeper cannot be started on this machine; `undefined` if it can. */
 export function zooKeeperMissing(): string | undefined {
   if (!existsSync(JAR))
@@ -43,7 +47,7 @@ export function zkCliPath(): string | undefined {
  *
  * @param lines  Extra lines of zoo.cfg. If a key occurs twice, the last value wins.
  */
-export async function startZooKeeper(lines: readonly string[] = []): Promise<Server> {
+export async function startZooKeeper(lines: readonly string[] = []): Promise<ApacheServer> {
   let failure: unknown
   for (let start = 0; start < STARTS; start++) {
     // The port is free when it is chosen; somebody else may take it before Java does.
@@ -69,7 +73,7 @@ export function fourLetterWord(port: number, word: string): Promise<string> {
   })
 }
 
-async function startOnce(port: number, lines: readonly string[]): Promise<Server> {
+async function startOnce(port: number, lines: readonly string[]): Promise<ApacheServer> {
   const directory = mkdtempSync(join(tmpdir(), 'vivarium-zookeeper-'))
   const child = spawnJava(directory, port, lines)
   const gone = new Promise<void>((resolve) => {
@@ -87,7 +91,7 @@ async function startOnce(port: number, lines: readonly string[]): Promise<Server
     await stop()
     throw error
   }
-  return { name: 'ZooKeeper', port, stop }
+  return { name: 'ZooKeeper', port, stop, dataDir: join(directory, 'data') }
 }
 
 function spawnJava(directory: string, port: number, lines: readonly string[]): ChildProcess {

@@ -1,0 +1,14 @@
+/** Recognizes a directory with the data of Apache ZooKeeper, which a replica does not read. */
+import { existsSync } from 'node:fs'
+import { basename, join, resolve } from 'node:path'
+
+const FOLDER = 'version-2'
+
+/** Returns a note that names `vivarium convert`, if `dir` has ZooKeeper's data. */
+export function notesOnZooKeeperFiles(dir: string): readonly string[] {
+  const folder = basename(resolve(dir)) === FOLDER ? dir : join(dir, FOLDER)
+  if (!existsSync(folder)) return []
+  return [
+    `${folder} holds ZooKeeper's own data, which is not read or served. To move it in, make a backup with vivarium convert ${dir} FILE, and restore that into a new directory (docs/moving.md)`,
+  ]
+}
