@@ -47,7 +47,8 @@ async function sizeOf(dir: string, wait: Wait): Promise<number> {
   throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
 }
 
-function closeWithoutLeader(session: Session, { timeout, onWait }: Wait): void {
+/** Closes the session once it has had no leader for the whole timeout. */
+export function closeWithoutLeader(session: Session, { timeout, onWait }: Wait): void {
   let leaderlessMs = 0
   const timer = setInterval(() => {
     const { established, waitingFor = 'a leader' } = session.replica.status()

@@ -5,7 +5,7 @@ import type { ReplicaStatus } from '../replica/view-message.js'
 
 /** A database, or a damaged one that was put aside. */
 const DATABASE = /^\d+\.db(\.damaged)?$/
-/** A replica's status has these words as long as neither it nor a linked voter has data. */
+/** A replica's status has these words only if it is empty, and every linked voter has reported the same. */
 const MAY_BE_NEW = 'if the ensemble is new'
 
 /** Returns sentences that continue the warning; '' if there is no advice. */

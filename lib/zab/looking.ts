@@ -33,6 +33,8 @@ export class Looking<T> implements Role<T> {
   readonly #early = new Map<LinkNumber, FollowerInfoMessage>()
   /** True if some voter has reported, in any round, that it is not empty. */
   #hasHeardOfData = false
+  /** The linked voters that have reported whether they are empty. Only `waitingFor` reads it. */
+  readonly #heard = new Set<number>()
   #finalizeAt = Infinity
   #repeatAt: number
   #repeatMs: number
@@ -83,6 +85,7 @@ export class Looking<T> implements Role<T> {
     this.#early.delete(link.link)
     this.#ballots.delete(link.member.replicaId)
     this.#withoutVote.delete(link.member.replicaId)
+    this.#heard.delete(link.member.replicaId)
     this.#revote(false)
     this.#tally()
   }
@@ -126,7 +129,8 @@ export class Looking<T> implements Role<T> {
     // A first start needs all voters. The text says so, because users may expect that a majority is enough.
     // A member that has lost its files is empty too, so the text does not claim that the ensemble is new.
     const rule = `; if the ensemble is new, it begins when all ${voterIds.length} are there`
-    const isRuleShown = this.#isFirstStart() && voterIds.length > 1
+    const areAllHeard = this.#reachable().every((id) => id === options.id || this.#heard.has(id))
+    const isRuleShown = this.#isFirstStart() && areAllHeard && voterIds.length > 1
     if (words.length > 0) return words.join(', ') + (isRuleShown ? rule : '')
     if (!history.isVoter && !history.isEmpty) return 'an established leader'
     const { lastResignation } = this.#zab
@@ -206,6 +210,7 @@ export class Looking<T> implements Role<T> {
     // This member's candidate says that it has won, maybe in another round. Discovery verifies the claim.
     const isMine = message.vote.leader === sender && this.#vote.leader === sender
     if (message.state === 'leading' && isMine) return this.#zab.follow(link)
+    this.#heard.add(sender)
     if (!message.empty) this.#hasHeardOfData = true
     const ballot = this.#ballotOf(link, message)
     if (ballot.voter) this.#withoutVote.delete(sender)

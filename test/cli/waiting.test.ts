@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { join as joinPath } from 'node:path'
 import test from 'ava'
-import { joinDirectory } from '../../lib/cli/directory-session.js'
+import { closeWithoutLeader } from '../../lib/cli/directory-session.js'
 import { join } from '../../lib/index.js'
 import { Remote } from '../system/remote.js'
 import { codeOf, temporaryDirectory } from '../system/support.js'
@@ -65,10 +65,13 @@ test('the write of a command ends if the leader is lost for the whole timeout', 
   t.timeout(120_000)
   const dir = temporaryDirectory(t)
   const voter = await Remote.join(t, { dir })
-  const session = await joinDirectory(dir, {}, { timeout: '6000' })
+  const session = await join({ dir, sessionTimeout: 60_000 })
   t.teardown(() => session.close({ timeout: 0 }))
+  const awaited: string[] = []
+  closeWithoutLeader(session, { timeout: 2500, onWait: (what) => awaited.push(what) })
   voter.stop()
   t.is(await codeOf(session.create('/late')), 'OUTCOME_UNKNOWN')
+  t.regex(awaited.join(), /replica 1/)
 })
 
 test('a command names the server that it waits for', async (t) => {

@@ -205,3 +205,13 @@ test('a status comes at least every half second while txns are logged, otherwise
     }
   }
 })
+
+test('an empty replica considers a first start only after its linked voters have said that they are empty', (t) => {
+  const cluster = new Cluster(3)
+  cluster.hold(1)
+  cluster.start(1, 2)
+  t.deepEqual(statusOf(cluster.node(1)).connected, [2])
+  t.is(statusOf(cluster.node(1)).waitingFor, 'replica 3 (no link)')
+  cluster.release(1)
+  t.regex(statusOf(cluster.node(1)).waitingFor ?? '', /if the ensemble is new/)
+})

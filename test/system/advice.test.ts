@@ -18,8 +18,11 @@ import { Lock } from '../../lib/recipes/index.js'
 import { inspect } from '../../lib/session/inspect.js'
 import { recover } from '../../lib/session/recover.js'
 import { connect } from '../../lib/storage/sqlite.js'
+import { IS_THOROUGH } from '../thorough.js'
 import { Remote } from './remote.js'
 import { eventually, temporaryDirectory } from './support.js'
+
+const thorough = IS_THOROUGH ? test : test.skip
 
 const warnings: string[] = []
 process.removeAllListeners('warning')
@@ -126,7 +129,8 @@ for (const [holder, sizes, lost] of [
   ['a voter', [3], [1, 2]],
   ['an observer', [4, 3], [1, 2, 3]],
 ] as const) {
-  test(`a directory in which ${holder} has the last copy is not taken for a new one`, async (t) => {
+  const run = holder === 'a voter' ? test : thorough
+  run(`a directory in which ${holder} has the last copy is not taken for a new one`, async (t) => {
     const dir = await shared(t, ...sizes)
     lose(dir, new RegExp(`^[${lost.join('')}]\\.db`))
     const warning = await warningOf({ dir, size: 3 })
@@ -202,46 +206,57 @@ test('an observer that meets a voter of another cluster keeps the last copy', as
   assertKept(t, await open(t, { dir }))
 })
 
-test('a shared directory that has lost its first files is not taken for that of a listed member', async (t) => {
-  const dir = await shared(t, 2)
-  lose(dir, /^(1\.db|ensemble\.json)/)
-  await t.throwsAsync(join({ dir }), { message: /Otherwise files are missing: .vivarium inspect/ })
-  await recoverBest(dir, [1])
-  const listen = `unix:${dir}/member.sock`
-  assertKept(t, await open(t, { dir, id: 2, listen, peers: { 2: listen } }))
-})
+thorough(
+  'a shared directory that has lost its first files is not taken for that of a listed member',
+  async (t) => {
+    const dir = await shared(t, 2)
+    lose(dir, /^(1\.db|ensemble\.json)/)
+    await t.throwsAsync(join({ dir }), {
+      message: /Otherwise files are missing: .vivarium inspect/,
+    })
+    await recoverBest(dir, [1])
+    const listen = `unix:${dir}/member.sock`
+    assertKept(t, await open(t, { dir, id: 2, listen, peers: { 2: listen } }))
+  },
+)
 
-test('a wrong size is corrected by its advice, with or without the file that records the size', async (t) => {
-  const dir = await shared(t)
-  await t.throwsAsync(join({ dir, size: 3 }), { message: /Join with size 1\. .*member size 3/ })
-  lose(dir, /^ensemble\.json$/)
-  await t.throwsAsync(join({ dir, size: 3 }), { code: 'FOREIGN_REPLICA', message: /found 1\b/ })
-  const zk = await open(t, { dir })
-  await zk.replica.reconfigure({ size: 3 })
-  await zk.close()
-  assertKept(t, await open(t, { dir, size: 3 }))
-})
+thorough(
+  'a wrong size is corrected by its advice, with or without the file that records the size',
+  async (t) => {
+    const dir = await shared(t)
+    await t.throwsAsync(join({ dir, size: 3 }), { message: /Join with size 1\. .*member size 3/ })
+    lose(dir, /^ensemble\.json$/)
+    await t.throwsAsync(join({ dir, size: 3 }), { code: 'FOREIGN_REPLICA', message: /found 1\b/ })
+    const zk = await open(t, { dir })
+    await zk.replica.reconfigure({ size: 3 })
+    await zk.close()
+    assertKept(t, await open(t, { dir, size: 3 }))
+  },
+)
 
-test('a majority is started instead of recovered, and after a recovery the other members are added again', async (t) => {
-  const ground = listed(t)
-  const { addressOf, optionsOf } = ground
-  const first = await open(t, optionsOf(1, [1]))
-  await Promise.all([first, ...(await grow(t, ground))].map((zk) => zk.close()))
-  const { dir } = optionsOf(2, [2])
-  await t.throwsAsync(recover(dir, 2, [3]), { message: /start them instead of recovering/ })
-  const left = await Promise.all([1, 2].map((id) => open(t, optionsOf(id, [1, 2, 3]))))
-  assertKept(t, left[0]!)
-  await Promise.all(left.map((zk) => zk.close()))
+thorough(
+  'a majority is started instead of recovered, and after a recovery the other members are added again',
+  async (t) => {
+    const ground = listed(t)
+    const { addressOf, optionsOf } = ground
+    const first = await open(t, optionsOf(1, [1]))
+    await Promise.all([first, ...(await grow(t, ground))].map((zk) => zk.close()))
+    const { dir } = optionsOf(2, [2])
+    await t.throwsAsync(recover(dir, 2, [3]), { message: /start them instead of recovering/ })
+    const left = await Promise.all([1, 2].map((id) => open(t, optionsOf(id, [1, 2, 3]))))
+    assertKept(t, left[0]!)
+    await Promise.all(left.map((zk) => zk.close()))
 
-  await recover(dir, 2, [1, 3])
-  const survivor = await open(t, optionsOf(2, [2]))
-  const options = optionsOf(1, [2])
-  renameSync(options.dir, `${options.dir}.old`)
-  const added = await open(t, options)
-  await survivor.replica.reconfigure({ add: { 1: addressOf(1) } })
-  assertKept(t, added)
-  await assertOneOwner(t, survivor, added)
-})
+    await recover(dir, 2, [1, 3])
+    const survivor = await open(t, optionsOf(2, [2]))
+    const options = optionsOf(1, [2])
+    renameSync(options.dir, `${options.dir}.old`)
+    const added = await open(t, options)
+    await survivor.replica.reconfigure({ add: { 1: addressOf(1) } })
+    assertKept(t, added)
+    await assertOneOwner(t, survivor, added)
+  },
+)
 
 test('the interrupted recovery of an earlier release is not taken for a restore', async (t) => {
   const dir = await shared(t, 2)
