@@ -36,6 +36,7 @@ const FILES: OptionTable = {
 
 const SESSION: OptionTable = {
   dir: { value: 'DIR', help: 'join the replicas that run in this directory, not a server' },
+  'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members, if they have one' },
 }
 
 const LIVE: OptionTable = {

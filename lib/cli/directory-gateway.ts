@@ -13,7 +13,7 @@ import { SESSION_TIMEOUT_MS_MAX } from '../session/lease.js'
 import { remoteSessions } from '../session/remote-sessions.js'
 import type { Credential } from './client.js'
 import type { Given } from './command.js'
-import { joinDirectory } from './directory-session.js'
+import { visitDirectory } from './directory-session.js'
 
 export interface DirectoryGateway {
   /** The superuser's, because access to the directory gives access to all data. */
@@ -28,7 +28,7 @@ const TIMEOUT_MS_MIN = 4000
 /** @throws Failure if this process cannot join the replicas of the directory. */
 export async function openDirectoryGateway(dir: string, given: Given): Promise<DirectoryGateway> {
   const password = randomBytes(16).toString('hex')
-  const session = await joinDirectory(dir, { isVisitor: true }, given)
+  const session = await visitDirectory(dir, given)
   const options = checkOptions({
     superDigest: digestIdentity('super', password).id,
     frameBytesMax: FRAME_BYTES_LIMIT,

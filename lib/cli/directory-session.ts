@@ -6,6 +6,7 @@ import type { Session } from '../session/session.js'
 import type { Given } from './command.js'
 import { EXIT, Failure } from './failure.js'
 import { openLive } from './members.js'
+import { visitOf } from './visit-options.js'
 import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from './wait.js'
 import type { Wait } from './wait.js'
 
@@ -19,17 +20,38 @@ const CHECK_MS = 100
  */
 export async function joinDirectory(
   dir: string,
-  { isVisitor, ...options }: Pick<JoinOptions & JoinInternals, 'superDigest' | 'isVisitor'> = {},
+  options: Pick<JoinOptions, 'superDigest'> = {},
   given: Given = {},
 ): Promise<Session> {
   const wait = waitOf(given, DIRECTORY_MS)
   const size = await sizeOf(dir, wait)
+  const session = await joinInTime({ dir, size, observer: true, ...options }, {}, wait)
+  closeWithoutLeader(session, wait)
+  return session
+}
+
+/**
+ * Joins as a process that never holds a vote, also beside a listed member. The session stays open without a leader.
+ *
+ * @throws Failure if no replica runs there, if an option is missing, or if no leader opens the session in time.
+ */
+export async function visitDirectory(dir: string, given: Given): Promise<Session> {
+  const wait = waitOf(given, DIRECTORY_MS)
+  const live = await openLive(dir, wait)
+  const statuses = await live.statuses().finally(() => live.close())
+  const { options, internals } = visitOf(dir, live.size(), statuses, given)
+  return joinInTime({ dir, ...options }, internals, wait)
+}
+
+async function joinInTime(
+  options: JoinOptions,
+  internals: JoinInternals,
+  wait: Wait,
+): Promise<Session> {
+  const { dir } = options
   const signal = AbortSignal.timeout(wait.timeout)
   try {
-    const session = await joinWith({ dir, size, observer: true, signal, ...options }, { isVisitor })
-    // A visitor's gateway ends its connections without a leader, and their sessions may outlast that.
-    if (isVisitor !== true) closeWithoutLeader(session, wait)
-    return session
+    return await joinWith({ ...options, signal }, internals)
   } catch (error) {
     if (error !== signal.reason) throw error
     const message = `no leader in ${dir} has opened a session within ${wait.timeout} ms, so nothing was changed (vivarium status --dir shows what the replicas wait for)`

@@ -99,6 +99,7 @@ interface Route extends ConnectString, Pick<ConnectOptions, 'tls' | 'auth' | 'di
 async function routeOf(given: Given): Promise<Route> {
   const dir = textOf(given, 'dir')
   if (dir === undefined) {
+    if (given['secret-file'] !== undefined) throw usageFailure('--secret-file is for --dir only')
     return { ...targetsOf(given), auth: textsOf(given, 'auth').map(credentialOf) }
   }
   if (given['connect'] !== undefined || given['auth'] !== undefined) {

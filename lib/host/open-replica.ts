@@ -95,7 +95,7 @@ async function openAnySlot(
     }
     return undefined
   }
-  const isObserver = ensemble.kind === 'shared' && ensemble.observer
+  const isObserver = options.isVisitor === true || (ensemble.kind === 'shared' && ensemble.observer)
   const voter = isObserver
     ? undefined
     : ((await open(slots.localVoterIds)) ?? (await openLentSlot(slots, open)))

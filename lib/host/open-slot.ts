@@ -15,7 +15,7 @@ import { SlotLock } from '../storage/slot-lock.js'
 import { SqliteStorage } from '../storage/sqlite-storage.js'
 import { StorageError } from '../storage/storage-error.js'
 import type { Storage } from '../storage/storage.js'
-import { addressIn, formatAddress } from '../transport/address.js'
+import { absolute } from '../transport/address.js'
 import { SocketTransport } from '../transport/socket-transport.js'
 import { TransportError, realPathsIn } from '../transport/transport-error.js'
 import { Host } from './host.js'
@@ -167,10 +167,4 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
     timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },
     bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
   }
-}
-
-/** Makes the path of a Unix socket absolute, because the list of voters has no relative paths. */
-function absolute(text: string): string {
-  const address = addressIn(text)
-  return address?.kind === 'unix' ? formatAddress(address) : text
 }

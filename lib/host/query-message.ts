@@ -25,10 +25,14 @@ export type Query =
 export interface StatusAnswer extends ReplicaStatus {
   /** The pid of the replica's process. */
   readonly pid: number
-  /** The name of its machine. This field and the next three are absent in the answers of earlier releases. */
+  /** The name of its machine. This field and the next four are absent in the answers of earlier releases. */
   readonly host?: string | undefined
   /** The ensemble as the options of that process describe it. */
   readonly ensemble?: Ensemble | undefined
+  /** What the members of that ensemble ask of a further process. */
+  readonly access?:
+    | { readonly hasSecret: boolean; readonly hasTls: boolean; readonly isInsecure: boolean }
+    | undefined
   /** The id of the replica whose process hosts this one. */
   readonly adopter?: number | undefined
   /** With `withNote`: the newest note of the application (application-note.ts). */

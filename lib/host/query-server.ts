@@ -10,6 +10,7 @@ import createDebug from 'debug'
 import { isError } from '../base/kind.js'
 import type { ViewInput } from '../replica/view-message.js'
 import { groupOf } from '../storage/file-access.js'
+import { absolute } from '../transport/address.js'
 import { listen } from '../transport/ipc.js'
 import type { Listener } from '../transport/ipc.js'
 import { NoteReader } from './application-note.js'
@@ -34,6 +35,7 @@ const STEP_BYTES = 32 * 1024
 export class QueryServer {
   readonly #host: Host
   readonly #options: ThreadOptions
+  readonly #place: Place
   readonly #sockets = new Set<Socket>()
   readonly #backups = new Map<number, BackupStream>()
   #next = FIRST_BACKUP_VIEW
@@ -45,6 +47,7 @@ export class QueryServer {
   constructor(host: Host, options: ThreadOptions) {
     this.#host = host
     this.#options = options
+    this.#place = placeOf(options)
   }
 
   start(dir: string, id: number): void {
@@ -159,9 +162,7 @@ export class QueryServer {
       sessions: tree.sessions.size,
       bytes: tree.bytes,
     }
-    const { ensemble, hosted } = this.#options
-    const place = { pid: process.pid, host: hostname(), ensemble, adopter: hosted?.adopter }
-    return { ...status, ...place, state, note: withNote ? this.#notes?.note : undefined }
+    return { ...status, ...this.#place, state, note: withNote ? this.#notes?.note : undefined }
   }
 
   /**
@@ -184,6 +185,23 @@ export class QueryServer {
     this.#backups.set(view, new BackupStream(socket, feed, credit, end))
     socket.once('close', end)
     this.#host.attachView(view, STEP_BYTES)
+  }
+}
+
+type Place = Pick<StatusAnswer, 'pid' | 'host' | 'ensemble' | 'access' | 'adopter'>
+
+/** The paths of Unix sockets become absolute, because the process that asks has another working directory. */
+function placeOf({ ensemble, hosted, secret, tls, insecure }: ThreadOptions): Place {
+  const addresses = ensemble.kind === 'listed' && {
+    listen: absolute(ensemble.listen),
+    peers: ensemble.peers.map(([id, address]) => [id, absolute(address)] as const),
+  }
+  return {
+    pid: process.pid,
+    host: hostname(),
+    ensemble: { ...ensemble, ...addresses },
+    access: { hasSecret: secret !== undefined, hasTls: tls !== undefined, isInsecure: insecure },
+    adopter: hosted?.adopter,
   }
 }
 

@@ -26,7 +26,7 @@ export interface ThreadOptions {
    * replica `adopter` hosts it.
    */
   readonly hosted?: { readonly id: number; readonly adopter: number } | undefined
-  /** True for the process of a command. It adopts no slot, because its user may stop or end it at any time. */
+  /** True for the process of a command. It takes and adopts no voting slot, because its user may stop or end it at any time. */
   readonly isVisitor?: boolean | undefined
   /** The servers of a configuration file, with their ports for clients. */
   readonly servers?: readonly ListedServer[] | undefined

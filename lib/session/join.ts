@@ -191,7 +191,7 @@ async function start(
     const session = await openSession(share, name, { ...checked, signal }, advise)
     if (checked.replace !== undefined) shared.named.set(checked.replace, Promise.resolve(session))
     shared.started(replica)
-    warnOfOtherVoters(session, dir, ensemble)
+    if (internals.isVisitor !== true) warnOfOtherVoters(session, dir, ensemble)
     return session
   } catch (error) {
     if (error === replica.vacancy.reason) return undefined

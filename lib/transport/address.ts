@@ -79,3 +79,9 @@ function parseTcp(text: string): Address {
 function bad(text: string, why: string): TransportError {
   return new TransportError('BAD_ADDRESS', `${JSON.stringify(text)} is not an address: ${why}`)
 }
+
+/** Makes the path of a Unix socket absolute, so that other processes can use it. */
+export function absolute(text: string): string {
+  const address = addressIn(text)
+  return address?.kind === 'unix' ? formatAddress(address) : text
+}

@@ -1,4 +1,5 @@
 // The commands that change or watch a running service by its directory, and what a terminal gets from them.
+import { writeFileSync } from 'node:fs'
 import test from 'ava'
 import { Output } from '../../lib/cli/output.js'
 import { acl, join } from '../../lib/index.js'
@@ -32,6 +33,18 @@ test('create, set, rm and watch need only the directory, and ignore ACLs', async
   t.is((await vivarium(['set', '--dir', dir, '--connect', 'a', '/b', ''])).code, 2)
   await zk.close()
   t.is((await vivarium(['set', '--dir', dir, '/', ''])).code, 3)
+})
+
+test('a listed member is reached by its directory and its secret', async (t) => {
+  const dir = temporaryDirectory(t)
+  const listen = `tcp://127.0.0.1:${await freePorts(1)}`
+  const zk = await join({ dir, id: 1, listen, peers: { 1: listen }, secret: 'open sesame' })
+  t.teardown(() => zk.close({ timeout: 0 }))
+  const create = ['create', '--dir', dir, '/a']
+  t.regex((await vivarium(create)).stderr, /have a secret: give it with --secret-file/)
+  writeFileSync(`${dir}/secret`, 'open sesame\n', { mode: 0o600 })
+  t.like(await vivarium([...create, '--secret-file', `${dir}/secret`]), { code: 0, stdout: '/a\n' })
+  t.truthy(zk.existsSync('/a'))
 })
 
 test('the process of a command takes no vote when the service ends', async (t) => {

@@ -1,0 +1,57 @@
+/**
+ * The options with which a command joins a running service. The service tells its ensemble. The user gives the secret
+ * and the certificates, because they open more than this directory.
+ */
+import type { JoinInternals } from '../session/join.js'
+import type { JoinOptions } from '../session/join-options.js'
+import type { LiveStatus } from '../session/live-state.js'
+import { textOf } from './command.js'
+import type { Given } from './command.js'
+import { readSecret } from './config-files.js'
+import { EXIT, Failure, usageFailure } from './failure.js'
+import { memberTls } from './tls-flags.js'
+
+export interface Visit {
+  readonly options: Omit<JoinOptions, 'dir'>
+  readonly internals: JoinInternals
+}
+
+/**
+ * @param size The size of a shared directory; `undefined` for that of a listed member.
+ * @param statuses Those of earlier releases do not describe the ensemble.
+ * @throws Failure if a secret or a certificate is missing, or if the members accept no further process.
+ */
+export function visitOf(
+  dir: string,
+  size: number | undefined,
+  statuses: readonly LiveStatus[],
+  given: Given,
+): Visit {
+  const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
+  const { secret, formerSecret } = readSecret(textOf(given, 'secret-file'))
+  if (access?.hasSecret === true && secret === undefined) {
+    throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
+  }
+  const internals = { isVisitor: true, formerSecret }
+  if (size !== undefined) return { options: { size, observer: true, secret }, internals }
+  if (ensemble?.kind !== 'listed' || access === undefined) {
+    const message = `${dir} belongs to a listed member of an earlier release: use --connect, at a gateway`
+    throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
+  }
+  const { id, listen, peers } = ensemble
+  const [cert, key, ca] = ['tls-cert', 'tls-key', 'tls-ca'].map((name) => textOf(given, name))
+  const tls = memberTls({ 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca })
+  const isTcp = listen.startsWith('tcp:')
+  if (isTcp && access.hasTls && tls === undefined) {
+    throw usageFailure(
+      `the members in ${dir} use TLS: give this machine’s files with --tls-cert, --tls-key and --tls-ca`,
+    )
+  }
+  if (isTcp && !access.hasTls && !access.hasSecret && !access.isInsecure) {
+    const message = `the members in ${dir} have no secret and no TLS, so they accept no further process over TCP: use --connect, at a gateway`
+    throw new Failure(EXIT.refused, 'INSECURE', message)
+  }
+  const observer = !peers.some(([peer]) => peer === id)
+  const member = { id, listen, peers: Object.fromEntries(peers), observer }
+  return { options: { ...member, secret, tls, insecure: access.isInsecure }, internals }
+}
