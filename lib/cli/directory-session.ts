@@ -2,10 +2,12 @@
 import { joinWith } from '../session/join.js'
 import type { JoinInternals } from '../session/join.js'
 import type { JoinOptions } from '../session/join-options.js'
+import type { LiveState } from '../session/live-state.js'
 import type { Session } from '../session/session.js'
 import type { Given } from './command.js'
 import { EXIT, Failure } from './failure.js'
 import { openLive } from './members.js'
+import { actAsServiceUser } from './service-user.js'
 import { visitOf } from './visit-options.js'
 import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from './wait.js'
 import type { Wait } from './wait.js'
@@ -24,7 +26,10 @@ export async function joinDirectory(
   given: Given = {},
 ): Promise<Session> {
   const wait = waitOf(given, DIRECTORY_MS)
-  const size = await sizeOf(dir, wait)
+  const live = await openLive(dir, wait)
+  live.close()
+  const size = sizeOf(dir, live)
+  actAsServiceUser(dir, live.id)
   const session = await joinInTime({ dir, size, observer: true, ...options }, {}, wait)
   closeWithoutLeader(session, wait)
   return session
@@ -40,6 +45,7 @@ export async function visitDirectory(dir: string, given: Given): Promise<Session
   const live = await openLive(dir, wait)
   const statuses = await live.statuses().finally(() => live.close())
   const { options, internals } = visitOf(dir, live.size(), statuses, given)
+  actAsServiceUser(dir, live.id)
   return joinInTime({ dir, ...options }, internals, wait)
 }
 
@@ -60,9 +66,7 @@ async function joinInTime(
 }
 
 /** Returns the ensemble's `size`: how many of the processes that share the directory vote. */
-async function sizeOf(dir: string, wait: Wait): Promise<number> {
-  const live = await openLive(dir, wait)
-  live.close()
+function sizeOf(dir: string, live: LiveState): number {
   const size = live.size()
   if (size !== undefined) return size
   const message = `${dir} belongs to a member of a list of peers: use --connect, at a gateway`

@@ -8,6 +8,7 @@ import { promises as timers } from 'node:timers'
 import type { Moment } from '../session/lease.js'
 import { Job } from './job.js'
 import { msUntil } from './lock-lease.js'
+import { realUser } from './service-user.js'
 
 export interface RunOrder {
   readonly kind: 'run'
@@ -54,6 +55,7 @@ export class GuardedCommand {
       // In a session of its own, the guard gets no signals from the terminal or for this process's group.
       detached: true,
       execArgv: [],
+      ...realUser(),
       env: { ...process.env, NODE_OPTIONS: undefined },
     })
     this.#guard.on('message', (report: GuardReport) => {

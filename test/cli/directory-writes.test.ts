@@ -1,5 +1,7 @@
 // The commands that change or watch a running service by its directory, and what a terminal gets from them.
-import { writeFileSync } from 'node:fs'
+import { spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { chownSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import test from 'ava'
 import { Output } from '../../lib/cli/output.js'
 import { acl, join } from '../../lib/index.js'
@@ -45,6 +47,28 @@ test('a listed member is reached by its directory and its secret', async (t) => 
   writeFileSync(`${dir}/secret`, 'open sesame\n', { mode: 0o600 })
   t.like(await vivarium([...create, '--secret-file', `${dir}/secret`]), { code: 0, stdout: '/a\n' })
   t.truthy(zk.existsSync('/a'))
+})
+
+const NOBODY = { uid: 65_534, gid: 65_534 }
+const canBeNobody =
+  process.getuid?.() === 0 &&
+  spawnSync(process.execPath, [COMMAND, '--version'], NOBODY).status === 0
+const asRoot = canBeNobody ? test : test.skip
+
+asRoot('root can use the service of another user, and leaves no file of its own', async (t) => {
+  const dir = temporaryDirectory(t)
+  chownSync(dir, NOBODY.uid, NOBODY.gid)
+  const service = spawn(
+    process.execPath,
+    [COMMAND, 'serve', '--dir', dir, '--client-port', '0'],
+    NOBODY,
+  )
+  t.teardown(() => service.kill('SIGKILL'))
+  await once(service.stdout, 'data')
+  const locker = Child.start(t, COMMAND, ['lock', '--dir', dir, '/a', '--', 'id', '-u'])
+  t.like(await locker.end(), { code: 0, stdout: '0\n' })
+  const owners = readdirSync(dir).map((name) => statSync(`${dir}/${name}`).uid)
+  t.deepEqual(new Set(owners), new Set([NOBODY.uid]))
 })
 
 test('the process of a command takes no vote when the service ends', async (t) => {
