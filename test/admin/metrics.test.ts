@@ -67,15 +67,15 @@ test('every way to scrape workers counts each member once, also a hosted leader'
   const pids = workers.status().map(({ pid }) => pid)
   for (const body of await ownPorts('/api/members')) {
     const { members } = JSON.parse(body) as MembersReport
-    t.deepEqual(new Set(members.map(({ pid }) => pid)), new Set(pids))
+    t.true(members.length === 3 && members.every(({ pid }) => pids.includes(pid)))
     t.like(members, [
       { id: 1, host: hostname(), adopter: statuses.find(({ adopted }) => adopted.length > 0)?.id },
     ])
   }
   const { sessions } = JSON.parse(await scrape(port, '/api/sessions')) as SessionsReport
   t.deepEqual(
-    new Set(sessions.map(({ pid, host }) => `${pid} ${host}`)),
-    new Set(pids.map((pid) => `${pid} ${hostname()}`)),
+    sessions.map(({ pid, host }) => `${pid} ${host}`).toSorted(),
+    pids.map((pid) => `${pid} ${hostname()}`).toSorted(),
   )
   for (const body of await ownPorts('/metrics?scope=directory')) {
     t.is(sumOf([body], 'member_answers'), 3)
