@@ -3,6 +3,7 @@
  * be vivarium or Apache ZooKeeper. It does not reconnect and does not remember watches. For that, see reconnect.ts.
  */
 import type { Socket } from 'node:net'
+import { DATA_BYTES_MAX } from '../base/limits.js'
 import { decodeConnectResponse, encodeConnectRequest } from '../gateway/jute/connect.js'
 import type { ConnectResponse } from '../gateway/jute/connect.js'
 import { FrameCutter } from '../gateway/jute/frames.js'
@@ -259,11 +260,21 @@ export class ZooKeeperClient {
     const closed = dial === undefined ? 'has closed the connection' : 'has no leader'
     this.#socket.on('data', (chunk) => this.#onChunk(chunk))
     this.#socket.on('error', (error) => {
-      this.#fail(connectionLoss(`${name}: ${error.message}`, error))
+      this.#fail(connectionLoss(`${name}: ${error.message}${this.#sizeHint()}`, error))
     })
     this.#socket.once('close', () => {
-      this.#fail(connectionLoss(`${name} ${closed}`))
+      this.#fail(connectionLoss(`${name} ${closed}${this.#sizeHint()}`))
     })
+  }
+
+  /** A server closes the connection without an answer if a request is too large. */
+  #sizeHint(): string {
+    const sizes = Array.from(this.#pending.values(), ({ request }) => {
+      return 'data' in request ? (request.data?.length ?? 0) : 0
+    })
+    const bytes = sizes.find((size) => size >= DATA_BYTES_MAX)
+    if (bytes === undefined) return ''
+    return `; the data has ${bytes} bytes, and by default a server takes less than ${DATA_BYTES_MAX} (jute.maxbuffer)`
   }
 
   #greet(): void {

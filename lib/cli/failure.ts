@@ -1,4 +1,5 @@
 /** The failure of a command. It has a message for people and a code for scripts. */
+import { brief } from '../base/brief.js'
 import { codeOf, isError, reasonOf } from '../base/kind.js'
 
 /** Exit codes of the command. */
@@ -27,23 +28,14 @@ export class Failure extends Error {
   readonly code: string
 
   constructor(exitCode: number, code: string, message: string, cause?: unknown) {
-    super(message, cause === undefined ? undefined : { cause })
+    super(brief(message), cause === undefined ? undefined : { cause })
     this.exitCode = exitCode
     this.code = code
   }
 }
 
-/** A longer line of a message quotes oversized input. Its beginning names the place, and its end the reason. */
-const LINE_UNITS_MAX = 3000
-
 export function usageFailure(message: string): Failure {
-  return new Failure(EXIT.usage, 'USAGE', message.replaceAll(/.+/g, shortened))
-}
-
-function shortened(line: string): string {
-  if (line.length <= LINE_UNITS_MAX) return line
-  const kept = 300
-  return `${line.slice(0, kept)}… (${line.length - 2 * kept} more characters) …${line.slice(-kept)}`
+  return new Failure(EXIT.usage, 'USAGE', message)
 }
 
 /** The error codes that mean: no server answers. For them, the exit code differs from that of a refused request. */

@@ -40,6 +40,8 @@ function logicalLines(text: string): LogicalLine[] {
   let open: LogicalLine | undefined
   for (const [index, natural] of text.split(/\r\n|\r|\n/).entries()) {
     const rest = natural.replace(/^[ \t\f]+/, '')
+    // As in Java, a line that consists of a backslash continues nothing. So a comment after it stays a comment.
+    if (open?.text === '') open = undefined
     if (open === undefined && (rest === '' || rest.startsWith('#') || rest.startsWith('!')))
       continue
     const { continues, part } = continuation(rest)
@@ -47,7 +49,7 @@ function logicalLines(text: string): LogicalLine[] {
     open = continues ? line : undefined
     if (open === undefined) lines.push(line)
   }
-  return open === undefined ? lines : [...lines, open]
+  return open === undefined || open.text === '' ? lines : [...lines, open]
 }
 
 /** An odd number of backslashes at the end continues the line. */

@@ -1,4 +1,5 @@
 /** The options of `serve` and their checks. For a wrong option, a `TypeError` is thrown before anything is opened. */
+import { brief } from '../base/brief.js'
 import { IDENTITY_UNITS_MAX } from '../base/limits.js'
 import { AUTH_SCHEMES } from '../protocol/acl.js'
 import { reasonOf } from '../base/kind.js'
@@ -204,5 +205,5 @@ function text(name: string, value: unknown): string {
 }
 
 function bad(message: string): TypeError {
-  return Object.assign(new TypeError(message), { code: 'BAD_ARGUMENTS' })
+  return Object.assign(new TypeError(brief(message)), { code: 'BAD_ARGUMENTS' })
 }

@@ -124,7 +124,7 @@ export function exchangeIn(dir: string): Exchange | undefined {
 
 function markIn(dir: string): Record<string, unknown> {
   try {
-    const value = JSON.parse(readFileSync(join(dir, FILE), 'utf8')) as Record<string, unknown>
+    const value = parse(FILE, readFileSync(join(dir, FILE), 'utf8'))
     return value['version'] === INCOMPLETE_VERSION ? value : {}
   } catch {
     // There is no such file, or it is damaged. `read` reports the damage.
@@ -351,7 +351,7 @@ function read(dir: string): EnsembleFile | undefined {
 
 function parse(path: string, text: string): Record<string, unknown> {
   try {
-    const value: unknown = JSON.parse(text)
+    const value: unknown = JSON.parse(text.replace(/^\ufeff/, ''))
     if (typeof value === 'object' && value !== null) return { ...value }
   } catch {
     // The error is thrown below.

@@ -2,6 +2,7 @@
  * The class of the public API's errors, except the `TypeError` for a malformed argument. Callers should compare `code`,
  * because texts may change.
  */
+import { brief } from '../base/brief.js'
 import { isMarked } from '../base/kind.js'
 import { ERRNO } from './error-code.js'
 import type { ErrorCode } from './error-code.js'
@@ -29,7 +30,7 @@ export class ZooKeeperError extends Error {
   readonly index?: number
 
   constructor(code: ErrorCode, message: string, details: ErrorDetails = {}) {
-    super(message, details.cause === undefined ? undefined : { cause: details.cause })
+    super(brief(message), details.cause === undefined ? undefined : { cause: details.cause })
     this.code = code
     this.errno = ERRNO[code]
     if (details.path !== undefined) this.path = details.path

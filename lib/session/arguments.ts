@@ -3,6 +3,7 @@
  *
  * Only the form is checked here. The leader checks whether a znode exists and a version matches.
  */
+import { brief } from '../base/brief.js'
 import { types } from 'node:util'
 import { DATA_BYTES_MAX, PATH_BYTES_MAX } from '../base/limits.js'
 import { validatePath, validateSequentialPath } from '../protocol/path.js'
@@ -24,7 +25,7 @@ export interface ArgumentError extends TypeError {
 }
 
 export function argumentError(code: ArgumentCode, message: string): ArgumentError {
-  return Object.assign(new TypeError(message), { code })
+  return Object.assign(new TypeError(brief(message)), { code })
 }
 
 export function badArguments(message: string): ArgumentError {

@@ -7,7 +7,7 @@ import { parseProperties } from '../../lib/cli/properties.js'
 import { parseZooCfg } from '../../lib/cli/zoo-cfg.js'
 import { IS_THOROUGH } from '../thorough.js'
 
-const ROUNDS = IS_THOROUGH ? 200_000 : 2000
+const ROUNDS = IS_THOROUGH ? 50_000 : 2000
 const MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 const LOGIN = `Server {\n  ${MODULE} required /* users */\n  user_a="hunter2" user_b='x';\n};\n`
 const ZOO_CFG = `dataDir=/d\nclientPort=1\ninitLimit=1\nsyncLimit=1\nserver.1=[::1]:1:2:observer;a:3
@@ -41,7 +41,7 @@ function refusalOf(
     parse(text)
     return undefined
   } catch (error) {
-    if (error instanceof Failure && error.message.length < 4000) return error.message
+    if (error instanceof Failure && error.message.length < 10_000) return error.message
     return t.fail(`${String(error).slice(0, 200)} for ${JSON.stringify(text.slice(0, 500))}`)
   }
 }

@@ -6,7 +6,9 @@ import test, { type ExecutionContext } from 'ava'
 import { readPassphrase, readSecret } from '../../lib/cli/config-files.js'
 import { planFromFlags, planFromZooCfg } from '../../lib/cli/serve-plan.js'
 import type { ServeFlags, ServePlan } from '../../lib/cli/serve-plan.js'
+import { sizeOf } from '../../lib/host/ensemble-file.js'
 import { encodeVoter } from '../../lib/protocol/voter-list.js'
+import { served } from '../gateway/support.js'
 import { temporaryDirectory } from '../system/support.js'
 import { vivarium } from './support.js'
 
@@ -127,4 +129,17 @@ test('the ports for clients and the observers are passed on for the list of memb
   t.deepEqual(linesOf(planFromFlags({ dir: 'd', peers: '1=tcp://a:1;a:3' })), [
     'server.1=a:1:1:participant;a:3',
   ])
+})
+
+test('data that a server refuses for its size gets that reason', async (t) => {
+  const { port } = await served(t)
+  const words = ['create', '--connect', `127.0.0.1:${port}`, '/a', '-']
+  const { stderr } = await vivarium(words, new Uint8Array(2_000_000))
+  t.regex(stderr, /the data has 2000000 bytes, and by default a server takes less than 1048576/)
+})
+
+test('an ensemble.json that an editor has saved with a byte order mark is read', (t) => {
+  const dir = temporaryDirectory(t)
+  writeFileSync(join(dir, 'ensemble.json'), '\ufeff{"version":1,"size":3,"sockets":"/s"}\r\n')
+  t.is(sizeOf(dir), 3)
 })

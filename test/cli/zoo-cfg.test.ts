@@ -40,6 +40,7 @@ const PROPERTIES: readonly (readonly [string, string, readonly (readonly [string
   ],
   ['a line that goes on into the end', 'a=b\\', [['a', 'b']]],
   ['what looks like a comment in a line that goes on', 'a=b\\\n#c', [['a', 'b#c']]],
+  ['a comment after a lone backslash', '\\\n#a=b\nc=d', [['c', 'd']]],
   ['a comment does not go on', '# a\\\nb=c', [['b', 'c']]],
   ['escaped signs in a key', 'a\\=b\\:c\\ d=e', [['a=b:c d', 'e']]],
   ['escapes', 'a=\\t\\n\\r\\f\\\\\\q\\u0041', [['a', '\t\n\r\f\\qA']]],

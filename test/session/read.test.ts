@@ -176,3 +176,10 @@ test('a waiting read whose signal is aborted rejects with the reason', async (t)
   await t.throwsAsync(read, { message: 'enough' })
   await t.throwsAsync(session.exists('/a', { signal: controller.signal }), { message: 'enough' })
 })
+
+test('an error does not repeat oversized input', async (t) => {
+  const { session } = await openScene()
+  const options = { ['x'.repeat(1_000_000)]: true } as object
+  const { message } = await t.throwsAsync(session.getData('/', options))
+  t.regex(message, /^unknown option 'x{1,300}… \(\d+ more characters\) …x{1,300}'/)
+})
