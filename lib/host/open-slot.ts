@@ -91,7 +91,6 @@ export async function openSlot(
       memory: new MemoryLimit(options),
       opened,
       transport: ({ identity: member, accept }) => {
-        const { secret, formerSecret, insecure, tls } = options
         const { listen, peers, guests } = slot
         return new SocketTransport({
           identity: member,
@@ -101,10 +100,7 @@ export async function openSlot(
           group: groupOf(slot.lockPath),
           peers,
           guests,
-          secret,
-          formerSecret,
-          insecure,
-          tls,
+          ...securityOf(options),
         })
       },
       onVoters: slot.onVoters,
@@ -167,4 +163,11 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
     timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },
     bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
   }
+}
+
+function securityOf(
+  options: ThreadOptions,
+): Pick<ThreadOptions, 'secret' | 'formerSecret' | 'insecure' | 'tls'> {
+  const { secret, formerSecret, insecure, tls } = options
+  return { secret, formerSecret, insecure, tls }
 }
