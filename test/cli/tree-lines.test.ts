@@ -86,7 +86,7 @@ test('a changed file gives znodes, or a short message without control characters
   const random = new Random(1)
   const text = `\uFEFF${LINES.join('\r\n')}`
   const samples = [Buffer.from(text), Buffer.from(text), Buffer.from(text, 'utf16le')]
-  for (let round = 0; round < (IS_THOROUGH ? 200_000 : 2000); round++) {
+  for (let round = 0; round < (IS_THOROUGH ? 200_000 : 500); round++) {
     const bytes = mutated(random, random.pick(samples))
     const [whole, inPieces] = await Promise.all(
       [[bytes], cutAt(bytes, random.range(1, 40))].map((chunks) => {

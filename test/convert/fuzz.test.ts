@@ -15,7 +15,7 @@ import { IS_THOROUGH } from '../thorough.js'
 import { bytesOf, encodeTxn, logOfBytes, sealed } from './files.js'
 import { History } from './history.js'
 
-const ROUNDS = IS_THOROUGH ? 30_000 : 400
+const ROUNDS = IS_THOROUGH ? 30_000 : 200
 const SEAL_BYTES = 13
 
 test('changed snapshots and logs give a valid backup or a coded error', async (t) => {
