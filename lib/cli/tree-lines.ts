@@ -55,6 +55,8 @@ const LIMITS = ['count', 'bytes', 'hardCount', 'hardBytes']
 const LINE_BYTES_MAX = 6 * REQUEST_BYTES_MAX + 1024 * 1024
 /** The most brackets and commas in a line. Each value takes far more memory than its text. */
 const VALUES_MAX = 10_000
+/** Ten digits with leading zeros. After further digits they need more zeros, because they may be the end of a hash. */
+const SEQUENTIAL = /(?:(?<!\d)00\d{8}|000000\d{4})$/
 /** A message shows at most this many characters of the input. */
 const SHOWN_UNITS_MAX = 200
 
@@ -82,12 +84,11 @@ export async function parseTree(name: string, chunks: Chunks): Promise<readonly 
   return [...found.values()]
 }
 
-/** Returns the lowest counter that is above all sequence numbers in these names. Other digits rarely begin with 00. */
+/** Returns the lowest counter that is above all sequence numbers in these names. */
 export function sequenceAfter(names: readonly string[]): number {
   let next = 0
   for (const name of names) {
-    const digits = name.slice(-10)
-    if (/^00\d{8}$/.test(digits)) next = Math.max(next, Number(digits) + 1)
+    if (SEQUENTIAL.test(name)) next = Math.max(next, Number(name.slice(-10)) + 1)
   }
   return next
 }

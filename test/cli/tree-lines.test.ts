@@ -2,7 +2,7 @@
 import test from 'ava'
 import { Random } from '../../lib/base/random.js'
 import { Failure } from '../../lib/cli/failure.js'
-import { parseTree } from '../../lib/cli/tree-lines.js'
+import { parseTree, sequenceAfter } from '../../lib/cli/tree-lines.js'
 import { mutated } from '../mutation.js'
 import { IS_THOROUGH } from '../thorough.js'
 
@@ -35,6 +35,12 @@ test('a file contains the same znodes in each text encoding, with each kind of l
       for (const size of [1, 7, 1000]) t.deepEqual(await parseTree('f', cutAt(bytes, size)), clean)
     }
   }
+})
+
+test('the names of children suggest a counter only if they look sequential', (t) => {
+  t.is(sequenceAfter(['item-0000000004', 'item-0012345678', '0000000007']), 12_345_679)
+  t.is(sequenceAfter(['node10000000041']), 42)
+  t.is(sequenceAfter(['202001_1234567890096688477', '1700000000', 'n-007']), 0)
 })
 
 const BAD: readonly [string, RegExp][] = [
