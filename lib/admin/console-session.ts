@@ -5,6 +5,7 @@
 import { once } from 'node:events'
 import type { ReplicaHandle } from '../session/handle.js'
 import type { Session } from '../session/session.js'
+import { timeoutSignal } from '../time/real-time.js'
 
 /** How long a request waits for a new session. After that it is refused with the error of the expired one. */
 const OPEN_MS_MAX = 2000
@@ -34,7 +35,7 @@ export class ConsoleSession {
     if (this.#given.state !== 'expired') return this.#given
     if (this.#own === undefined || this.#own.state === 'expired') {
       this.#opening ??= this.#open().finally(() => (this.#opening = undefined))
-      await Promise.race([this.#opening, once(AbortSignal.timeout(OPEN_MS_MAX), 'abort')])
+      await Promise.race([this.#opening, once(timeoutSignal(OPEN_MS_MAX), 'abort')])
     }
     return this.#own ?? this.#given
   }

@@ -3,6 +3,7 @@ import type { StatusAnswer } from '../host/query-message.js'
 import { askDirectory } from '../session/directory-members.js'
 import type { DirectoryMember } from '../session/directory-members.js'
 import type { ReplicaHandle, Status } from '../session/handle.js'
+import { timeoutSignal } from '../time/real-time.js'
 
 /** A stopped process delays an answer by this long. Prometheus waits ten times as long by default. */
 const ANSWER_MS_MAX = 1000
@@ -17,7 +18,7 @@ export class Directory {
 
   /** Calls at the same time share their queries, so that many requests cost the replicas no more than one. */
   members(): Promise<readonly DirectoryMember[]> {
-    this.#asking ??= askDirectory(this.#replica, AbortSignal.timeout(ANSWER_MS_MAX)).finally(() => {
+    this.#asking ??= askDirectory(this.#replica, timeoutSignal(ANSWER_MS_MAX)).finally(() => {
       this.#asking = undefined
     })
     return this.#asking

@@ -4,6 +4,8 @@
  */
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel'
 import type { RequestContext } from '../session/diagnostics.js'
+import { clearInterval, performance, setInterval } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 
 const REQUESTS = 'vivarium:request'
 const WRITES = new Set(['create', 'delete', 'setData', 'setACL', 'multi', 'sync'])
@@ -22,7 +24,7 @@ export class Durations {
   readonly #elections = new Histogram()
   readonly #startedAt = new WeakMap<object, number>()
   readonly #delays = new Histogram()
-  readonly #probe: NodeJS.Timeout
+  readonly #probe: Timer
   #probedAt: number = performance.now()
 
   constructor() {

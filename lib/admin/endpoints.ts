@@ -7,6 +7,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage } from 'node:http'
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
+import { setImmediate } from '../time/real-time.js'
 
 const LISTENED = 'tracing:net.server.listen:asyncEnd'
 const ENDPOINTS_MAX = 16
@@ -38,7 +39,7 @@ export class Endpoints {
 
   readonly #onListened = (message: unknown): void => {
     // In a worker, the server knows its address only after the message.
-    setImmediate(() => this.#add((message as { readonly server?: Server }).server)).unref()
+    setImmediate(() => this.#add((message as { readonly server?: Server }).server))
   }
 
   #add(server: Server | undefined): string | undefined {

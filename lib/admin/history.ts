@@ -4,6 +4,8 @@
  */
 import { counterOf, epochOf } from '../protocol/zxid.js'
 import type { ReplicaHandle, Status } from '../session/handle.js'
+import { clearInterval, performance, setInterval, wallMs } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import { hostsLeader } from './directory.js'
 import type { Directory } from './directory.js'
 
@@ -39,7 +41,7 @@ interface Positions {
 export class History {
   readonly #replica: ReplicaHandle
   readonly #directory: Directory
-  readonly #timer: NodeJS.Timeout
+  readonly #timer: Timer
   readonly #samples: Sample[] = []
   #before: Positions | undefined
   #readAt: number = -Infinity
@@ -93,7 +95,7 @@ export class History {
       return [id, { writesPerSecond: rate(before.acked.get(id), acked.get(id)), lagTxns }]
     })
     this.#samples.push({
-      at: Date.now(),
+      at: wallMs(),
       writesPerSecond: rate(before.applied, applied) ?? 0,
       established,
       members: Object.fromEntries(members),

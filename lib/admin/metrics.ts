@@ -8,6 +8,8 @@ import { openNoteWriter } from '../session/directory-members.js'
 import type { DirectoryMember, NoteWriter } from '../session/directory-members.js'
 import type { ReplicaHandle } from '../session/handle.js'
 import { roleMetricsOf } from '../session/status.js'
+import { clearInterval, setInterval } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import type { Answer } from './answer.js'
 import type { Directory } from './directory.js'
 import { Durations } from './durations.js'
@@ -52,7 +54,7 @@ export class Metrics {
   readonly #durations = new Durations()
   readonly #endpoints = new Endpoints(() => this.#writeNote())
   readonly #notes: NoteWriter | undefined
-  readonly #timer: NodeJS.Timeout
+  readonly #timer: Timer
   /** The endpoints that were found shared. They stay so, or the series would change their labels at each restart. */
   readonly #shared = new Set<string>()
 

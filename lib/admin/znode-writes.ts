@@ -5,6 +5,7 @@ import { abortable } from '../recipes/requests.js'
 import { argumentError, badArguments } from '../session/arguments.js'
 import { outcomeUnknown } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
+import { timeoutSignal } from '../time/real-time.js'
 import { json } from './answer.js'
 import type { Answer } from './answer.js'
 import { Query } from './query.js'
@@ -28,7 +29,7 @@ export async function writeZnode(session: Session, request: IncomingMessage): Pr
   const { method, url = '' } = request
   const query = new Query(url, method === 'POST' ? ['path'] : ['path', 'version'])
   const path = query.required('path')
-  const options = { signal: AbortSignal.timeout(WAIT_MS) }
+  const options = { signal: timeoutSignal(WAIT_MS) }
   if (method === 'POST') {
     const made = await session.create(path, await bodyOf(request), { ...options, stat: true })
     return json(made, 201)
@@ -55,7 +56,7 @@ export async function writeDeadLetter(session: Session, request: IncomingMessage
   if (queue === undefined)
     throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
   const letter = new DeadLetter(session, path, queue)
-  const signal = AbortSignal.timeout(WAIT_MS)
+  const signal = timeoutSignal(WAIT_MS)
   try {
     await abortable(
       request.method === 'POST' ? letter.retry() : letter.delete(),

@@ -9,6 +9,8 @@ import type { Worker } from 'node:cluster'
 import { randomInt } from 'node:crypto'
 import { ownFile } from '../host/own-file.js'
 import type { Status } from '../session/handle.js'
+import { clearTimeout, performance, setTimeout } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import { closeUntakenConnections } from './handoffs.js'
 import type { Program } from './options.js'
 import { NO_REPLICA, reportIn } from './report.js'
@@ -71,9 +73,9 @@ export class SupervisedWorker {
   #isStopping = false
   /** The reason why the process must end: its replica has stopped for good, or it stalls the others. */
   #failure: Error | undefined
-  #killing: NodeJS.Timeout | undefined
+  #killing: Timer | undefined
   #isRetired = false
-  #retry: NodeJS.Timeout | undefined
+  #retry: Timer | undefined
   #report = NO_REPLICA
   #isListening = false
   /** True if this worker need not listen on a port or call `ready` to be ready, because enough other workers do. */

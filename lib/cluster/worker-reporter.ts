@@ -3,6 +3,8 @@ import type { Worker } from 'node:cluster'
 import { once } from 'node:events'
 import type { ReplicaMessage } from '../session/join.js'
 import type { Session } from '../session/session.js'
+import { clearTimeout, setTimeout } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */
@@ -99,7 +101,7 @@ export class WorkerReporter {
 }
 
 async function within(ms: number, promise: Promise<unknown>): Promise<void> {
-  let timer: NodeJS.Timeout | undefined
+  let timer: Timer | undefined
   const isOver = new Promise((resolve) => {
     timer = setTimeout(resolve, ms)
   })

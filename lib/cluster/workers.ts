@@ -7,6 +7,14 @@ import { onAbort } from '../session/abort.js'
 import { badArguments, checkOptions, checkSignal } from '../session/arguments.js'
 import { Listeners } from '../session/listeners.js'
 import { refusalError } from '../session/refusal.js'
+import {
+  clearInterval,
+  clearTimeout,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import { checkWorkersOptions } from './options.js'
 import type { CheckedWorkers, WorkersOptions } from './options.js'
 import { canSpare } from './report.js'
@@ -42,7 +50,7 @@ export class Workers {
   readonly #checks = new Set<() => void>()
   readonly #reported = new Map<SupervisedWorker, string>()
   readonly #readyMs: number
-  readonly #stallTimer: NodeJS.Timeout | undefined
+  readonly #stallTimer: Timer | undefined
   /**
    * The peak number of workers that have served (listened on a port or called `ready`) at the same time. While that
    * many workers serve, a new process can be ready without serving.

@@ -15,6 +15,7 @@ import { microtask } from '../session/microtask.js'
 import type { RemoteClient, RemoteEnd, RemoteSession } from '../session/remote.js'
 import { isClientHello } from '../tls/acceptor.js'
 import { certifiedOf } from '../tls/subject.js'
+import { wallMs } from '../time/real-time.js'
 import { CONNECT_BYTES_MAX, OUTPUT_BYTES_LIMIT, OUTPUT_BYTES_MAX } from './bounds.js'
 import { GREETING_MS_MAX, LINGER_MS_MAX, STALLED_MS_MAX, WRITE_BYTES } from './bounds.js'
 import { OUTSTANDING_BYTES_MAX, OUTSTANDING_REQUESTS_MAX } from './bounds.js'
@@ -59,7 +60,7 @@ export class Connection implements RemoteClient, ConnectionReport, Link {
   readonly remoteAddress: string
   readonly remotePort: number
   readonly identities: readonly Identity[]
-  readonly establishedAt: number = Date.now()
+  readonly establishedAt: number = wallMs()
   readonly counters: Counters = new Counters()
   readonly gateway: GatewayReport
   readonly #socket: Socket

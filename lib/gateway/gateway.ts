@@ -8,6 +8,14 @@ import { remoteSessions } from '../session/remote-sessions.js'
 import type { RemoteSessions } from '../session/remote.js'
 import { Acceptor } from '../tls/acceptor.js'
 import { Credentials } from '../tls/credentials.js'
+import {
+  clearInterval,
+  clearTimeout,
+  performance,
+  setInterval,
+  setTimeout,
+} from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import { CLOSE_MS_MAX, GREETING_MS_MAX, SWEEP_MS } from './bounds.js'
 import type { CloseReason } from './close-reason.js'
 import { Connection } from './connection.js'
@@ -35,7 +43,7 @@ export class Gateway {
   readonly #onClose: (() => void) | undefined
   #address = ''
   #port = 0
-  #sweeper: NodeJS.Timeout | undefined
+  #sweeper: Timer | undefined
   /** The latest time at which this replica was serving. */
   #servedAt: number = performance.now()
   #closing: Promise<void> | undefined

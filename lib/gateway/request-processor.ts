@@ -11,6 +11,7 @@ import type { WatchEvent } from '../protocol/watch-event.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { authenticate, shownIdentity } from '../session/auth.js'
 import type { RemoteSession } from '../session/remote.js'
+import { wallMs } from '../time/real-time.js'
 import type { CloseReason } from './close-reason.js'
 import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
@@ -350,7 +351,7 @@ export class RequestProcessor {
     const latencyMs = Math.max(0, Math.round(this.#link.now() - at))
     this.#outstanding -= 1
     this.#outstandingBytes -= bytes
-    this.#last = { operation: shortNameOf(kind), xid, zxid, at: Date.now(), latencyMs }
+    this.#last = { operation: shortNameOf(kind), xid, zxid, at: wallMs(), latencyMs }
     this.#link.counters.answered(latencyMs)
     this.#link.gateway.counters.answered(latencyMs)
     this.#link.write((writer) => writeReply(writer, { xid, zxid, err }, body))

@@ -10,6 +10,7 @@ import type { BackupPart } from '../storage/backup-format.js'
 import { votersIn } from '../storage/recovery.js'
 import type { Contents } from '../storage/recovery.js'
 import { StorageError } from '../storage/storage-error.js'
+import { performance, setTimeout, wallMs } from '../time/real-time.js'
 import { decidedIn, readNewest, realDirectory } from './inspect.js'
 import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
 import type { Patience, QueryClient } from './query-client.js'
@@ -150,7 +151,7 @@ async function backupLive(
 function* partsOf(contents: Contents): Generator<BackupPart> {
   const { meta, snapshot, entries, position } = contents
   const { clusterId } = meta.meta
-  yield { kind: 'about', origin: { clusterId, voterIds: votersIn(contents), time: Date.now() } }
+  yield { kind: 'about', origin: { clusterId, voterIds: votersIn(contents), time: wallMs() } }
   for (const nodes of snapshot?.nodes ?? []) yield { kind: 'znodes', nodes }
   if (snapshot !== undefined) yield { kind: 'tail', tail: snapshot.tail }
   const start = snapshot?.tail.start ?? 0

@@ -8,6 +8,8 @@ import { join } from 'node:path'
 import { reasonOf } from '../base/kind.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { StalledVoter } from '../replica/view-message.js'
+import { clearTimeout, setTimeout } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import { querySocketNameOf } from './query-message.js'
 import type { Answer, Query } from './query-message.js'
 import { SharedDirectory } from './shared-directory.js'
@@ -69,7 +71,7 @@ export class QueryClient {
   readonly #socket: Socket
   /** The queries without an answer, oldest first. */
   readonly #waiting: { resolve: (answer: Answer) => void; reject: (error: Error) => void }[] = []
-  readonly #timers: NodeJS.Timeout[] = []
+  readonly #timers: Timer[] = []
   #text: Buffer[] = []
   #failure: ZooKeeperError | undefined
 

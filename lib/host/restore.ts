@@ -16,6 +16,7 @@ import type { BackupEnd, BackupOrigin } from '../storage/backup-format.js'
 import { walPathOf } from '../storage/database-file.js'
 import { SlotLock } from '../storage/slot-lock.js'
 import { SqliteStorage } from '../storage/sqlite-storage.js'
+import { performance, setImmediate, wallMs } from '../time/real-time.js'
 import { coded } from './backup.js'
 import { claimDirectory } from './claim.js'
 import { makeDirectory } from './data-directory.js'
@@ -112,7 +113,7 @@ export async function restoreBackup(
     checkUnused(real)
     const voterIds = options.voterIds ?? checked.origin.voterIds
     const { clusterId: formerId, time } = checked.origin
-    const wall = Date.now()
+    const wall = wallMs()
     const epoch = firstEpoch({
       epoch: Math.max(epochOf(checked.zxid), survivor?.acceptedEpoch ?? 0),
       ageMs: wall - (survivor === undefined ? time : (restoration.lastTime ?? time)),

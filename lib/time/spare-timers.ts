@@ -10,9 +10,9 @@ export interface Timer {
 }
 
 export interface Timers {
-  readonly setTimeout: (fire: () => void, delayMs: number) => Timer
+  readonly setTimeout: (fire: (nothing: void) => void, delayMs: number) => Timer
   readonly setInterval: (fire: () => void, delayMs: number) => Timer
-  readonly setImmediate: (fire: () => void) => void
+  readonly setImmediate: (fire: (nothing: void) => void) => void
   readonly clearTimeout: (timer: Timer | undefined) => void
 }
 

@@ -4,6 +4,8 @@
  */
 import type { Socket } from 'node:net'
 import { createServer, type SecureContextOptions, type Server, type TLSSocket } from 'node:tls'
+import { clearTimeout, setTimeout } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
 import type { Credentials } from './credentials.js'
 import { finish } from './finish.js'
 import {
@@ -45,7 +47,7 @@ export interface AcceptorOptions {
 
 interface Pending {
   readonly socket: Socket
-  readonly timer: NodeJS.Timeout
+  readonly timer: Timer
 }
 
 export class Acceptor {

@@ -7,6 +7,7 @@ import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { isBytes, reasonOf } from '../base/kind.js'
+import { performance } from '../time/real-time.js'
 import { trustAnchors } from './authorities.js'
 
 /** Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. */

@@ -3,6 +3,7 @@
  * only the first of several writes at once, and the rest in a later turn of the event loop.
  */
 import type { Socket } from 'node:net'
+import { clearTimeout, setTimeout } from '../time/real-time.js'
 
 /** The socket is closed after this time in any case, because the other side may have stopped reading. */
 const FINISH_MS_MAX = 500
