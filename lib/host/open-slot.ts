@@ -62,12 +62,7 @@ export async function openSlot(
   const create = (): Storage => {
     return new SqliteStorage({ path: slot.path, lockPath: slot.lockPath, lock, identity })
   }
-  if (await isAnswered(slot.listen)) {
-    throw new StorageError(
-      'SLOT_TAKEN',
-      `replica ${id} cannot start: another process listens on ${realPathsIn(slot.listen)}`,
-    )
-  }
+  await checkUnanswered(slot)
   const releaseSlot = hold(slot, lock)
   const storage = create()
   try {
@@ -114,6 +109,12 @@ export async function openSlot(
     releaseSlot()
     throw error
   }
+}
+
+async function checkUnanswered({ id, listen }: Slot): Promise<void> {
+  if (!(await isAnswered(listen))) return
+  const message = `replica ${id} cannot start: another process listens on ${realPathsIn(listen)}`
+  throw new StorageError('SLOT_TAKEN', message)
 }
 
 /** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */

@@ -78,7 +78,7 @@ export class ThreadSide {
       await this.#host?.close()
       this.#released()
       this.#post({ kind: 'refused', ...openingFailureOf(error) })
-      this.#port.close()
+      this.#closePort()
     }
   }
 
@@ -137,7 +137,7 @@ export class ThreadSide {
     await Promise.all([opened?.host.close(), this.#adoption?.close(), this.#queryServer?.close()])
     opened?.slots.close()
     this.#released()
-    this.#port.close()
+    this.#closePort()
   }
 
   /**
@@ -149,6 +149,13 @@ export class ThreadSide {
     this.release()
     releaseThreads()
     this.#released()
+  }
+
+  /** Lets this thread end. */
+  #closePort(): void {
+    // In Deno, a closed port still keeps its thread running.
+    this.#port.unref()
+    this.#port.close()
   }
 
   #released(): void {

@@ -65,6 +65,10 @@ export function chooseSqlite(versions: Versions, packages: Packages): Sqlite {
 }
 
 function only12(versions: Versions, packages: Packages): Sqlite {
+  if (!isNode(versions)) {
+    const message = `${runtimeOf(versions)} is not supported, because it lacks Node-API 10: use a newer version, or Node`
+    throw new ZooKeeperError('INSTALLATION', message)
+  }
   try {
     return packages.load12()
   } catch (error) {
@@ -79,14 +83,23 @@ function fallbackTo12(versions: Versions, packages: Packages): Sqlite | undefine
   const [major = 0, minor = 0] = String(versions['node']).split('.').map(Number)
   // Compiled against the headers of Node 24.19 or later, version 12 aborts the process (nodejs/node#65446).
   const mayAbort = major > 24 || (major === 24 && minor >= 19)
-  // Other runtimes lack the interface of V8 that version 12 uses.
-  if (versions['bun'] !== undefined || versions['deno'] !== undefined) return undefined
+  if (!isNode(versions)) return undefined
   try {
     return mayAbort && packages.is12Compiled() ? undefined : packages.load12()
   } catch {
     // The caller reports why version 13 cannot be used.
     return undefined
   }
+}
+
+/** Other runtimes lack the interface of V8 that version 12 uses. */
+function isNode({ bun, deno }: Versions): boolean {
+  return bun === undefined && deno === undefined
+}
+
+function runtimeOf({ bun, deno, node }: Versions): string {
+  if (bun !== undefined) return `Bun ${bun}`
+  return deno === undefined ? `Node ${node}` : `Deno ${deno}`
 }
 
 /** The package loads its binary only for the first connection. */
@@ -99,8 +112,8 @@ function isMissing(error: unknown): boolean {
   return codeOf(error) === 'MODULE_NOT_FOUND' && !/\.node'/.test(reasonOf(error))
 }
 
-function refusal(major: number, { node }: Versions, cause: unknown, advice: string): Error {
+function refusal(major: number, versions: Versions, cause: unknown, advice: string): Error {
   const what = reasonOf(cause).replace(/(\. Tried:)?\n.*/s, '')
-  const message = `Node ${node} needs better-sqlite3 ${major}, which cannot be loaded (${what}). ${advice}`
+  const message = `${runtimeOf(versions)} needs better-sqlite3 ${major}, which cannot be loaded (${what}). ${advice}`
   return new ZooKeeperError('INSTALLATION', message, { cause })
 }

@@ -71,3 +71,14 @@ test('without any version, the message names the one that this Node should have'
     /^13 12 INSTALLATION Node 24.1.0 needs better-sqlite3 13.*do not omit the optional/,
   )
 })
+
+test('Bun and Deno never load version 12', (t) => {
+  t.regex(
+    attempt({ bun: '1.0.0', node: '20.8.0', napi: '8' }),
+    /^INSTALLATION Bun 1.0.0 is not supported/,
+  )
+  t.regex(
+    attempt({ deno: '2.9.0', node: '22.14.0', napi: '10' }, { 13: MISSING }),
+    /^13 INSTALLATION Deno 2.9.0 needs/,
+  )
+})
