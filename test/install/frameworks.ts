@@ -112,7 +112,7 @@ export async function checkFrameworks(node: string, tarball: string): Promise<vo
   await check(`Next.js, ${RELOADS} hot reloads`, () =>
     app.serve(next('dev'), (server) => reloadNext(app, server)),
   )
-  app.write('lib/zk.js')
+  app.write('app/zk.js')
   await check('Next.js, built without serverExternalPackages', async () => {
     app.write('next.config.mjs', "serverExternalPackages: ['vivarium'],", '')
     await app.run(NEXT, 'build')
@@ -121,7 +121,7 @@ export async function checkFrameworks(node: string, tarball: string): Promise<vo
   await check('Next.js, standalone and moved, with a join at the top of a module', async () => {
     app.write('next.config.mjs', 'export default {', "export default { output: 'standalone',")
     app.write(
-      'lib/zk.js',
+      'app/zk.js',
       'let joining',
       "let joining = await join({ dir: './data', resume: true })",
     )
@@ -157,7 +157,7 @@ async function reloadNext(app: Application, server: Server): Promise<void> {
   await secondRoute(server)
   for (let edit = 1; edit <= RELOADS; edit += 1) {
     const from = 'resume: true }))'
-    app.write('lib/zk.js', from, `${from}.then((zk) => (console.log('edit ${edit} joins'), zk))`)
+    app.write('app/zk.js', from, `${from}.then((zk) => (console.log('edit ${edit} joins'), zk))`)
     await command.until(`edit ${edit} joins`, async () => {
       return /^\d+$/.test(await get()) && command.stdout.includes(`edit ${edit} joins`)
     })
