@@ -64,6 +64,8 @@ export const ERRNO = {
   MEMBER_REMOVED: -918,
   /** A program that `vivarium/cluster` started keeps exiting. */
   WORKER_FAILED: -917,
+  /** A subscriber of a topic has missed messages, or may have. */
+  MESSAGES_MISSED: -930,
 } as const
 
 export type ErrorCode = keyof typeof ERRNO

@@ -14,6 +14,9 @@ export const LABEL = {
   addition: 'add-',
 } as const
 
+/** The child of a topic's znode that holds the latest messages (topic-messages.ts). */
+export const MESSAGES = 'topic-messages'
+
 /** The child of a queue's znode that holds the items. It is never deleted (queue-folders.ts). */
 export const ITEMS = 'items'
 /** Holds the items that were put with the option `temporary`. */

@@ -34,6 +34,8 @@ export class LocalState {
   firing: readonly Change[] = NO_CHANGES
   /** Counts the txns that a watch may have missed: they have set an ACL, or an ACL has hidden one of their events. */
   unreported = 0
+  /** Called after a snapshot has replaced the tree, also if no watch has fired. They must not throw. */
+  readonly onSnapshot: Set<() => void> = new Set()
   /** The snapshot being loaded. */
   #next: Tree | undefined
   /** False once a part of the snapshot could not be loaded into `#next`. */

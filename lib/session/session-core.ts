@@ -24,6 +24,7 @@ import { Lease } from './lease.js'
 import type { Moment } from './lease.js'
 import { Listeners } from './listeners.js'
 import type { LocalState } from './local-state.js'
+import { microtask } from './microtask.js'
 import type { Clock, TimerHandle } from './port.js'
 import {
   CLOSED,
@@ -91,6 +92,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   #closing: Promise<void> | undefined
   #closed: (() => void) | undefined
   #closeTimer: TimerHandle
+  /** Submits the write that a recipe is still collecting. */
+  #collecting: (() => void) | undefined
 
   /** @param queue The requests that an expired session has left to this one. */
   constructor(host: SessionHost, timeoutMs: number, heir?: Heir, queue?: RequestQueue) {
@@ -215,6 +218,22 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
+   * Keeps a place in the order of requests for a write that collects several calls. `submit` is called once: in a
+   * microtask, or before the session's next request, waiting read or end.
+   */
+  collect(submit: () => void): void {
+    this.submitCollected()
+    this.#collecting = submit
+    microtask(() => this.#collecting === submit && this.submitCollected())
+  }
+
+  submitCollected(): void {
+    const submit = this.#collecting
+    this.#collecting = undefined
+    submit?.()
+  }
+
+  /**
    * Queues a request. It is sent in a microtask, once the session has its id.
    *
    * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
@@ -227,6 +246,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
+    this.submitCollected()
     if (trace === undefined && isTracing())
       return traced(contextOf(body, this.#id), (started) =>
         this.submit(body, bytes, signal, convert, owner, started),
@@ -256,6 +276,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
+    this.submitCollected()
     if (trace === undefined && isTracing())
       return traced({ operation, path, session: this.#id }, (started) =>
         this.read(operation, path, evaluate, signal, owner, started),
@@ -280,6 +301,7 @@ export class SessionCore implements ViewSession, WatchOwner {
       this.#host.isEstablished &&
       this.#id !== 0 &&
       this.#queue.length === 0 &&
+      this.#collecting === undefined &&
       !isTracing()
     )
   }
@@ -322,6 +344,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void {
     if (this.#ended !== undefined) return
+    this.submitCollected()
     assert(why !== 'moved', 'a session of the application must not move between Views')
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
@@ -343,6 +366,7 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   /** Asks the ensemble to end the session, and waits until that txn is applied, at most `timeoutMs`. Never rejects. */
   close(timeoutMs: number): Promise<void> {
+    this.submitCollected()
     this.#closing ??= this.#close(timeoutMs)
     return this.#closing
   }

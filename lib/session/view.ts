@@ -399,6 +399,7 @@ export class View implements SessionHost {
     }
     this.#isDiverged = false
     for (const core of this.#sessions.readers()) core.refreshRefusal()
+    for (const listener of Array.from(this.localState.onSnapshot)) listener()
     notifyWatchers(firings)
     this.#sessions.onSnapshot(this.localState.tree)
     if (this.isReadOnly) this.#sessions.requested.answerAll()
