@@ -31,8 +31,8 @@ export class Host {
   readonly #child: ChildProcess
   readonly joined: Promise<Start>
 
-  constructor(dir: string, size: number, throttle = true) {
-    this.#child = fork(fileURLToPath(import.meta.url), [dir, String(size), String(throttle)], {
+  constructor(dir: string, size: number) {
+    this.#child = fork(fileURLToPath(import.meta.url), [dir, String(size)], {
       execArgv: ['--no-warnings'],
     })
     this.joined = this.#answer()
@@ -58,11 +58,11 @@ export class Host {
 }
 
 /** In a process of its own. */
-async function serve(dir: string, size: number, throttle: boolean): Promise<void> {
+async function serve(dir: string, size: number): Promise<void> {
   const begun = performance.now()
   const { join }: typeof Library = await import(PUBLISHED)
   const imported = performance.now()
-  const zk = await join({ dir, size, throttle })
+  const zk = await join({ dir, size })
   const joined = performance.now()
   const { id, leader = 0 } = zk.replica.status()
   process.on('disconnect', () => void zk.close())
@@ -157,6 +157,6 @@ async function createMany(zk: Library.Session, count: number): Promise<void> {
   }
 }
 
-const [, entry, ownDir = '', size, throttle] = process.argv
+const [, entry, ownDir = '', size] = process.argv
 if (entry === fileURLToPath(import.meta.url))
-  await serve(ownDir, Number(size), throttle !== 'false')
+  await serve(ownDir, Number(size))

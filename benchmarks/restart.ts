@@ -10,8 +10,7 @@ import { machineLine, median, printTable, spread } from './report.js'
 import { comparisonMissing, startZooKeepers } from './zookeeper.js'
 
 const SIZES = [32_000, 200_000, 500_000]
-const KILLS = 5
-const SLOW_KILLS = 3
+const KILLS = 3
 const PAUSE_MS = 1500
 
 /** The rate at which the hosts write until `wait` resolves. */
@@ -27,8 +26,8 @@ async function writesPerSecond(
   return (((await count()) - first) * 1000) / (performance.now() - begun)
 }
 
-async function measure(dir: string, znodes: number, throttle: boolean): Promise<string[][]> {
-  const hosts = [1, 2, 3].map(() => new Host(dir, 3, throttle))
+async function measure(dir: string, znodes: number): Promise<string[][]> {
+  const hosts = [1, 2, 3].map(() => new Host(dir, 3))
   const first = await Promise.all(hosts.map((host) => host.joined))
   const at = first.findIndex(({ isLeader }) => !isLeader)
   const others = hosts.filter((_, index) => index !== at)
@@ -37,7 +36,7 @@ async function measure(dir: string, znodes: number, throttle: boolean): Promise<
     const starts: Start[] = []
     const before: number[] = []
     const during: number[] = []
-    for (let kill = 0; kill < (throttle ? KILLS : SLOW_KILLS); kill += 1) {
+    for (let kill = 0; kill < KILLS; kill += 1) {
       before.push(await writesPerSecond(others, () => delay(PAUSE_MS)))
       await hosts[at]?.end('SIGKILL')
       for (const suffix of lostFiles) await rm(join(dir, `${first[at]?.id}${suffix}`))
@@ -58,10 +57,6 @@ async function measure(dir: string, znodes: number, throttle: boolean): Promise<
   }
   try {
     await hosts[at]?.ask('fill', znodes)
-    if (!throttle) {
-      load()
-      return [await restart('others write, throttle: false')]
-    }
     const idle = await restart('others idle')
     load()
     return [
@@ -107,10 +102,7 @@ try {
   const given = process.argv.slice(2).map(Number)
   const rows: string[][] = []
   for (const znodes of given.length > 0 ? given : SIZES) {
-    const own = [
-      ...(await measure(join(dir, String(znodes)), znodes, true)),
-      ...(await measure(join(dir, `unthrottled-${znodes}`), znodes, false)),
-    ]
+    const own = await measure(join(dir, String(znodes)), znodes)
     const rival =
       missing === undefined ? await measureZooKeeper(join(dir, `zookeeper-${znodes}`), znodes) : []
     rows.push(...own.map((row, at) => row.toSpliced(2, 0, rival[at] ?? '')))

@@ -12,7 +12,6 @@ import type { Transport } from '../transport/transport.js'
 import type { Place } from './identity.js'
 import type { MemoryLimit } from './memory-limit.js'
 import type { HasDied } from './process-watch.js'
-import type { Starting } from './starting-lock.js'
 
 export interface HostOptions {
   readonly replica: ReplicaOptions
@@ -24,8 +23,6 @@ export interface HostOptions {
   readonly releaseSlot: (isExit: boolean) => void
   /** Proves the death of a process that /proc does not show. */
   readonly hasDied?: HasDied | undefined
-  /** Held while this process starts. The host releases it. */
-  readonly starting?: Starting | undefined
   /** Limits the state. Absent: there is no limit. */
   readonly memory?: MemoryLimit | undefined
   /** The storage, which is already open, and the data that it has recovered. */

@@ -36,7 +36,6 @@ import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
 import { Traffic } from './traffic.js'
 import { ViewBatches } from './view-batches.js'
-import { ViewOutputs } from './view-outputs.js'
 
 const log = createDebug('vivarium:host')
 
@@ -51,7 +50,6 @@ export class Host {
   readonly #replica: Replica
   readonly #transport: Transport
   readonly #views = new ViewBatches()
-  readonly #outputs: ViewOutputs
   readonly #admission: Admission
   readonly #voters: KnownVoters
   readonly #processes = new ProcessWatch(
@@ -81,9 +79,6 @@ export class Host {
 
   constructor({ opened, ...options }: HostOptions) {
     this.#options = options
-    this.#outputs = new ViewOutputs(options.starting, (view, output) =>
-      this.#onOutput(view, output),
-    )
     this.#admission = new Admission(options.replica.voterIds)
     this.#voters = new KnownVoters(options.replica.addresses, options.replica.areVotersSlots)
     const { recovered, storage } = opened
@@ -148,14 +143,13 @@ export class Host {
   }
 
   detachView(view: number): void {
-    this.#outputs.flush()
     this.#views.detach(view)
     this.#disk.listener = this.#views.fsyncListener
     this.#enqueue({ kind: 'viewDetached', view })
   }
 
   onView(view: number, outputs: readonly ViewOutput[]): void {
-    for (const output of outputs) this.#outputs.add(view, output)
+    for (const output of outputs) this.#onOutput(view, output)
   }
 
   #onOutput(view: number, output: ViewOutput): void {
@@ -188,7 +182,6 @@ export class Host {
 
   #stop(): void {
     this.#isOver = true
-    this.#outputs.stop()
     clearImmediate(this.#turn)
     this.#timer.set(Infinity)
     clearTimeout(this.#paceTimer)

@@ -7,7 +7,6 @@ import { isTaken, openSlot } from './open-slot.js'
 import type { HostEvents, OpenedSlot } from './open-slot.js'
 import { LISTED_IDS, ListedSlots, SLOTS_MAX, SharedSlots } from './slots.js'
 import type { Slot, Slots } from './slots.js'
-import { StartingLock } from './starting-lock.js'
 import type { ThreadOptions } from './thread-options.js'
 
 /**
@@ -43,16 +42,13 @@ export async function openReplica(
     ensemble.kind === 'listed'
       ? new ListedSlots(dir, ensemble)
       : new SharedSlots(dir, ensemble.size)
-  const starting = new StartingLock(slots, options.throttle)
   try {
-    if (hosted === undefined) starting.take()
     const opened =
       hosted === undefined
-        ? await openAnySlot(options, slots, events, starting)
-        : await openSlot(options, slots.slot(hosted.id), events, starting)
+        ? await openAnySlot(options, slots, events)
+        : await openSlot(options, slots.slot(hosted.id), events)
     return { ...opened, slots }
   } catch (error) {
-    starting.release()
     slots.close()
     // This start has recorded a size that the databases contradict. That record would lock out the right size.
     if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !isInhabited(dir)) unshare(dir)
@@ -85,12 +81,11 @@ async function openAnySlot(
   options: ThreadOptions,
   slots: Slots,
   events: HostEvents,
-  starting: StartingLock,
 ): Promise<OpenedSlot> {
   const { ensemble } = options
   const open = async (ids: readonly number[]): Promise<OpenedSlot | undefined> => {
     for (const id of ids) {
-      const opened = await openIfFree(options, slots.slot(id), events, starting)
+      const opened = await openIfFree(options, slots.slot(id), events)
       if (opened !== undefined) return opened
     }
     return undefined
@@ -116,12 +111,11 @@ async function openIfFree(
   options: ThreadOptions,
   slot: Slot,
   events: HostEvents,
-  starting: StartingLock,
 ): Promise<OpenedSlot | undefined> {
   const end = performance.now() + LEAVING_MS
   for (;;) {
     try {
-      return await openSlot(options, slot, events, starting)
+      return await openSlot(options, slot, events)
     } catch (error) {
       if (!isTaken(error)) throw error
       if (!slot.isListenGiven || isLocked(slot.lockPath)) return undefined

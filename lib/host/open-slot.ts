@@ -25,7 +25,6 @@ import { ownProcess } from './process-identity.js'
 import { hasDied } from './slot-death.js'
 import { eraseHolder, recordHolder } from './slot-holder.js'
 import type { Slot } from './slots.js'
-import type { StartingLock } from './starting-lock.js'
 import type { ThreadOptions } from './thread-options.js'
 
 export interface HostEvents {
@@ -52,7 +51,6 @@ export async function openSlot(
   options: ThreadOptions,
   slot: Slot,
   events: HostEvents,
-  starting: StartingLock,
 ): Promise<OpenedSlot> {
   const { id, voterIds, haveVotersChanged } = slot
   let identity = { replicaId: id, voterIds, haveVotersChanged }
@@ -82,7 +80,6 @@ export async function openSlot(
       storage: create,
       releaseSlot,
       hasDied: (replica, key) => hasDied(dirname(slot.lockPath), replica, key),
-      starting,
       memory: new MemoryLimit(options),
       opened,
       transport: ({ identity: member, accept }) => {

@@ -35,8 +35,6 @@ export interface ThreadOptions {
   readonly formerSecret?: Uint8Array | undefined
   readonly insecure: boolean
   readonly tls: CheckedTls | undefined
-  /** False if this process does not slow its writes for a starting one (throttle.ts). */
-  readonly throttle?: boolean | undefined
   /** True if the application reads nothing before the replica first has a leader. */
   readonly areViewsWaiting?: boolean | undefined
   /** The limit on the state. Absent: it follows from the memory (memory-limit.ts). */

@@ -60,7 +60,7 @@ export interface JoinOptions {
   readonly tls?: MemberTlsOptions | undefined
   /** Accept TCP connections without any authentication. */
   readonly insecure?: boolean | undefined
-  /** `false`: this process writes at full speed while another process of its directory starts. Default: `true`. */
+  /** @deprecated Has no effect. No process slows its writes for another. */
   readonly throttle?: boolean | undefined
   /**
    * The limit on `status().bytes`. While this member leads, it refuses writes that grow the state past the limit
@@ -117,7 +117,6 @@ export interface CheckedJoin extends CheckedSession {
   /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
   readonly tls: unknown
   readonly insecure: boolean
-  readonly throttle: boolean
   readonly maxStateBytes: number | undefined
   readonly replace: string | undefined
 }
@@ -142,7 +141,6 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     secret: checkSecret(given.secret),
     tls: given.tls,
     insecure: given.insecure === true,
-    throttle: given.throttle !== false,
     maxStateBytes: checkMaxStateBytes(given.maxStateBytes),
     replace: checkReplace(given.replace),
   }

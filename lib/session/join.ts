@@ -159,7 +159,7 @@ async function start(
   dir: string,
   internals: JoinInternals,
 ): Promise<Session | undefined> {
-  const { ensemble, secret, insecure, tls, throttle, readOnly, superDigest } = checked
+  const { ensemble, secret, insecure, tls, readOnly, superDigest } = checked
   const { bounds = {}, timing = {} } = internals
   const areViewsWaiting = !readOnly
   const threadOptions = {
@@ -169,7 +169,6 @@ async function start(
     secret,
     insecure,
     tls,
-    throttle,
     maxStateBytes: checked.maxStateBytes,
     areViewsWaiting,
     bounds,

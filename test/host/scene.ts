@@ -2,7 +2,6 @@
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../lib/base/random.js'
 import { Host } from '../../lib/host/host.js'
-import type { Starting } from '../../lib/host/starting-lock.js'
 import type { Member } from '../../lib/protocol/member.js'
 import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
 import type { FsyncTrace, ViewInput } from '../../lib/replica/view-message.js'
@@ -53,7 +52,7 @@ export class Scene {
   identity: (() => Member) | undefined
   readonly storage: MemoryStorage
 
-  constructor(voterIds: readonly number[], tickMs = 10, starting?: Starting) {
+  constructor(voterIds: readonly number[], tickMs = 10) {
     const random = new Random(1)
     const identity = { replicaId: 1, voterIds }
     const storage = new MemoryStorage(new MemoryDisk(), identity, () => random.uint32())
@@ -71,7 +70,6 @@ export class Scene {
       random,
       storage: () => storage,
       releaseSlot: () => undefined,
-      starting,
       opened: { storage, recovered: storage.open() },
       transport: ({ identity: own }) => {
         this.identity = own
@@ -87,9 +85,8 @@ export class Scene {
     t: ExecutionContext,
     voterIds: readonly number[],
     tickMs?: number,
-    starting?: Starting,
   ): Promise<Scene> {
-    const scene = new Scene(voterIds, tickMs, starting)
+    const scene = new Scene(voterIds, tickMs)
     t.teardown(() => scene.host.close())
     await scene.host.start()
     scene.host.attachView(VIEW)
