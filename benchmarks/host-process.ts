@@ -158,5 +158,4 @@ async function createMany(zk: Library.Session, count: number): Promise<void> {
 }
 
 const [, entry, ownDir = '', size] = process.argv
-if (entry === fileURLToPath(import.meta.url))
-  await serve(ownDir, Number(size))
+if (entry === fileURLToPath(import.meta.url)) await serve(ownDir, Number(size))

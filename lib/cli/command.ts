@@ -148,3 +148,8 @@ export async function standardInput(bytesMax: number = Infinity): Promise<Uint8A
   }
   return Buffer.concat(chunks)
 }
+
+export function integerOf(name: string, text: string): number {
+  if (/^\d{1,9}$/.test(text)) return Number(text)
+  throw usageFailure(`${name} ${text}: expected a number`)
+}

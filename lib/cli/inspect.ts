@@ -1,11 +1,10 @@
 /** `vivarium inspect`: shows the contents of the files of replicas that do not run. */
 import type { DatabaseInspection } from '../host/inspect.js'
-import { indented, isSet, textOf } from './command.js'
+import { indented, integerOf, isSet, textOf } from './command.js'
 import type { Given } from './command.js'
 import { EXIT, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import type { Output } from './output.js'
-import { integerOf } from './serve-plan.js'
 import { fields, table } from './table.js'
 import { hexText } from './znode-text.js'
 

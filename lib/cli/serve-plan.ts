@@ -21,6 +21,7 @@ import {
   readText,
   readToken,
 } from './config-files.js'
+import { integerOf } from './command.js'
 import { Failure, failureOf, usageFailure } from './failure.js'
 import { parsePort } from './server-line.js'
 import type { ServerLine } from './server-line.js'
@@ -385,9 +386,4 @@ export function portOf(name: string, text: string): number {
   const port = parsePort(text, 0)
   if (port === undefined) throw usageFailure(`${name} ${text}: expected a port`)
   return port
-}
-
-export function integerOf(name: string, text: string): number {
-  if (/^\d{1,9}$/.test(text)) return Number(text)
-  throw usageFailure(`${name} ${text}: expected a number`)
 }

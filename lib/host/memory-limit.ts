@@ -12,8 +12,7 @@ import type { StateLimit, StateSize } from '../tree/size.js'
 import { mono } from './clock.js'
 import { heapRoomBytes } from './heap-room.js'
 import { isRunningHere } from './process-identity.js'
-import { FIRST_BACKUP_VIEW } from './query-server.js'
-import type { ThreadOptions } from './thread-options.js'
+import { FIRST_BACKUP_VIEW } from './view-batches.js'
 
 const MIB = 1024 * 1024
 /** The memory of a process without any state. */
@@ -64,7 +63,13 @@ export class MemoryLimit {
   #counted = ''
   #countedAt = -Infinity
 
-  constructor({ maxStateBytes, heapBytes }: Pick<ThreadOptions, 'maxStateBytes' | 'heapBytes'>) {
+  constructor({
+    maxStateBytes,
+    heapBytes,
+  }: {
+    readonly maxStateBytes?: number | undefined
+    readonly heapBytes?: number | undefined
+  }) {
     this.#maxBytes = maxStateBytes
     // Without a limit, Node.js reports 0, `undefined` or a huge number.
     const totalBytes = Math.min(process.constrainedMemory() || Infinity, totalmem())

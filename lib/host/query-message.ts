@@ -10,7 +10,7 @@ import type { Retention } from '../protocol/retention.js'
 import type { Stat } from '../protocol/stat.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { ReplicaStatus } from '../replica/view-message.js'
-import type { Ensemble } from './thread-options.js'
+import type { Ensemble } from './slots.js'
 
 /** The greatest size of a query in bytes. It is enough for the longest path with each byte escaped. */
 export const QUERY_BYTES_MAX: number = 32 * 1024

@@ -20,11 +20,9 @@ import { QUERY_BYTES_MAX, querySocketNameOf } from './query-message.js'
 import type { Answer, Query, StatusAnswer } from './query-message.js'
 import { SharedDirectory } from './shared-directory.js'
 import type { ThreadOptions } from './thread-options.js'
+import { FIRST_BACKUP_VIEW } from './view-batches.js'
 
 const log = createDebug('vivarium:query')
-
-/** Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the application. */
-export const FIRST_BACKUP_VIEW: number = 2 ** 40
 
 /**
  * Bytes of a backup that are sent between two turns of the replica. Sending them takes less time than a write to the

@@ -16,7 +16,17 @@ import type { ListedVoter } from '../protocol/voter-list.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { agreeOn, isResized, recordSize, sizeOf } from './ensemble-file.js'
 import { SharedDirectory } from './shared-directory.js'
-import type { Ensemble } from './thread-options.js'
+
+/** The ensemble: processes that share a directory, or a fixed list of members. */
+export type Ensemble =
+  | { readonly kind: 'shared'; readonly size: number; readonly observer: boolean }
+  | {
+      readonly kind: 'listed'
+      readonly id: number
+      readonly listen: string
+      /** The id and the address of every voter. */
+      readonly peers: readonly (readonly [number, string])[]
+    }
 
 const log = createDebug('vivarium:slots')
 

@@ -5,17 +5,7 @@ import type { ListedServer } from '../protocol/voter-list.js'
 import type { ReplicaBounds, ReplicaTiming } from '../replica/options.js'
 import type { CheckedTls } from '../tls/credentials.js'
 import type { CloseMessage, FromView } from './attach-port.js'
-
-/** The ensemble: processes that share a directory, or a fixed list of members. */
-export type Ensemble =
-  | { readonly kind: 'shared'; readonly size: number; readonly observer: boolean }
-  | {
-      readonly kind: 'listed'
-      readonly id: number
-      readonly listen: string
-      /** The id and the address of every voter. */
-      readonly peers: readonly (readonly [number, string])[]
-    }
+import type { Ensemble } from './slots.js'
 
 export interface ThreadOptions {
   /** An absolute path without symbolic links. */

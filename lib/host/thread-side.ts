@@ -5,7 +5,7 @@ import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
 import { Adoption } from './adoption.js'
 import { AttachedViews } from './attached-views.js'
 import type { Host } from './host.js'
-import { FIRST_BACKUP_VIEW, QueryServer } from './query-server.js'
+import { QueryServer } from './query-server.js'
 import { openReplica } from './open-replica.js'
 import type { OpenedReplica } from './open-replica.js'
 import { openingFailureOf } from './opening-failure.js'
@@ -14,6 +14,7 @@ import { StallWatch } from './stall-watch.js'
 import { releaseThreads } from './thread.js'
 import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
+import { FIRST_BACKUP_VIEW } from './view-batches.js'
 
 /** The number of the main thread's View, which is attached first. */
 const MAIN_VIEW = 0

@@ -21,7 +21,8 @@ import {
   isBatch,
   makeBatchCounter,
 } from './thread-options.js'
-import type { Ensemble, FromThread, ThreadOptions, ToThread } from './thread-options.js'
+import type { Ensemble } from './slots.js'
+import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
 import { UNREADABLE, ViewChannel } from './view-channel.js'
 
 /** How long the exit of a process waits until its replicas have released their databases. */

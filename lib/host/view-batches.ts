@@ -1,6 +1,9 @@
 /** Collects the inputs for each View until they are sent. Also knows which Views trace disk transactions. */
 import type { FsyncTrace, ViewInput } from '../replica/view-message.js'
 
+/** Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the application. */
+export const FIRST_BACKUP_VIEW: number = 2 ** 40
+
 export class ViewBatches {
   /** The number of unsent txns, for all Views together. */
   txns = 0

@@ -5,9 +5,12 @@
 // Imported, because jsdom has no global TextDecoder.
 import { TextDecoder } from 'node:util'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import type { Znode } from '../tree/znode.js'
 import { copyInto } from '../wire/slab.js'
 import { badArguments, describe } from './arguments.js'
-import type { Content } from './permitted-reads.js'
+
+/** The data of a znode, and the cache of that data decoded as text and JSON. */
+export type Content = Pick<Znode, 'data' | 'text' | 'json'>
 
 export type Encoding = 'buffer' | 'utf8' | 'json'
 

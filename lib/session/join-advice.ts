@@ -1,6 +1,6 @@
 /** The advice in the warning of a `join` that waits. It must be safe to follow in every state of the directory. */
 import { readdirSync } from 'node:fs'
-import type { Ensemble } from '../host/thread-options.js'
+import type { Ensemble } from '../host/slots.js'
 import type { ReplicaStatus } from '../replica/view-message.js'
 
 /** A database, or a damaged one that was put aside. */

@@ -5,7 +5,7 @@
 import type { MessagePort } from 'node:worker_threads'
 import { isBytes } from '../base/kind.js'
 import { STATE_BYTES_MIN } from '../base/limits.js'
-import type { Ensemble } from '../host/thread-options.js'
+import type { Ensemble } from '../host/slots.js'
 import type { TlsOptions } from '../tls/credentials.js'
 import {
   badArguments,

@@ -5,7 +5,8 @@
  */
 import { channel } from 'node:diagnostics_channel'
 import { reasonOf } from '../base/kind.js'
-import type { Ensemble, ThreadOptions } from '../host/thread-options.js'
+import type { Ensemble } from '../host/slots.js'
+import type { ThreadOptions } from '../host/thread-options.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { ReplicaStatus } from '../replica/view-message.js'
 import type { CheckedTls } from '../tls/credentials.js'

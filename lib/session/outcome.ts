@@ -15,7 +15,6 @@ import { refusingLimitOf } from '../protocol/state-refusal.js'
 import { addressRefusalOf } from '../protocol/voter-list.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { EXPIRED } from './refusal.js'
-import type { WatchOwner } from './session-watches.js'
 import { stateFullReason } from './state-limit.js'
 
 type Failure = Extract<Outcome, { readonly kind: 'error' }>
@@ -115,7 +114,9 @@ function operationFailure(at: number, code: TxnErrorCode, index: number): Operat
 }
 
 /** Removes the namespace prefix from paths. */
-type Names = Pick<WatchOwner, 'toClientPath'>
+interface Names {
+  toClientPath(path: string): string
+}
 
 export interface Created {
   path: string

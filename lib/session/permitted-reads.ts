@@ -14,10 +14,9 @@ import { maskAcl, mayDo } from '../tree/access.js'
 import { quotaStatsData } from '../tree/quotas.js'
 import type { Tree } from '../tree/tree.js'
 import type { Znode } from '../tree/znode.js'
+import type { Content } from './data.js'
 
 type Auth = readonly Identity[]
-/** The data of a znode, and the cache of that data decoded as text and JSON. */
-export type Content = Pick<Znode, 'data' | 'text' | 'json'>
 
 // In the functions below, `shown` is the path for error messages: the path as the application passed it.
 
