@@ -1,7 +1,7 @@
 /** Runs the programs of docs/frameworks.md as they are written, with the real frameworks. */
 import { cpSync, mkdirSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { delimiter, dirname, join } from 'node:path'
-import { freePorts, rootPath } from '../system/support.js'
+import { freePorts, pause, rootPath } from '../system/support.js'
 import { lendAddon } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
 
@@ -18,6 +18,8 @@ const PACKAGES = [
   'vite@8',
 ]
 const RELOADS = 100
+/** File watchers drop a change that follows another within 50 ms. */
+const EDIT_PAUSE_MS = 150
 const NEXT = 'node_modules/next/dist/bin/next'
 
 /** The files of the page, by the name in their first line. */
@@ -140,6 +142,7 @@ async function secondRoute({ get }: Server): Promise<void> {
 /** After the edits, only the job of the newest code runs. */
 async function reloadVite(app: Application, { command, get }: Server): Promise<void> {
   for (let edit = 1; edit <= RELOADS; edit += 1) {
+    await pause(EDIT_PAUSE_MS)
     const from = "runs'))\n\nexport const handle = async (request, response) => response.end(`"
     app.write('server.js', from, `${from.replace('runs', `runs ${edit}`)}edit ${edit} `)
     await command.until(`edit ${edit} answers`, async () =>
@@ -156,6 +159,7 @@ async function reloadNext(app: Application, server: Server): Promise<void> {
   const { command, get } = server
   await secondRoute(server)
   for (let edit = 1; edit <= RELOADS; edit += 1) {
+    await pause(EDIT_PAUSE_MS)
     const from = 'resume: true }))'
     app.write('app/zk.js', from, `${from}.then((zk) => (console.log('edit ${edit} joins'), zk))`)
     await command.until(`edit ${edit} joins`, async () => {
