@@ -45,6 +45,12 @@ export class KeyedHeap<K> {
     return first.key
   }
 
+  /** Returns the number of keys with a rank below `rank`, in a time that is linear in that number. */
+  countBelow(rank: number, from = 0): number {
+    if ((this.#entries[from]?.rank ?? rank) >= rank) return 0
+    return 1 + this.countBelow(rank, 2 * from + 1) + this.countBelow(rank, 2 * from + 2)
+  }
+
   /** Moves the entry up or down until the heap is in order. */
   #settle(entry: Entry<K>): void {
     const entries = this.#entries

@@ -41,6 +41,17 @@ export type { DeadLetter } from './dead-letter.js'
 export type { QueueItem, RequeueOptions } from './queue-item.js'
 export { RateLimiter } from './rate-limiter.js'
 export type { RateLimiterOptions } from './rate-limiter.js'
+export type { Consumption } from './key-points.js'
+export { Store } from './store.js'
+export type {
+  StoreChange,
+  StoreDeleteOptions,
+  StoreEntry,
+  StoreEvents,
+  StoreOptions,
+  StoreSetOptions,
+  StoreWriteOptions,
+} from './store.js'
 export { Rendezvous } from './rendezvous.js'
 export type { Meeting, Offer, OfferOptions } from './rendezvous.js'
 export { Topic } from './topic.js'

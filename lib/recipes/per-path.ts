@@ -31,6 +31,7 @@ const lastCalls = new PerPath<Promise<unknown>>()
  * Runs the calls for one path one after the other. Concurrent compare-and-sets would make each other fail, so that n
  * calls would cost n² writes.
  *
+ * @param kind Calls of different kinds do not wait for each other.
  * @throws `signal.reason` if the signal is aborted before the call's turn.
  */
 export function inTurn<T>(
@@ -38,11 +39,12 @@ export function inTurn<T>(
   path: string,
   signal: AbortSignal | undefined,
   run: () => Promise<T>,
+  kind = '',
 ): Promise<T> {
-  const before = lastCalls.get(session, path) ?? Promise.resolve()
+  const before = lastCalls.get(session, path, kind) ?? Promise.resolve()
   const running = abortable(before, signal, () => undefined).then(run)
   // `then` drops the results. Otherwise each promise would keep the results of all earlier ones in memory.
   const last = Promise.allSettled([before, running]).then((): void => forget())
-  const forget = lastCalls.set(session, path, last)
+  const forget = lastCalls.set(session, path, last, kind)
   return running
 }

@@ -1,13 +1,14 @@
 /**
  * Allows at most `limit` permits within any `interval` ms, for all processes together. permit-queue.ts orders the calls
  * of a process, permit-stock.ts takes their permits, permit-window.ts decides which permits count, and permit-znodes.ts
- * stores them.
+ * stores them. The points of `consume` are counted for each key, apart from those permits (shared-keys.ts).
  */
 import {
   badArguments,
   checkDuration,
   checkOptions,
   checkPath,
+  checkRequestOptions,
   checkSignal,
   describe,
 } from '../session/arguments.js'
@@ -15,9 +16,13 @@ import type { RequestOptions } from '../session/arguments.js'
 import { attempt, handled } from '../session/deferred.js'
 import type { Session } from '../session/session.js'
 import { checkSession } from './endings.js'
+import { judge } from './key-points.js'
+import type { Consumption } from './key-points.js'
+import type { Command } from './key-table.js'
 import { PerPath } from './per-path.js'
 import { PermitQueue } from './permit-queue.js'
 import type { Rate } from './permit-znodes.js'
+import { SharedKeys, checkKey } from './shared-keys.js'
 
 const INTERVAL_MS_MAX = 86_400_000
 
@@ -47,6 +52,7 @@ export class RateLimiter {
   readonly #rate: Rate
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
+  #shared: SharedKeys | undefined
 
   /**
    * Sends no request.
@@ -80,6 +86,64 @@ export class RateLimiter {
     return this.#call(options, (queue, signal) => queue.tryAcquire(signal))
   }
 
+  /**
+   * Takes points from the limit of one key, if they fit. It never waits for them. Each key has the whole `limit` within
+   * any `interval`, for all processes together. A refused call takes no points, and sends no request if memory shows that
+   * they do not fit.
+   */
+  consume(key: string, points = 1, options?: RequestOptions): Promise<Consumption> {
+    return attempt(() => {
+      checkCall(key, points, options)
+      const { limit, intervalMs } = this.#rate
+      const signal = options?.signal
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      if (points === 0 || points > limit) return Promise.resolve(this.#judge(key, points))
+      const command: Command = ['take', key, points, limit, Math.ceil(intervalMs)]
+      const { writes } = this.#keys()
+      const refusal = writes.refusalOf(command)
+      if (refusal !== undefined) return Promise.resolve(refusal)
+      return writes.submit(command, (result) => ({ ...(result as Consumption) }), signal)
+    })
+  }
+
+  /** Reads a key from memory, and takes nothing. `allowed` and `retryAfter` are those of one point. */
+  peek(key: string): Consumption {
+    checkKey(key)
+    const { allowed, retryAfter } = this.#judge(key, 1)
+    return { ...this.#judge(key, 0), allowed, retryAfter }
+  }
+
+  /** Gives back the points that the key has consumed last. */
+  refund(key: string, points = 1, options?: RequestOptions): Promise<void> {
+    return this.#release(['refund', key, points], points, options)
+  }
+
+  /** Gives the key its whole limit again. */
+  reset(key: string, options?: RequestOptions): Promise<void> {
+    return this.#release(['delete', key, 0], 0, options)
+  }
+
+  #release(command: Command, points: number, options: RequestOptions | undefined): Promise<void> {
+    return attempt(() => {
+      checkCall(command[1], points, options)
+      const signal = options?.signal
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      return this.#keys().writes.submit(command, () => undefined, signal)
+    })
+  }
+
+  #judge(key: string, points: number): Consumption {
+    const { copy } = this.#keys()
+    const { limit, intervalMs } = this.#rate
+    return judge(copy.read().pointsOf(key), copy.now(), points, limit, intervalMs)
+  }
+
+  #keys(): SharedKeys {
+    if (this.#shared?.isOpen !== true)
+      this.#shared = SharedKeys.of(this.#session, this.path, 'limits')
+    return this.#shared
+  }
+
   #call<T>(
     options: RequestOptions | undefined,
     add: (queue: PermitQueue, signal: AbortSignal | undefined) => Promise<T>,
@@ -101,4 +165,11 @@ export class RateLimiter {
     this.#queue.onIdle = busyQueues.set(this.#session, path, this.#queue, kind)
     return this.#queue
   }
+}
+
+function checkCall(key: string, points: number, options: RequestOptions | undefined): void {
+  checkKey(key)
+  checkRequestOptions(options)
+  if (Number.isSafeInteger(points) && points >= 0) return
+  throw badArguments(`points must be an integer of at least 0, not ${describe(points)}`)
 }

@@ -79,7 +79,7 @@ function decodeJson(path: string, data: Uint8Array | undefined): unknown {
 }
 
 /** Uses no recursion, because JSON.parse accepts deeper nesting than the call stack does. */
-function deepFreeze(root: unknown): unknown {
+export function deepFreeze(root: unknown): unknown {
   const open: unknown[] = [root]
   while (open.length > 0) {
     const value = open.pop()

@@ -1,0 +1,74 @@
+/** The points that one key of a rate limiter has consumed. Each point counts for one interval. */
+
+/** Pairs of a time and the number of points that stop counting then, in the order of the times. */
+export type Points = readonly number[]
+
+export interface Consumption {
+  readonly allowed: boolean
+  /** The points that the key has left. */
+  readonly remaining: number
+  /** The ms until the refused points fit; 0 if they were allowed, `Infinity` if they exceed the limit itself. */
+  readonly retryAfter: number
+  /** The ms until the key has its whole limit again. */
+  readonly resetAfter: number
+}
+
+/** A key with this many pairs gets one more pair for each of this many parts of the interval. */
+const PARTS = 16
+
+/** Decides whether `wanted` points fit into the limit. If they fit, the result counts them. */
+export function judge(
+  points: Points,
+  now: number,
+  wanted: number,
+  limit: number,
+  intervalMs: number,
+): Consumption {
+  const first = firstCounted(points, now)
+  let left = limit
+  for (let at = first; at < points.length; at += 2) left -= points[at + 1]!
+  const resetAfter = first < points.length ? points[points.length - 2]! - now : 0
+  if (wanted <= left) {
+    const reset = wanted === 0 ? resetAfter : Math.max(resetAfter, intervalMs)
+    return { allowed: true, remaining: left - wanted, retryAfter: 0, resetAfter: reset }
+  }
+  let retryAfter = Infinity
+  for (let at = first, free = left; at < points.length && retryAfter === Infinity; at += 2) {
+    free += points[at + 1]!
+    if (wanted <= free) retryAfter = points[at]! - now
+  }
+  return { allowed: false, remaining: Math.max(left, 0), retryAfter, resetAfter }
+}
+
+/** Adds points. In a long list they join the last pair, whose points then count a little longer. */
+export function withPoints(points: Points, now: number, count: number, intervalMs: number): Points {
+  const next = points.slice(firstCounted(points, now))
+  const last = next.length - 2
+  const freeAt = now + intervalMs
+  const lastAt = next[last] ?? -Infinity
+  const partMs = intervalMs / PARTS
+  const isNear =
+    next.length >= 2 * PARTS && Math.floor(lastAt / partMs) === Math.floor(freeAt / partMs)
+  if (lastAt < freeAt && !isNear) return next.concat(freeAt, count)
+  next[last] = Math.max(lastAt, freeAt)
+  next[last + 1] = next[last + 1]! + count
+  return next
+}
+
+/** Removes the newest points. */
+export function withoutPoints(points: Points, now: number, count: number): Points {
+  const next = points.slice(firstCounted(points, now))
+  for (let rest = count; rest > 0 && next.length > 0;) {
+    const newest = next[next.length - 1]!
+    if (newest > rest) next[next.length - 1] = newest - rest
+    else next.length -= 2
+    rest -= newest
+  }
+  return next
+}
+
+function firstCounted(points: Points, now: number): number {
+  let at = 0
+  while (at < points.length && points[at]! <= now) at += 2
+  return at
+}
