@@ -6,11 +6,13 @@
  *   machine or in a directory of which this one is a copy.
  * - The kernel knows no such pid. A free lock alone is not enough: the replica's thread can die of a full heap, while
  *   the application still trusts its lease.
- * - The lock is free, and nothing answers on the slot's socket. On Linux the pid may belong to another pid namespace,
- *   which only /proc would show.
+ * - The lock is free, and nothing answers on the slot's socket.
+ * - On Linux, the process has left its sign of life behind (life-sign.ts). There the pid may belong to another pid
+ *   namespace, which only /proc would show.
  */
 import { join } from 'node:path'
 import { isLocked } from '../storage/slot-lock.js'
+import { isLifeOver } from './life-sign.js'
 import { isAnswered } from './probe.js'
 import { querySocketNameOf } from './query-message.js'
 import { SharedDirectory } from './shared-directory.js'
@@ -27,10 +29,15 @@ export async function hasDied(
     const lockPath = lockPathOf(dir, replica)
     if (!isHolderGone({ lockPath }, incarnationKey) || isLocked(lockPath)) return false
     const directory = new SharedDirectory(dir)
-    const socket = join(directory.shortName, querySocketNameOf(replica))
-    return !(await isAnswered(`unix:${socket}`).finally(() => directory.close()))
+    return await isSilent(directory, replica).finally(() => directory.close())
   } catch {
     // A file that cannot be read proves nothing.
     return false
   }
+}
+
+async function isSilent(directory: SharedDirectory, replica: number): Promise<boolean> {
+  const socket = join(directory.shortName, querySocketNameOf(replica))
+  if (await isAnswered(`unix:${socket}`)) return false
+  return process.platform !== 'linux' || isLifeOver(directory, replica)
 }

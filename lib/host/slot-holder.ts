@@ -45,6 +45,8 @@ export function recordHolder(slot: Place, incarnationKey?: number): void {
     const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
     const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
     rmSync(pathOf(slot), { force: true })
+    // The sign of life of an earlier holder must not prove the death of this one (life-sign.ts).
+    rmSync(slot.lockPath.replace(/lock$/, 'life'), { force: true })
     const file = openNewFile(pathOf(slot))
     try {
       writeSync(file, `${JSON.stringify(holder)}\n`)

@@ -75,7 +75,7 @@ export type ToThread = FromView | CloseMessage | { readonly kind: 'exit' }
 export type FromThread =
   | ArrayBuffer
   /** The replica has taken its slot and runs. */
-  | { readonly kind: 'ready' }
+  | { readonly kind: 'ready'; readonly id: number }
   /** The replica cannot start. Its files and sockets are closed. */
   | { readonly kind: 'refused'; readonly code: ErrorCode; readonly reason: string }
   | { readonly kind: 'failed'; readonly code: ErrorCode; readonly reason: string }

@@ -74,7 +74,7 @@ export class ThreadSide {
         beat(this.#flags)
       }
       this.#adoption = Adoption.of(this.#options, id, slots, () => this.#post({ kind: 'vacant' }))
-      this.#post({ kind: 'ready' })
+      this.#post({ kind: 'ready', id })
     } catch (error) {
       await this.#host?.close()
       this.#released()

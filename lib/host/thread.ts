@@ -11,6 +11,7 @@ import zlib from 'node:zlib'
 import type { ErrorCode } from '../protocol/error-code.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { performance } from '../time/real-time.js'
+import { showLife } from './life-sign.js'
 import { openingFailureOf } from './opening-failure.js'
 import { ownFile } from './own-file.js'
 import {
@@ -47,6 +48,9 @@ export class ReplicaThread extends ViewChannel {
   protected readonly port: Worker
   readonly #taken: Int32Array = makeBatchCounter()
   readonly #events: ThreadEvents
+  /** False for the replica of an adopted slot. */
+  readonly #hasViews: boolean
+  #endLifeSign: (() => void) | undefined
   #isClosing = false
   #settle: ((error: ZooKeeperError | undefined) => void) | undefined
 
@@ -54,6 +58,7 @@ export class ReplicaThread extends ViewChannel {
     super()
     this.#events = events
     this.dir = options.dir
+    this.#hasViews = options.hosted === undefined
     this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
     const { NODE_OPTIONS: _, ...env } = process.env
     this.port = startWorker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
@@ -73,6 +78,7 @@ export class ReplicaThread extends ViewChannel {
       this.port.once('exit', () => {
         exitHook.delete(this)
         this.#fail('REPLICA_FAILED', 'the thread of the replica has ended unexpectedly')
+        this.#endLifeSign?.()
         resolve()
       })
     })
@@ -123,10 +129,15 @@ export class ReplicaThread extends ViewChannel {
       countBatch(this.#taken)
       return this.#events.batch(message)
     }
-    if (message.kind === 'ready') return this.#settled(undefined)
+    if (message.kind === 'ready') return this.#onReady(message.id)
     if (message.kind === 'vacant') return this.#events.vacant?.()
     if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
     this.#fail(message.code, message.reason)
+  }
+
+  #onReady(id: number): void {
+    if (this.#hasViews) this.#endLifeSign = showLife(this.dir, id)
+    this.#settled(undefined)
   }
 
   #settled(error: ZooKeeperError | undefined): void {

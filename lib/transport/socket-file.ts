@@ -165,7 +165,7 @@ export function socketAdviceOn(error: unknown): string {
 }
 
 /** Tries to connect. Resolves with `undefined` if a process answers, otherwise with the error code. */
-function probe(path: string): Promise<string | undefined> {
+export function probe(path: string): Promise<string | undefined> {
   return new Promise((resolve) => {
     const socket = connect(path)
     let code: string | undefined

@@ -1,7 +1,7 @@
 /** The proof of a death on systems without /proc. Each test takes one part of the proof away. */
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, linkSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import test from 'ava'
@@ -26,6 +26,10 @@ function leftBehind(t: ExecutionContext, changes: object = {}): string {
   const file = JSON.parse(readFileSync(join(dir, '2.pid'), 'utf8'))
   const left = { ...file, pid: ENDED_PID, identity: undefined, ...changes }
   writeFileSync(join(dir, '2.pid'), JSON.stringify(left))
+  // A closed server deletes its file, but not a second name of it.
+  const server = createServer().listen(join(dir, 'socket'))
+  linkSync(join(dir, 'socket'), join(dir, '2.life'))
+  server.close()
   return dir
 }
 
@@ -58,11 +62,29 @@ test('a process that has lost its lock is alive while its socket answers', async
 
 test('a copy of the directory, another host and a deleted lock file prove nothing', async (t) => {
   const [dir, copy] = [leftBehind(t), temporaryDirectory(t)]
-  cpSync(dir, copy, { recursive: true })
+  cpSync(dir, copy, { recursive: true, filter: (path) => !path.endsWith('.life') })
+  linkSync(join(dir, '2.life'), join(copy, '2.life'))
   t.false(await hasDied(copy, 2, KEY))
   t.false(await hasDied(leftBehind(t, { host: 'another-machine' }), 2, KEY))
   rmSync(join(dir, '2.lock'))
   t.false(await hasDied(dir, 2, KEY))
+})
+
+const onLinux = process.platform === 'linux' ? test : test.skip
+
+onLinux('a process of another pid namespace may outlive the thread of its replica', async (t) => {
+  const dir = leftBehind(t)
+  rmSync(join(dir, '2.life'))
+  t.false(await hasDied(dir, 2, KEY))
+  const server = createServer((socket) => socket.destroy()).listen(join(dir, '2.life'))
+  t.teardown(() => void server.close())
+  t.false(await hasDied(dir, 2, KEY))
+})
+
+test('a new holder deletes the sign of life of the one before', (t) => {
+  const dir = leftBehind(t)
+  recordHolder({ lockPath: join(dir, '2.lock') }, KEY + 1)
+  t.false(existsSync(join(dir, '2.life')))
 })
 
 const withProc = ownProcess() === undefined ? test.skip : test
