@@ -57,6 +57,17 @@ export class Jobs {
     for (const job of this.#running) job.onDrain?.()
   }
 
+  /** Lets the drain of these jobs cover the other jobs too. They may come from another copy of this package. */
+  include(other: Jobs): void {
+    const end = this.begin({
+      name: 'the jobs of other sessions of this process',
+      onDrain: () => {
+        other.drain(Promise.resolve(this.drained))
+        void other.idle().then(() => end())
+      },
+    })
+  }
+
   close(): void {
     for (const job of this.#running) job.onClose?.()
   }

@@ -68,7 +68,7 @@ export function join(options: AttachOptions): Promise<Session>
  *
  * Resolves when the session is committed and applied here; with `readOnly`, once local state is recovered. Waits
  * for that without limit, and warns once if it takes long (`process.emitWarning`). Calls for one directory share
- * one replica, which closes with the last of their sessions.
+ * one replica, which closes with the last of their sessions. They wait for the first call, also with `readOnly`.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
  * @throws ZooKeeperError `NO_SLOT` if living processes hold all slots of the directory.
@@ -97,9 +97,10 @@ export async function joinWith(options: JoinOptions, internals: JoinInternals): 
   if (exposure !== undefined) process.emitWarning(exposure, { type: 'VivariumWarning' })
   const settings = settingsOf(checked)
   for (;;) {
+    checked.signal?.throwIfAborted()
     const shared = SharedReplica.of(dir)
     if (shared === undefined) {
-      const starting = new SharedReplica(dir, settings)
+      const starting = new SharedReplica(dir, settings, checked.signal)
       const session = await start(starting, { ...checked, tls }, dir, internals)
       if (session !== undefined) return session
       continue
@@ -208,10 +209,15 @@ function joinAgain(
 ): Promise<Session> {
   const { replace, signal } = checked
   const former = replace === undefined ? undefined : shared.named.get(replace)
-  const drained = Promise.resolve(former).then((session) => session?.drain())
+  // Resolves with the former session if this call was aborted before it began to drain that session.
+  const spared = Promise.resolve(former).then(async (session) => {
+    if (signal?.aborted === true) return session
+    await session?.drain()
+    return undefined
+  })
   const open = async (): Promise<Session> => {
     try {
-      await unlessAborted(drained, signal)
+      await unlessAborted(spared, signal)
       const isOwn = shared instanceof SharedReplica && share.replica.hasView(checked)
       const own = isOwn ? share : await attachedShare(share.replica.attach(), checked, share)
       return await openSession(own, `the replica in ${dir}`, checked)
@@ -222,8 +228,8 @@ function joinAgain(
   }
   const opening = open()
   if (replace !== undefined) {
-    const failed = (): Promise<undefined> => drained.then(() => undefined)
-    shared.named.set(replace, opening.catch(failed))
+    const newest = opening.catch(() => spared)
+    shared.named.set(replace, newest)
   }
   return opening
 }
@@ -256,7 +262,12 @@ async function attachedShare(
   const { OpenReplica: Replica } = await import('./open-replica-handle.js')
   const onEnd = (): Promise<void> | undefined => outer?.close(CLOSE_TIMEOUT_MS)
   const replica = Replica.attached(port, { readOnly, superDigest }, onEnd)
-  return { replica, leave: () => true, close: (timeoutMs) => replica.closeWithin(timeoutMs) }
+  const leave = (): boolean => {
+    // The last share ends the first View too, with the sessions that `openSession` has opened there.
+    if (outer?.leave() === true) replica.jobs.include(outer.replica.jobs)
+    return true
+  }
+  return { replica, leave, close: (timeoutMs) => replica.closeWithin(timeoutMs) }
 }
 
 /**

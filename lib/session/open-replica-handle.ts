@@ -22,6 +22,7 @@ import type {
   Status,
   Voter,
 } from './handle.js'
+import type { Jobs } from './jobs.js'
 import type { ViewPort } from './port.js'
 import { reconfigure } from './reconfigure.js'
 import { CLOSED, refusalError, replicaFailed } from './refusal.js'
@@ -112,6 +113,11 @@ export class OpenReplica implements ReplicaHandle {
   /** True if the replica closes or has failed. */
   get isEnding(): boolean {
     return this.#closing !== undefined || this.#view.isOver
+  }
+
+  /** The jobs of all sessions of this handle. */
+  get jobs(): Jobs {
+    return this.#view.jobs
   }
 
   /** True if the View of this handle has these options. */

@@ -33,6 +33,8 @@ export class SharedReplica {
   readonly #dir: string
   readonly #settings: Settings
   readonly #releaseClaim: () => void
+  /** The signal of the first `join`, until that call has resolved. */
+  #signal: AbortSignal | undefined
   /** Set when the first `join` has resolved. */
   #replica: OpenReplica | undefined
   #change = new Deferred<void>()
@@ -45,10 +47,11 @@ export class SharedReplica {
   }
 
   /** @throws ZooKeeperError SLOT_TAKEN if other code of this process has the directory open. */
-  constructor(dir: string, settings: Settings) {
+  constructor(dir: string, settings: Settings, signal: AbortSignal | undefined) {
     this.#key = keyOf(dir)
     this.#dir = dir
     this.#settings = settings
+    this.#signal = signal
     this.#releaseClaim = claimDirectory(dir)
     replicas().set(this.#key, this)
   }
@@ -66,6 +69,7 @@ export class SharedReplica {
   /** The first `join` has its session. Further calls get their shares from now on. */
   started(replica: OpenReplica): void {
     this.#replica = replica
+    this.#signal = undefined
     this.#announce()
   }
 
@@ -78,15 +82,22 @@ export class SharedReplica {
 
   /**
    * @returns `undefined` while the replica starts or ends. Then wait for `changed`, and look for the replica again.
-   * @throws ZooKeeperError SLOT_TAKEN if the replica has other settings.
+   * @throws ZooKeeperError SLOT_TAKEN if the replica has other settings. It may never start with them, so that is not
+   *   awaited.
    */
   share(settings: Settings): Share | undefined {
     const replica = this.#replica
-    if (replica === undefined || replica.isEnding || this.#staying === 0) return undefined
+    if (replica?.isEnding === true) {
+      // If only the View has failed, the replica's thread does not end by itself.
+      void replica.close()
+      return undefined
+    }
+    const isEnding = replica === undefined ? this.#signal?.aborted === true : this.#staying === 0
+    if (isEnding) return undefined
     const other = Object.keys(settings).find((name) => {
       return !isDeepStrictEqual(settings[name], this.#settings[name])
     })
-    if (other === undefined) return this.#add(replica)
+    if (other === undefined) return replica && this.#add(replica)
     throw new ZooKeeperError(
       'SLOT_TAKEN',
       `${this.#dir} is open in this process already, with another value of the option '${other}': use the same value, or close that replica first`,

@@ -8,6 +8,7 @@ import { backup } from '../../lib/admin/index.js'
 import { join } from '../../lib/index.js'
 import type { JoinOptions, Session } from '../../lib/index.js'
 import { Lock, singleton } from '../../lib/recipes/index.js'
+import { viewOf } from '../../lib/session/remote-sessions.js'
 import { isLocked } from '../../lib/storage/slot-lock.js'
 import { eventually, temporaryDirectory } from './support.js'
 
@@ -99,6 +100,24 @@ test('a join with other options for the replica is refused, and names the option
   t.false(isLocked(`${dir}/1.lock`))
 })
 
+test('a join with other options is refused while the first waits, but not after its abort', async (t) => {
+  const dir = temporaryDirectory(t)
+  const stop = new AbortController()
+  const first = t.throwsAsync(join({ dir, size: 3, secret: 'old', signal: stop.signal }))
+  await t.throwsAsync(join({ dir, size: 3, readOnly: true }), { code: 'SLOT_TAKEN' })
+  stop.abort(new Error('stopped'))
+  await joined(t, { dir, size: 3, readOnly: true })
+  await first
+})
+
+test('a join starts a new replica after the View of the former one has failed', async (t) => {
+  const dir = temporaryDirectory(t)
+  const failed = await joined(t, { dir })
+  viewOf(failed.replica)?.fail(new Error('a defect'))
+  const zk = await joined(t, { dir })
+  t.deepEqual([failed.state, zk.state], ['failed', 'connected'])
+})
+
 test('the superDigest of one join gives no rights to another', async (t) => {
   const dir = temporaryDirectory(t)
   const mighty = await joined(t, { dir, superDigest: 'super:D/InIHSb7yEEbrWz8b9l71RjZJU=' })
@@ -139,6 +158,24 @@ test('a drain ends only the jobs of its own join, and the last drain ends all', 
   t.is(running.size, 0)
 })
 
+test('the last drain ends all jobs, also if another copy of the package calls it', async (t) => {
+  for (const isOtherLast of [true, false]) {
+    const dir = temporaryDirectory(t)
+    const [own, other] = [await joined(t, { dir }), await joined(t, { dir }, otherCopy.join)]
+    const opened = await own.replica.openSession()
+    const held = await new Lock(opened, '/lock').acquire()
+    const drained = (isOtherLast ? [own, other] : [other, own]).map((zk) => {
+      return zk.drain({ timeout: 60_000 })
+    })
+    t.true(opened.draining)
+    await drained[0]
+    await opened.create('/finished')
+    await held.release()
+    t.true(await drained[1])
+    t.false(isLocked(`${dir}/1.lock`))
+  }
+})
+
 test('closing the last other session does not cut a drain short', async (t) => {
   const dir = temporaryDirectory(t)
   const [first, second] = [await joined(t, { dir }), await joined(t, { dir })]
@@ -172,6 +209,24 @@ test('a hundred hot reloads leave one session, one running job, one slot and no 
   t.deepEqual(slotsOf(dir), ['1.db'])
   await zk.close()
   t.false(isLocked(`${dir}/1.lock`))
+})
+
+test('a reload that is aborted before its turn leaves the session to the next one', async (t) => {
+  const dir = temporaryDirectory(t)
+  const options = { dir, replace: 'jobs' }
+  const held = await new Lock(await joined(t, options), '/lock').acquire()
+  const stop = new AbortController()
+  const second = joined(t, options)
+  const waiting = t.throwsAsync(join({ ...options, signal: stop.signal }))
+  await delay(0)
+  const early = t.throwsAsync(join({ ...options, signal: stop.signal }))
+  stop.abort(new Error('stopped'))
+  await Promise.all([waiting, early, held.release()])
+  const zk = await second
+  await zk.sync()
+  t.false(zk.draining)
+  await joined(t, options)
+  t.is(zk.state, 'closed')
 })
 
 test('of reloads that overtake each other, the last one stays, and other names are left alone', async (t) => {
