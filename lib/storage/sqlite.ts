@@ -58,7 +58,7 @@ export function chooseSqlite(versions: Versions, packages: Packages): Sqlite {
     const fallback = fallbackTo12(versions, packages)
     if (fallback !== undefined) return fallback
     const advice = isMissing(error)
-      ? MISSING_ADVICE
+      ? `Without a compiler, a package manager may drop it unless it gets --ignore-scripts. ${MISSING_ADVICE}`
       : 'If it has no binary for this system, compile one: npm run build-release --prefix node_modules/better-sqlite3-13'
     throw refusal(13, versions, error, advice)
   }
