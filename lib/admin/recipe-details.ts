@@ -2,6 +2,7 @@
 import { joinPath, nameOf } from '../protocol/path.js'
 import { Cron } from '../recipes/cron.js'
 import { SettledTimes } from '../recipes/settled-times.js'
+import { MESSAGES } from '../recipes/znode-names.js'
 import type { Session } from '../session/session.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Contender } from './recipe-znodes.js'
@@ -46,6 +47,21 @@ export interface DeadLetterReport extends Payload {
 export interface RateReport {
   readonly taken: number
   readonly end: number
+}
+
+/** The writes to a topic from `since` to `lastAt`, both in ms since 1970. The payload is that of the last one. */
+export interface TopicReport extends Payload {
+  readonly writes: number
+  readonly since: number
+  readonly lastAt: number
+}
+
+export function topicOf(session: Session, path: string): TopicReport | undefined {
+  const znode = joinPath(path, MESSAGES)
+  const payload = payloadOf(session, znode)
+  const stat = payload.bytes === undefined ? null : session.existsSync(znode)
+  if (stat === null) return undefined
+  return { writes: stat.version, since: stat.ctime, lastAt: stat.mtime, ...payload }
 }
 
 export function payloadOf(session: Session, path: string): Payload {

@@ -12,13 +12,14 @@ import { performance, setImmediate } from '../time/real-time.js'
 import { Smallest } from './smallest.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
-import { deadLetterOf, payloadOf, rateOf, scheduleOf, shardsOf } from './recipe-details.js'
+import { deadLetterOf, payloadOf, rateOf, scheduleOf, shardsOf, topicOf } from './recipe-details.js'
 import type {
   DeadLetterReport,
   Payload,
   RateReport,
   ScheduleReport,
   ShardsReport,
+  TopicReport,
 } from './recipe-details.js'
 import { RecipeGroup } from './recipe-group.js'
 import type { Contention } from './recipe-group.js'
@@ -73,6 +74,7 @@ export interface RecipeReport {
   readonly deadLetters?: readonly DeadLetterReport[]
   readonly schedule?: ScheduleReport | undefined
   readonly shards?: ShardsReport
+  readonly topic?: TopicReport | undefined
   readonly rate?: RateReport | undefined
 }
 
@@ -134,6 +136,7 @@ function isShown(
 ): boolean {
   if (holding + waiting + dead.count > 0) return withAll || kind !== 'group'
   if (!withAll) return false
+  if (kind === 'topic') return topicOf(session, path) !== undefined
   if (kind === 'schedule') return scheduleOf(session, path) !== undefined
   return kind === 'rateLimiter' ? rateOf(session, path) !== undefined : kind === 'shards'
 }
@@ -206,6 +209,7 @@ function reportOf(
       deadLetters: dead.newest.map((one) => deadLetterOf(session, one)),
     }),
     ...(kind === 'schedule' && { schedule: scheduleOf(session, path) }),
+    ...(kind === 'topic' && { topic: topicOf(session, path) }),
     ...(kind === 'shards' && { shards: shardsOf(session, path, processes) }),
     ...(kind === 'rateLimiter' && { rate: rateOf(session, path) }),
   }

@@ -6,6 +6,7 @@ import {
   ITEM_START,
   LABEL,
   LOCKS,
+  MESSAGES,
   folderOf,
   parseItemName,
 } from '../recipes/znode-names.js'
@@ -25,6 +26,7 @@ export type RecipeKind =
   | 'shards'
   | 'group'
   | 'rateLimiter'
+  | 'topic'
 
 /** One znode of a recipe. It is a holder, a waiting contender, or an item of a queue. */
 export interface Contender {
@@ -62,6 +64,8 @@ const TURN = new RegExp(`^(.*/schedules/[^/]+)/turns/[^/]*${LABEL.candidate}\\d{
 const SHARD = new RegExp(`^(.*/shards/[^/]+)/(?:owners/(\\d+)|members/${LABEL.member}\\d{10,})$`)
 /** The name of a dead letter is that of its item, a hyphen and the item's token. */
 const DEAD_LETTER = new RegExp(`^(.*)/${DEAD_LETTERS}/(${ITEM_START}[^/]+)-\\d+$`)
+
+const TOPIC_END = `/${MESSAGES}`
 
 const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' | 'writer'])[] = [
   [LABEL.lock, 'lock'],
@@ -104,8 +108,10 @@ export function queueOfDeadLetter(path: string): string | undefined {
   return queue === undefined || parseItemName(item) === undefined ? undefined : queue || '/'
 }
 
-/** Recognizes the persistent znode of a schedule, and the log of a rate limiter. */
+/** Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate limiter. */
 function stateOf(path: string): Place | undefined {
+  if (path.endsWith(TOPIC_END))
+    return { kind: 'topic', path: path.slice(0, -TOPIC_END.length) || '/' }
   if (path.includes('/schedules/') && SCHEDULE.test(path)) return { kind: 'schedule', path }
   if (!path.startsWith(`${LOGS}/%2F`)) return undefined
   const own = path

@@ -12,7 +12,7 @@ import type { Lockable, LockHandle } from './lock-handle.js'
 import type { Ownership } from './ownership.js'
 import { LABEL } from './znode-names.js'
 
-const RULE: Rule = {
+export const READ_WRITE_RULE: Rule = {
   name: 'read-write',
   labels: [LABEL.reader, LABEL.writer],
   admits: (next, _count, latest) => isReader(next) && isReader(latest),
@@ -56,8 +56,8 @@ export class ReadWriteLock implements AsyncDisposable {
   constructor(session: Session, path: string) {
     checkPlace(session, path)
     this.path = path
-    const reading = queued({ path, label: LABEL.reader, rule: RULE })
-    const writing = queued({ path, label: LABEL.writer, rule: RULE })
+    const reading = queued({ path, label: LABEL.reader, rule: READ_WRITE_RULE })
+    const writing = queued({ path, label: LABEL.writer, rule: READ_WRITE_RULE })
     this.read = new LockBase(session, path, reading, plainHandle)
     this.write = new LockBase(session, path, writing, (ownership, adopt) =>
       writeHandle(ownership, () => downgrade(path, ownership, adopt)),
@@ -70,7 +70,7 @@ export class ReadWriteLock implements AsyncDisposable {
   }
 }
 
-function isReader({ label }: Contender): boolean {
+export function isReader({ label }: Contender): boolean {
   return label.endsWith(LABEL.reader)
 }
 

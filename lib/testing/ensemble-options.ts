@@ -1,4 +1,5 @@
 /** The options of `ensemble` and of its methods, and their checks. */
+import type { ReplicaBounds } from '../replica/options.js'
 import { randomInt } from 'node:crypto'
 import {
   badArguments,
@@ -58,6 +59,8 @@ export interface CheckedEnsemble {
   readonly sameMachine: boolean
   readonly networkLatencyMs: number
   readonly diskLatencyMs: number
+  /** Only the tests of this library set them. */
+  readonly bounds?: Partial<ReplicaBounds> | undefined
   readonly trace: ((line: string) => void) | undefined
 }
 

@@ -44,7 +44,12 @@ const LINK_END_MS = 1
  * @throws TypeError (`BAD_ARGUMENTS`) for wrong options.
  */
 export async function ensemble(options?: EnsembleOptions): Promise<Ensemble> {
-  const made = new Ensemble(checkEnsembleOptions(options))
+  return startEnsemble(checkEnsembleOptions(options))
+}
+
+/** Internal. */
+export async function startEnsemble(options: CheckedEnsemble): Promise<Ensemble> {
+  const made = new Ensemble(options)
   try {
     await made.until(() => made.leader !== undefined, { timeout: LEADER_MS_MAX })
     return made
@@ -77,7 +82,7 @@ export class Ensemble {
   #failure: Error | undefined
   #isClosed = false
 
-  /** Called only by `ensemble`. */
+  /** Called only by `startEnsemble`. */
   constructor(options: CheckedEnsemble) {
     this.#options = options
     this.seed = options.seed
@@ -426,7 +431,7 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       size,
       observers,
       timing: DEFAULT_TIMING,
-      bounds: DEFAULT_BOUNDS,
+      bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
       networkLatencyMs,
       diskLatencyMs,
       viewLatencyMs: VIEW_LATENCY_MS,

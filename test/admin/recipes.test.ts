@@ -12,11 +12,13 @@ import {
   GroupMembership,
   LeaderElection,
   Lock,
+  Locks,
   Queue,
   RateLimiter,
   ReadWriteLock,
   Semaphore,
   SimpleLock,
+  Topic,
   schedule,
   shards,
 } from '../../lib/recipes/index.js'
@@ -308,4 +310,16 @@ test.serial('iterating over a large collection does not block the event loop', a
   await inSlices(long(), () => undefined)
   clearInterval(count)
   t.is(turns, 2)
+})
+
+test('the report has each name of `Locks`, and a topic with its last write while it is in use', async (t) => {
+  const { one, two, recipes, withWaiters, advance } = await scene(t)
+  const locks = new Locks(two, '/locks')
+  wait(...[1, 2].map(() => locks.request('a/b', () => new Promise(() => undefined))))
+  t.like(await withWaiters(1), { kind: 'readWriteLock', path: '/locks/a%2Fb', holding: 1 })
+  for (const text of ['first', 'last']) await new Topic(one, '/events').publish({ text })
+  const [found] = (await recipes('?kind=topic')).recipes
+  t.like(found, { path: '/events', topic: { writes: 2, data: '{"text":"last"}' } })
+  await advance(35_000)
+  t.is((await recipes('?kind=topic')).total, 0)
 })

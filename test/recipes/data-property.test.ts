@@ -10,6 +10,7 @@ import { QUEUE_PROPERTIES } from './property/queues.js'
 import { rateLimiterProperty } from './property/rate-limiter.js'
 import { scheduleProperty } from './property/schedule.js'
 import { shardsProperty } from './property/shards.js'
+import { topicProperty } from './property/topic.js'
 
 const PROPERTIES = [
   ...LIVE_PROPERTIES,
@@ -19,6 +20,7 @@ const PROPERTIES = [
   rateLimiterProperty,
   scheduleProperty,
   shardsProperty,
+  topicProperty,
 ]
 
 for (const property of PROPERTIES) {

@@ -1,5 +1,6 @@
 /** Bugs to plant in the recipes (planted.ts). Each is a change of the compiled code. */
 import { DATA_PLANTED } from './planted-data.js'
+import { MESSAGES_PLANTED } from './planted-messages.js'
 
 export interface PlantedBug {
   readonly name: string
@@ -175,4 +176,5 @@ export const PLANTED: readonly PlantedBug[] = [
     edits: [['return leadership.isLeader;\n', 'return !ending.signal.aborted;\n']],
   },
   ...DATA_PLANTED,
+  ...MESSAGES_PLANTED,
 ]

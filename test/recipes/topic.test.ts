@@ -3,6 +3,8 @@ import test from 'ava'
 import type { Session } from '../../lib/index.js'
 import { Topic } from '../../lib/recipes/index.js'
 import type { SubscribeOptions } from '../../lib/recipes/index.js'
+import { startEnsemble } from '../../lib/testing/ensemble.js'
+import { checkEnsembleOptions } from '../../lib/testing/ensemble-options.js'
 import { codeOf, namesIn, scene, watchesOf } from './support.js'
 import type { Scene } from './support.js'
 
@@ -31,7 +33,7 @@ async function behindSnapshot(
   await world.partition([3])
   await world.advance(6000)
   await away()
-  for (let count = 0; count < 40; count += 1) await one.setData('/bulk', new Uint8Array(1_000_000))
+  for (let count = 0; count < 10; count += 1) await one.setData('/bulk', new Uint8Array(2000))
   await world.advance(1000)
   await world.heal()
   await world.until(() => three.scope.core.localState.tree !== before && three.alive)
@@ -134,9 +136,13 @@ test('a full buffer ends a subscription after its messages, or is reported at th
 })
 
 test('after a snapshot only the subscribers that may have missed messages are told', async (t) => {
-  const place = await scene(t, { sessionTimeout: 120_000 })
-  const { world, sessions } = place
-  const [one, , three] = sessions
+  const world = await startEnsemble({
+    ...checkEnsembleOptions({ seed: 7, sessionTimeout: 120_000 }),
+    bounds: { logBytesBeforeSnapshot: 4000, logBytesRetained: 500 },
+  })
+  t.teardown(() => world.close())
+  const [one, two, three] = [await world.join(1), await world.join(2), await world.join(3)]
+  const place: Scene = { world, sessions: [one, two, three] }
   const paths = ['/busy', '/single', '/quiet', '/unused', '/vanished']
   for (const path of ['/bulk', ...paths]) await one.create(path)
   await three.sync()

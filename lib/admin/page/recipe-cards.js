@@ -14,6 +14,7 @@ export const KINDS = {
   queue: ['Queue', 'At work', 'Waiting items'],
   group: ['Group', 'Members'],
   rateLimiter: ['Rate limiter'],
+  topic: ['Topic'],
   doubleBarrier: ['Double barrier', 'Inside', 'Waiting to enter'],
   simpleLock: ['Simple lock', 'Held by'],
   barrier: ['Barrier', 'Closed by'],
@@ -40,6 +41,7 @@ export function card(recipe, view) {
     ),
     schedule && scheduleFacts(schedule),
     rate && rateFacts(rate),
+    recipe.topic && topicFacts(recipe.topic),
     shards && shardOwners(shards, holding),
     first && holders(recipe, first, others === undefined, target),
     others && waiters(recipe, others, target),
@@ -159,6 +161,14 @@ function rateFacts({ taken, end }) {
   return facts([
     ['Permits taken', count(taken)],
     ['End of that interval', when(end)],
+  ])
+}
+
+function topicFacts(topic) {
+  return facts([
+    ['In use', since(topic.since)],
+    ['Writes', count(topic.writes)],
+    ['Last write', [when(topic.lastAt), payload(topic)]],
   ])
 }
 

@@ -8,6 +8,7 @@ import { QUEUE_PROPERTIES } from './queues.js'
 import { rateLimiterProperty } from './rate-limiter.js'
 import { scheduleProperty } from './schedule.js'
 import { shardsProperty } from './shards.js'
+import { topicProperty } from './topic.js'
 
 export const PROPERTIES: readonly Property[] = [
   ...LOCK_PROPERTIES,
@@ -18,4 +19,5 @@ export const PROPERTIES: readonly Property[] = [
   rateLimiterProperty,
   scheduleProperty,
   shardsProperty,
+  topicProperty,
 ]

@@ -11,7 +11,9 @@
 import { Random } from '../../../lib/base/random.js'
 import type { Session } from '../../../lib/index.js'
 import { endOf } from '../../../lib/recipes/life.js'
-import { ensemble } from '../../../lib/testing/index.js'
+import type { ReplicaBounds } from '../../../lib/replica/options.js'
+import { startEnsemble } from '../../../lib/testing/ensemble.js'
+import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { Faults } from './faults.js'
 
@@ -25,6 +27,8 @@ for (const print of process.listeners('warning')) {
 /** The property that a recipe must have. */
 export interface Property {
   readonly name: string
+  /** Replaces the default limits of the replicas. */
+  readonly bounds?: Partial<ReplicaBounds>
   start(trial: Trial): Subject
 }
 
@@ -138,12 +142,13 @@ export async function runProperty(
   options: Partial<Options> = {},
 ): Promise<Report> {
   const dice = new Random(seed)
-  const world = await ensemble({
+  const checked = checkEnsembleOptions({
     seed,
     size: [3, 3, 3, 1, 5][dice.integer(5)],
     sessionTimeout: SESSION_TIMEOUT_MS,
     sameMachine: dice.integer(2) === 0,
   })
+  const world = await startEnsemble({ ...checked, bounds: property.bounds })
   const run = new Run(property, world, dice, { ...OPTIONS, ...options })
   let violation: string | undefined
   try {

@@ -5,6 +5,7 @@
 import {
   LeaderElection,
   Lock,
+  Locks,
   ReadWriteLock,
   Semaphore,
   SimpleLock,
@@ -16,11 +17,14 @@ import type { Property, Subject, Trial, User } from './frame.js'
 
 type Role = 'exclusive' | 'shared'
 
-interface Holding {
+interface Holding<Handle = LockHandle> {
   readonly role: Role
   readonly process: number
-  readonly handle: LockHandle
+  readonly handle: Handle
 }
+
+/** A holding that need not have `release`. */
+type Claim = Holding<Pick<LockHandle, 'held' | 'lost' | 'token'>>
 
 /** The longest time in ms for which a user holds the lock. It is sometimes longer than a session timeout. */
 const KEEP_MS_MAX = 2500
@@ -32,7 +36,7 @@ class Holders {
   readonly #together: number
   /** If true, `held` is read, also in blocked processes. Otherwise only the events that the owners have got count. */
   readonly #asks: boolean
-  readonly #holdings = new Set<Holding>()
+  readonly #holdings = new Set<Claim>()
   #newestExclusive = 0
   #newestShared = 0
 
@@ -44,7 +48,7 @@ class Holders {
   }
 
   /** @param isNewest True if the token must be greater than all earlier ones. */
-  add(holding: Holding, isNewest = true): void {
+  add(holding: Claim, isNewest = true): void {
     const { role, handle } = holding
     this.#holdings.add(holding)
     const before = Math.max(this.#newestExclusive, role === 'exclusive' ? this.#newestShared : 0)
@@ -55,7 +59,7 @@ class Holders {
     else this.#newestShared = Math.max(this.#newestShared, handle.token)
   }
 
-  remove(holding: Holding): void {
+  remove(holding: Claim): void {
     this.#holdings.delete(holding)
   }
 
@@ -89,7 +93,7 @@ class Holders {
     return isRight ? undefined : `held at one instant: ${tokens.join(', ')}`
   }
 
-  #isHeld({ handle, process }: Holding): boolean {
+  #isHeld({ handle, process }: Claim): boolean {
     if (this.#asks) return handle.held
     // A blocked process does nothing with the lock, and gets the event when it continues.
     return !handle.lost.aborted && this.#trial.isAwake(process)
@@ -177,6 +181,62 @@ function contendersLeft(session: Session, path: string): string | undefined {
   if (session.existsSync(path) === null) return undefined
   const { children } = session.getChildrenSync(path)
   return children.length === 0 ? undefined : `${children.join(', ')} in ${path}`
+}
+
+/** Also checks that a request resolves only if its lock was held until its function ended. */
+async function requestOnce(
+  trial: Trial,
+  user: User,
+  name: string,
+  holders: Holders,
+): Promise<void> {
+  const { dice, process, session } = user
+  const role = dice.chance(0.5) ? 'shared' : 'exclusive'
+  const keepMs = dice.integer(4) === 0 ? dice.integer(KEEP_MS_MAX) : dice.integer(60)
+  const abort = new AbortController()
+  const options = dice.pick([{}, {}, { ifAvailable: true }, { signal: abort.signal }])
+  const giveUp = (): void => abort.abort('patience')
+  user.sleep(dice.integer(PATIENCE_MS_MAX) * dice.integer(2)).then(giveUp, giveUp)
+  let lost: AbortSignal | undefined
+  try {
+    const wasHeld = await new Locks(session, '/web').request(
+      name,
+      { mode: role, ...options },
+      async (lock) => {
+        if (lock === null) return true
+        lost = lock.lost
+        const holding = { role, process, handle: lock } as const
+        holders.add(holding)
+        user.achieved += 1
+        await user.sleep(keepMs).finally(() => holders.remove(holding))
+        return lock.held
+      },
+    )
+    if (!wasHeld) trial.fail(`a request for "${name}" resolved although its lock was lost`)
+  } catch (error) {
+    if (error !== 'patience' && error !== lost?.reason) throw error
+  }
+}
+
+const webLocks: Property = {
+  name: 'locks',
+  start: (trial) => {
+    const names = ['', '/'].map((name) => ({ name, holders: new Holders(trial) }))
+    return {
+      use: async (user) => {
+        while (user.goesOn()) {
+          const both = [user.dice.pick(names), user.dice.pick(names)].slice(user.dice.integer(2))
+          await Promise.all(
+            both.map(({ name, holders }) => requestOnce(trial, user, name, holders)),
+          )
+          await user.sleep(user.dice.integer(100))
+        }
+      },
+      violation: () => names.map(({ holders }) => holders.violation()).find(Boolean),
+      leftover: (session) =>
+        contendersLeft(session, '/web/%') ?? contendersLeft(session, '/web/%2F'),
+    }
+  },
 }
 
 const readWriteLock: Property = {
@@ -309,6 +369,7 @@ export const LOCK_PROPERTIES: readonly Property[] = [
     together: 3,
   }),
   readWriteLock,
+  webLocks,
   leaderElection,
   singletonProperty,
 ]
