@@ -1,6 +1,9 @@
 /** Reads what the znodes of a recipe say beyond its holders and waiters. The session's permissions apply. */
 import { joinPath, nameOf } from '../protocol/path.js'
 import { Cron } from '../recipes/cron.js'
+import { KeyCopy } from '../recipes/key-copy.js'
+import { listKeysZnodes } from '../recipes/key-znodes.js'
+import type { KeysKind } from '../recipes/key-znodes.js'
 import { SettledTimes } from '../recipes/settled-times.js'
 import { MESSAGES } from '../recipes/znode-names.js'
 import type { Session } from '../session/session.js'
@@ -9,6 +12,8 @@ import type { Contender } from './recipe-znodes.js'
 
 const DATA_UNITS_MAX = 200
 const ERROR_UNITS_MAX = 2000
+/** Counting the keys in more bytes than these would block the application's thread. */
+const COUNTED_BYTES_MAX = 512 * 1024
 
 /** Empty if the session may not read the znode. */
 export interface Payload {
@@ -62,6 +67,16 @@ export function topicOf(session: Session, path: string): TopicReport | undefined
   const stat = payload.bytes === undefined ? null : session.existsSync(znode)
   if (stat === null) return undefined
   return { writes: stat.version, since: stat.ctime, lastAt: stat.mtime, ...payload }
+}
+
+/** The keys of a store or a rate limiter. The report names none of them, because they may be secrets. */
+export interface KeysReport {
+  /** Missing if the session may not read the znodes, or if a large set has no checkpoint yet. */
+  readonly count?: number | undefined
+  /** False for a large set: `count` is then that of its last checkpoint. */
+  readonly isExact: boolean
+  readonly znodes: number
+  readonly bytes: number
 }
 
 export function payloadOf(session: Session, path: string): Payload {
@@ -131,6 +146,30 @@ export function rateOf(session: Session, path: string): RateReport | undefined {
   const fields = fieldsOf(session, path)
   const [taken, end] = [numberOf(fields['taken']), numberOf(fields['end'])]
   return taken === undefined || end === undefined ? undefined : { taken, end }
+}
+
+export function keysOf(session: Session, path: string, kind: KeysKind): KeysReport | undefined {
+  const place = { session, path, kind }
+  try {
+    const names = listKeysZnodes(place)
+    if (names.length === 0) return undefined
+    let bytes = 0
+    for (const { name } of names) bytes += session.existsSync(joinPath(path, name))?.dataLength ?? 0
+    const sizes = { znodes: names.length, bytes }
+    if (bytes > COUNTED_BYTES_MAX) {
+      const head = names.findLast(({ role }) => role === 'head')
+      // The count comes before the keys, so the rest need not be parsed.
+      const start = head && payloadOf(session, joinPath(path, head.name)).data
+      const [, count] = /"keys":(\d+)/.exec(start ?? '') ?? []
+      return { count: count === undefined ? undefined : Number(count), isExact: false, ...sizes }
+    }
+    const copy = new KeyCopy(place)
+    const table = copy.tryRead()
+    const count = table && table.rows.size - table.countExpired(copy.now())
+    return { count, isExact: true, ...sizes }
+  } catch {
+    return undefined
+  }
 }
 
 /** The paths of a znode's children, each with the session that owns it. */

@@ -12,9 +12,18 @@ import { performance, setImmediate } from '../time/real-time.js'
 import { Smallest } from './smallest.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
-import { deadLetterOf, payloadOf, rateOf, scheduleOf, shardsOf, topicOf } from './recipe-details.js'
+import {
+  deadLetterOf,
+  keysOf,
+  payloadOf,
+  rateOf,
+  scheduleOf,
+  shardsOf,
+  topicOf,
+} from './recipe-details.js'
 import type {
   DeadLetterReport,
+  KeysReport,
   Payload,
   RateReport,
   ScheduleReport,
@@ -76,6 +85,7 @@ export interface RecipeReport {
   readonly shards?: ShardsReport
   readonly topic?: TopicReport | undefined
   readonly rate?: RateReport | undefined
+  readonly keys?: KeysReport | undefined
 }
 
 export interface RecipesReport {
@@ -138,7 +148,8 @@ function isShown(
   if (!withAll) return false
   if (kind === 'topic') return topicOf(session, path) !== undefined
   if (kind === 'schedule') return scheduleOf(session, path) !== undefined
-  return kind === 'rateLimiter' ? rateOf(session, path) !== undefined : kind === 'shards'
+  if (kind !== 'rateLimiter') return kind === 'shards' || kind === 'store'
+  return rateOf(session, path) !== undefined || keysOf(session, path, 'limits') !== undefined
 }
 
 async function groupsOf(
@@ -211,7 +222,11 @@ function reportOf(
     ...(kind === 'schedule' && { schedule: scheduleOf(session, path) }),
     ...(kind === 'topic' && { topic: topicOf(session, path) }),
     ...(kind === 'shards' && { shards: shardsOf(session, path, processes) }),
-    ...(kind === 'rateLimiter' && { rate: rateOf(session, path) }),
+    ...(kind === 'rateLimiter' && {
+      rate: rateOf(session, path),
+      keys: keysOf(session, path, 'limits'),
+    }),
+    ...(kind === 'store' && { keys: keysOf(session, path, kind) }),
   }
 }
 

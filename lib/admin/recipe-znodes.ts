@@ -1,5 +1,6 @@
 /** Recognizes the recipes of `vivarium/recipes` by the names of their znodes. docs/recipes.md describes the recipes. */
 import { parseContender } from '../recipes/contenders.js'
+import { parseKeysName } from '../recipes/key-znodes.js'
 import { LOGS } from '../recipes/permit-znodes.js'
 import {
   DEAD_LETTERS,
@@ -27,6 +28,7 @@ export type RecipeKind =
   | 'group'
   | 'rateLimiter'
   | 'topic'
+  | 'store'
 
 /** One znode of a recipe. It is a holder, a waiting contender, or an item of a queue. */
 export interface Contender {
@@ -78,6 +80,11 @@ const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
 export function placeOf(path: string, znode: ZnodeEntry): Place | undefined {
   const slash = path.lastIndexOf('/')
+  if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
+    const kind = parseKeysName(path.slice(slash + 1))?.kind
+    if (kind !== undefined)
+      return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
+  }
   // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most znodes.
   if (znode.owner === 0 && !path.startsWith(ITEM_START, slash + 1)) return stateOf(path)
   const name = path.slice(slash + 1)

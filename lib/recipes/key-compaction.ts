@@ -9,12 +9,12 @@ import type { Op } from '../session/op.js'
 import type { KeyCopy } from './key-copy.js'
 import type { Row } from './key-table.js'
 import {
-  batchPath,
   checkpointPath,
-  encodeBatch,
-  encodePart,
+  createBatch,
+  createPart,
   listKeysZnodes,
   lockPath,
+  useReserve,
 } from './key-znodes.js'
 import type { Answer, KeysPlace, RowFields } from './key-znodes.js'
 
@@ -34,10 +34,7 @@ export async function compact(
   const { session } = place
   const lock = lockPath(place)
   // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
-  await session.multi([
-    op.create(lock, '', { ephemeral: true }),
-    op.create(batchPath(place), encodeBatch(place, [], done), { sequential: true }),
-  ])
+  await session.multi([op.create(lock, '', { ephemeral: true }), createBatch(place, [], done)])
   try {
     await replaceBatches(place, copy)
   } catch (error) {
@@ -50,11 +47,14 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   const { session, path } = place
   const { rows, time, shiftMs } = copy.read()
   const { position, base } = copy
+  const keys = rows.size
   const items = [...rows.values(), ...copy.answers.values()]
   const lock = lockPath(place)
+  const start = [op.check(lock), ...useReserve(place)]
+  const step = MULTI_OPERATIONS_MAX - start.length
   const write = async (ops: readonly Op[]): Promise<void> => {
-    for (let at = 0; at < ops.length; at += MULTI_OPERATIONS_MAX - 1)
-      await session.multi([op.check(lock), ...ops.slice(at, at + MULTI_OPERATIONS_MAX - 1)])
+    for (let at = 0; at < ops.length; at += step)
+      await session.multi([...start, ...ops.slice(at, at + step)])
   }
   const needed: Op[] = []
   const leftovers: Op[] = []
@@ -69,7 +69,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   for (const item of items) {
     const text = textOf(item)
     if (units + text.length > PART_UNITS_MAX && texts.length > 0) {
-      await write([op.create(checkpointPath(place, position, parts++), encodePart(texts))])
+      await write([createPart(place, checkpointPath(place, position, parts++), texts)])
       ;[texts, units] = [[], 0]
     }
     texts.push(text)
@@ -77,7 +77,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   }
   const head = checkpointPath(place, position)
   await write([
-    op.create(head, encodePart(texts, { time, shiftMs, parts })),
+    createPart(place, head, texts, { time, shiftMs, parts, keys }),
     ...needed,
     // No checkpoint means the same as an empty one, once everything before it is gone.
     ...(items.length === 0 ? [op.delete(head)] : []),

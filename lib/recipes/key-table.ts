@@ -83,6 +83,14 @@ export class KeyTable {
     return this.#expiries.countBelow(now + 1)
   }
 
+  /** True if the command may add a key, or make a value longer. */
+  isGrownBy([kind, key, value]: Command): boolean {
+    const before = this.rows.get(key)?.value
+    if (kind === 'add' || kind === 'take') return before === undefined
+    if (kind !== 'set' && kind !== 'replace') return false
+    return before === undefined || lengthOf(value) > lengthOf(before)
+  }
+
   pointsOf(key: string): Points {
     const value = this.rows.get(key)?.value
     return typeof value === 'object' ? value : NO_POINTS
@@ -187,6 +195,10 @@ function meets(row: Row | undefined, condition: Condition): boolean {
 }
 
 function bytesOf({ key, value }: Row): number {
-  if (typeof value === 'number') return ROW_BYTES + key.length
-  return ROW_BYTES + key.length + (typeof value === 'string' ? value.length : 8 * value.length)
+  return ROW_BYTES + key.length + lengthOf(value)
+}
+
+function lengthOf(value: Stored): number {
+  if (typeof value === 'number') return 0
+  return typeof value === 'string' ? value.length : 8 * value.length
 }

@@ -4,29 +4,34 @@
  */
 import { Fifo } from '../base/fifo.js'
 import { codeOf } from '../base/kind.js'
-import { DATA_BYTES_MAX } from '../base/limits.js'
+import { DATA_BYTES_MAX, STATE_RESERVE_BYTES } from '../base/limits.js'
 import { nameOf } from '../protocol/path.js'
 import { Deferred } from '../session/deferred.js'
 import { microtask } from '../session/microtask.js'
-import { op } from '../session/op.js'
-import { outcomeUnknown } from '../session/refusal.js'
+import { outcomeUnknown, refusalError } from '../session/refusal.js'
 import { isExpected } from './endings.js'
 import type { KeyCopy } from './key-copy.js'
 import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import type { Command, Result } from './key-table.js'
-import { batchPath, encodeBatch, parseKeysName } from './key-znodes.js'
+import { createBatch, parseKeysName, useReserve } from './key-znodes.js'
 import type { KeysPlace } from './key-znodes.js'
 import { withParent } from './parents.js'
 
 const COMMANDS_MAX = 1000
 /** More than the bytes of a command without its key and value, together with those of a batch without commands. */
 const COMMAND_BYTES = 256
+/** One set of keys may take this share of the state. During a compaction the state has it three times, as JSON. */
+const STATE_SHARE = 1 / 5
+
+/** Stands for a sync among the calls. It is never written. */
+export const SYNC: Command = ['refund', '', 0]
 
 /** Makes the result for the caller, or throws the error. */
 export type Convert<T> = (result: Result, key: string) => T
 
 interface Call {
+  /** `SYNC` for a call that only waits. */
   readonly command: Command
   readonly convert: Convert<unknown>
   readonly answer: Deferred<unknown>
@@ -87,7 +92,7 @@ export class KeyWrites {
     if (this.#isBusy) return
     this.#isBusy = true
     const { session, path } = this.#place
-    const endJob = session.jobs.begin({ name: `a write to ${path}` })
+    const endJob = session.jobs.begin({ name: `a write to ${path}`, onClose: this.#sendAll })
     const isTick = this.#waiting.length === 0
     microtask(() => void this.#run(isTick).then(endJob))
   }
@@ -96,28 +101,71 @@ export class KeyWrites {
     if (isTick) await this.#send([], true)
     while (this.#waiting.length > 0) {
       await this.#prepare()
-      const calls = this.#takeCalls()
-      if (calls.length > 0) await this.#send(calls, false)
+      await this.#sendNext()
     }
     this.#isBusy = false
   }
 
+  /** Like any other write, a call that was made before `close` takes effect. */
+  readonly #sendAll = (): void => {
+    while (this.#waiting.length > 0) void this.#sendNext()
+  }
+
+  /** Sends one batch, and one sync for all calls that want one. Never rejects. */
+  async #sendNext(): Promise<void> {
+    const calls = this.#takeCalls()
+    const writes = calls.filter(({ command }) => command !== SYNC)
+    const sending = writes.length > 0 ? this.#send(writes, false) : undefined
+    if (writes.length < calls.length) {
+      const syncs = calls.filter(({ command }) => command === SYNC)
+      try {
+        // The batch may have to be sent again. So its own answer must come first.
+        await Promise.all([sending, this.#place.session.patient.sync()])
+        for (const call of syncs) settle(call, true)
+      } catch (error) {
+        this.#reject(syncs, error)
+      }
+    }
+    await sending
+  }
+
+  #reject(calls: readonly Call[], error: unknown): void {
+    const isQuiet = isExpected(this.#place.session, undefined, error)
+    for (const { answer } of calls) {
+      if (isQuiet) answer.rejectQuietly(error)
+      else answer.reject(error)
+    }
+  }
+
   #takeCalls(): Call[] {
     const calls: Call[] = []
+    const fullError = this.#fullError()
     let bytes = 0
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
       // The batch before may have used up the key's points.
       const refusal = this.refusalOf(call.command)
       if (refusal !== undefined) settle(call, refusal)
+      else if (fullError && this.#copy.table.isGrownBy(call.command)) call.answer.reject(fullError)
       if (call.answer.isOpen) {
         bytes += bytesAtMost(call.command)
         if (calls.length === COMMANDS_MAX || (bytes > DATA_BYTES_MAX && calls.length > 0)) break
-        call.isSent = true
+        call.isSent = call.command !== SYNC
         calls.push(call)
       } else this.#countRefund(call.command, -1)
       this.#waiting.shift()
     }
     return calls
+  }
+
+  /** Returns an error if the keys may not grow. Otherwise a state could become too full for their next checkpoint. */
+  #fullError(): Error | undefined {
+    const { bytes } = this.#copy.table
+    const { session, path } = this.#place
+    if (bytes < STATE_RESERVE_BYTES * STATE_SHARE) return undefined
+    const { bytesLimit } = session.replica.status()
+    if (bytes < bytesLimit * STATE_SHARE) return undefined
+    const message = `the keys of ${path} take ${bytes} bytes; their limit is a fifth of the limit on the state, which is ${bytesLimit}`
+    return refusalError({ code: 'QUOTA_EXCEEDED', message })
   }
 
   /** Settles the calls. Never rejects. */
@@ -130,11 +178,7 @@ export class KeyWrites {
       // In a full state, keys can still be deleted.
       const mayRetry = codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve
       if (mayRetry) failed = calls.filter((call) => !isDeletion(call))
-      const isQuiet = isExpected(this.#place.session, undefined, error)
-      for (const { answer } of failed) {
-        if (isQuiet) answer.rejectQuietly(error)
-        else answer.reject(error)
-      }
+      this.#reject(failed, error)
     }
     for (const { command } of failed) this.#countRefund(command, -1)
     if (failed.length < calls.length) await this.#send(calls.filter(isDeletion), true)
@@ -145,12 +189,8 @@ export class KeyWrites {
     // Nothing may be written after a batch that cannot be read.
     if (session.scope.core.syncRefusal === undefined) this.#copy.read()
     const commands = calls.map(({ command }) => command)
-    const data = encodeBatch(this.#place, commands, this.done)
-    const batch = batchPath(this.#place)
-    // A write that creates an ephemeral may use the reserve of a full state.
-    const ephemeral = `${batch}reserve`
-    const reserve = [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
-    const ops = [op.create(batch, data, { sequential: true }), ...(usesReserve ? reserve : [])]
+    const batch = createBatch(this.#place, commands, this.done)
+    const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]
     const sentAt = session.clock.wall()
     const [created] = await withParent(session, path, () => session.patient.multi(ops))
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')

@@ -8,7 +8,10 @@
  *
  * The keys are those of the newest checkpoint, changed by all later batches.
  */
+import type { Acl } from '../protocol/acl.js'
 import { joinPath } from '../protocol/path.js'
+import { op } from '../session/op.js'
+import type { Op } from '../session/op.js'
 import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 import type { Command, Result, Stored } from './key-table.js'
@@ -54,6 +57,8 @@ export interface Head extends Part {
   readonly shiftMs: number
   /** The number of parts before the head. */
   readonly parts: number
+  /** The number of keys in the whole checkpoint. */
+  readonly keys: number
 }
 
 export interface KeysName {
@@ -86,11 +91,6 @@ export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
   return own.sort((left, right) => left.position - right.position)
 }
 
-/** The path of a batch without its sequence number. */
-export function batchPath({ path, kind }: KeysPlace): string {
-  return joinPath(path, `${kind}-batch-`)
-}
-
 export function lockPath({ path, kind }: KeysPlace): string {
   return joinPath(path, `${kind}-compacting`)
 }
@@ -100,18 +100,37 @@ export function checkpointPath({ path, kind }: KeysPlace, position: number, part
   return joinPath(path, `${kind}-keys-${position}${part === undefined ? '' : `-${part}`}`)
 }
 
-export function encodeBatch(
-  { session }: KeysPlace,
+export function createBatch(
+  place: KeysPlace,
   commands: readonly Command[],
   done: number | undefined,
-): string {
+): Op {
+  const { session, path, kind } = place
   const seen = session.scope.core.localState.tree.lastZxid
-  return JSON.stringify({ format: FORMAT, session: session.id, seen, done, commands })
+  const data = JSON.stringify({ format: FORMAT, session: session.id, seen, done, commands })
+  return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
 }
 
 /** @param items The JSON text of each item. */
-export function encodePart(items: readonly string[], head?: Omit<Head, 'items'>): string {
-  return `${JSON.stringify({ format: FORMAT, ...head }).slice(0, -1)},"items":[${items.join(',')}]}`
+export function createPart(
+  place: KeysPlace,
+  path: string,
+  items: readonly string[],
+  head?: Omit<Head, 'items'>,
+): Op {
+  const start = JSON.stringify({ format: FORMAT, ...head }).slice(0, -1)
+  return op.create(path, `${start},"items":[${items.join(',')}]}`, { acl: aclOf(place) })
+}
+
+/** These operations change nothing. But a multi that creates an ephemeral may use the reserve of a full state. */
+export function useReserve({ path, kind }: KeysPlace): Op[] {
+  const ephemeral = joinPath(path, `${kind}-reserve`)
+  return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
+}
+
+/** Keys and values get the ACL of the path, because they may be secrets. */
+function aclOf({ session: { scope }, path }: KeysPlace): readonly Acl[] | undefined {
+  return scope.core.localState.tree.get(scope.toTreePath(path))?.acl
 }
 
 /**

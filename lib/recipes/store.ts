@@ -18,8 +18,9 @@ import { refusalError } from '../session/refusal.js'
 import type { Session } from '../session/session.js'
 import { warn } from '../session/warning.js'
 import type { Validate } from './config.js'
-import { checkSession, quiet, writing } from './endings.js'
+import { checkSession, writing } from './endings.js'
 import type { Command, Condition, OnChange, Result, Row } from './key-table.js'
+import { SYNC } from './key-writes.js'
 import type { Convert } from './key-writes.js'
 import { inTurn } from './per-path.js'
 import { SharedKeys, checkKey } from './shared-keys.js'
@@ -160,10 +161,12 @@ export class Store<T = unknown> {
     return this.entries()
   }
 
-  /** Resolves when reads show everything that any process had written before this call. */
+  /** Resolves when reads show everything that any process had written before this call, and this session's earlier calls. */
   ready(options?: RequestOptions): Promise<this> {
-    const syncing = this.#session.patient.sync(this.path, options).then(() => this)
-    return quiet(this.#session, options?.signal, syncing)
+    return attempt(() => {
+      checkOptions(options, ['signal'])
+      return this.#submit(SYNC, () => this, options)
+    })
   }
 
   /**

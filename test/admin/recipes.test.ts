@@ -15,6 +15,7 @@ import {
   Locks,
   Queue,
   RateLimiter,
+  Store,
   ReadWriteLock,
   Semaphore,
   SimpleLock,
@@ -206,6 +207,21 @@ test('groups and rate limiters are listed only on request', async (t) => {
     { kind: 'rateLimiter', path: '/limits/100%2F', rate: { taken: 1 } },
     { kind: 'group', path: '/web', holders: [{ session: two.id, data: '{"port":80}' }] },
   ])
+})
+
+test('stores and the keys of rate limiters are counted', async (t) => {
+  const { one, two, recipes, advance } = await scene(t)
+  const store = new Store(two, '/a/store')
+  await Promise.all([store.set('a', 1), store.set('b', 1), store.set('old', 1, { ttl: 1 })])
+  await new RateLimiter(one, '/limits', { limit: 5, interval: 60_000 }).consume('k')
+  await advance(10)
+  t.like((await recipes('?all=1')).recipes, [
+    { kind: 'store', path: '/a/store', keys: { count: 2, isExact: true, znodes: 1 } },
+    { kind: 'rateLimiter', path: '/limits', keys: { count: 1 } },
+  ])
+  for (const key of ['c', 'd', 'd', 'd']) await store.set(key, 'x'.repeat(400_000))
+  await advance(100)
+  t.like((await recipes('?kind=store')).recipes, [{ keys: { count: 4, isExact: false } }])
 })
 
 test('items and dead letters have their data, and a dead letter can be retried once', async (t) => {

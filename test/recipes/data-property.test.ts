@@ -4,6 +4,7 @@ import test from 'ava'
 import { IS_THOROUGH } from '../thorough.js'
 import { COORDINATION_PROPERTIES } from './property/coordination.js'
 import { runProperty } from './property/frame.js'
+import { KEY_PROPERTIES } from './property/keys.js'
 import { LIVE_PROPERTIES } from './property/live.js'
 import { nextSession } from './property/next-session.js'
 import { QUEUE_PROPERTIES } from './property/queues.js'
@@ -16,6 +17,7 @@ const PROPERTIES = [
   ...LIVE_PROPERTIES,
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
+  ...KEY_PROPERTIES,
   nextSession,
   rateLimiterProperty,
   scheduleProperty,

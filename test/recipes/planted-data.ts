@@ -279,6 +279,44 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     ],
   },
   {
+    name: 'version-ignored',
+    recipe: 'store',
+    bug: 'a conditional write only checks that the key exists',
+    file: 'key-table.js',
+    edits: [
+      ['condition === (row?.version ?? null)', '(condition === null) === (row === undefined)'],
+    ],
+  },
+  {
+    name: 'later-batches-deleted',
+    recipe: 'store',
+    bug: 'a checkpoint has the position of the newest batch, but older keys',
+    file: 'key-compaction.js',
+    edits: [
+      ['await write(leftovers);', 'await write(leftovers); await session.sync();'],
+      [
+        'const head = checkpointPath(place, position);',
+        'const head = checkpointPath(place, copy.position);',
+      ],
+    ],
+  },
+  {
+    name: 'points-judged-by-memory',
+    recipe: 'consume',
+    bug: 'only the memory of the caller decides whether points fit',
+    file: 'key-table.js',
+    edits: [
+      ['judge(points, this.time, count, limit,', 'judge(points, this.time, count, Infinity,'],
+    ],
+  },
+  {
+    name: 'window-fixed',
+    recipe: 'consume',
+    bug: 'all points of a key are free when its oldest are',
+    file: 'key-points.js',
+    edits: [['const freeAt = now + intervalMs;', 'const freeAt = next[0] ?? now + intervalMs;']],
+  },
+  {
     name: 'settled-up-to',
     recipe: 'schedule',
     bug: 'only the latest range of settled times is remembered',

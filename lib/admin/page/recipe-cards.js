@@ -15,6 +15,7 @@ export const KINDS = {
   group: ['Group', 'Members'],
   rateLimiter: ['Rate limiter'],
   topic: ['Topic'],
+  store: ['Store'],
   doubleBarrier: ['Double barrier', 'Inside', 'Waiting to enter'],
   simpleLock: ['Simple lock', 'Held by'],
   barrier: ['Barrier', 'Closed by'],
@@ -25,7 +26,7 @@ const OVERDUE_MS = 10_000
 
 /** @param view `isAll` is true on the page of this one recipe. */
 export function card(recipe, view) {
-  const { path, schedule, shards, rate, dead, holding } = recipe
+  const { path, schedule, shards, rate, keys, dead, holding } = recipe
   const [name, first, others] = wordsOf(recipe)
   const target = view.isAll ? undefined : path
   return element(
@@ -42,6 +43,7 @@ export function card(recipe, view) {
     schedule && scheduleFacts(schedule),
     rate && rateFacts(rate),
     recipe.topic && topicFacts(recipe.topic),
+    keys && keyFacts(keys),
     shards && shardOwners(shards, holding),
     first && holders(recipe, first, others === undefined, target),
     others && waiters(recipe, others, target),
@@ -169,6 +171,16 @@ function topicFacts(topic) {
     ['In use', since(topic.since)],
     ['Writes', count(topic.writes)],
     ['Last write', [when(topic.lastAt), payload(topic)]],
+  ])
+}
+
+function keyFacts({ count: keys, isExact, znodes, bytes }) {
+  return facts([
+    [
+      isExact ? 'Keys' : 'Keys at the last checkpoint',
+      keys === undefined ? 'unknown' : count(keys),
+    ],
+    ['Stored', `${size(bytes)} in ${plural(znodes, 'znode')}`],
   ])
 }
 

@@ -1,6 +1,7 @@
 /** The properties of all recipes by name. */
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
+import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { LOCK_PROPERTIES } from './locks.js'
 import { nextSession } from './next-session.js'
@@ -15,6 +16,7 @@ export const PROPERTIES: readonly Property[] = [
   ...LIVE_PROPERTIES,
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
+  ...KEY_PROPERTIES,
   nextSession,
   rateLimiterProperty,
   scheduleProperty,

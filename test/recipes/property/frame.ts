@@ -40,6 +40,8 @@ export interface Subject {
   violation(): string | undefined
   /** After the faults, every user must make progress. If this is true, one user is enough. */
   readonly isUnfair?: boolean
+  /** Called when the users have stopped, for a recipe that needs requests or time to end. */
+  finish?(sessions: readonly Session[], advance: (ms: number) => Promise<void>): Promise<void>
   /**
    * Called when no user uses the recipe any more, and every process has applied everything. Returns what the recipe has
    * left behind, in words.
@@ -334,7 +336,10 @@ class Run implements Trial {
       // A session that a fault has ended may learn of that only now.
       await Promise.allSettled(sessions.map((session) => session.sync()))
     }
-    for (const session of sessions.filter(({ alive }) => alive)) {
+    const living = sessions.filter(({ alive }) => alive)
+    await this.#subject.finish?.(living, (ms) => this.#world.advance(ms))
+    if (this.violation !== undefined) return
+    for (const session of living) {
       const { watches, id } = session.replica.status()
       if (watches > 0) return this.fail(`rest: ${watches} watches are left in process ${id}`)
       const leftover = this.#subject.leftover(session)
