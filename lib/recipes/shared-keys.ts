@@ -96,6 +96,9 @@ export class SharedKeys {
     for (const answer of answers.values()) {
       if (!sessions.has(answer.session)) answers.delete(answer.position)
     }
+    // An empty table has a checkpoint until every writer has said that it has got its results.
+    if (table.rows.size === 0 && answers.size > 1 && writes.done !== undefined)
+      return writes.flush()
     if (this.#compaction !== undefined || copy.isCompacting || now < this.#retryAt) return
     const names = listKeysZnodes(this.#place)
     if (names.length === 0) {
@@ -106,7 +109,6 @@ export class SharedKeys {
     const isEmpty = expired === table.rows.size && isQuiet
     const hasLog = names.some(({ role, position: at }) => role === 'batch' || at !== base)
     const isOld = now - this.#seen.baseAt >= Math.max(LOG_MS_MIN, table.bytes / IDLE_BYTES_PER_MS)
-    // An empty table has a checkpoint as long as another process may need its results.
     const isDue = isEmpty
       ? hasLog || expired > 0 || answers.size === 0 || writes.done !== undefined
       : hasLog && isOld
