@@ -5,7 +5,7 @@
  * whole files: an entry with all that it imports. Later files import these modules from there.
  */
 import { build } from 'esbuild'
-import { rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { common, copyTypes, publicEntries, from, places, root, slashed } from './shared.js'
@@ -53,10 +53,13 @@ export async function writeModules() {
     .filter(([, file]) => !wholeFiles.includes(file))
     .map(([path, file]) => ({ in: join(from, path), out: file.replace(/\.js$/, '') }))
   await build({ ...options, entryPoints, outdir: to, splitting: true })
+  // `links` takes each importer for a file of the top folder. Only the preload of workers is not.
+  const preload = join(to, files.get('cluster/worker.js'))
+  writeFileSync(preload, readFileSync(preload, 'utf8').replaceAll(' from "./', ' from "../'))
   copyTypes(to)
   for (const entry of publicEntries.filter((path) => path !== 'index.js')) {
     writeFileSync(
-      join(to, files.get(entry).replace('.js', '.d.ts')),
+      join(to, files.get(entry).replace(/\.js$/, '.d.ts')),
       `export * from './${entry}'\n`,
     )
   }
@@ -68,7 +71,9 @@ function filesOf(graph) {
   return new Map([
     ...later.map(({ path }) => [path, path.replaceAll('/', '-')]),
     ...WHOLE.filter(([entry]) => entry !== 'index.js'),
-    ...[...publicEntries, 'cli/index.js'].map((path) => [path, path.replace('/index.js', '.js')]),
+    ...[...publicEntries, 'cli/index.js'].map((path) => {
+      return [path, path.replace('/index.js', '.js').replaceAll('/', '-')]
+    }),
     ['cluster/worker.js', 'cluster/worker.js'],
   ])
 }
