@@ -35,6 +35,7 @@ const ARROWS: Readonly<Record<string, Arrows>> = {
   },
   session: { values: ['tree', 'wire', 'protocol', 'tls', 'base', 'host'], types: ['replica'] },
   recipes: { values: ['session', 'protocol', 'base'], types: [] },
+  adapters: { values: ['recipes', 'session', 'protocol', 'base'], types: [] },
   cluster: { values: ['session', 'host', 'protocol', 'time', 'base'], types: [] },
   gateway: { values: ['session', 'protocol', 'tls', 'time', 'base'], types: [] },
   admin: { values: ['recipes', 'session', 'protocol', 'time', 'base'], types: ['host'] },

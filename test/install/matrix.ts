@@ -11,6 +11,7 @@ import { rootPath } from '../system/support.js'
 import { lendAddon, lendPrebuilt } from './addon.js'
 import { base, project, row, said } from './commands.js'
 import { checkFrameworks } from './frameworks.js'
+import { checkKeyv } from './keyv-suite.js'
 import { COMPILER_OPTIONS, TYPED } from './programs.js'
 import { MORE_SETTINGS, NEW_SETTINGS, OLD_SETTINGS, SETTINGS } from './programs.js'
 import { checkRuntimes } from './runtimes.js'
@@ -134,6 +135,7 @@ const PARTS = {
   managers: checkManagers,
   runtimes: () => checkRuntimes(nodes, tarball, fromGit),
   tools: checkTools,
+  keyv: () => checkKeyv(nodes.at(-1) ?? process.execPath, tarball),
   frameworks: () => checkFrameworks(nodes.at(-1) ?? process.execPath, tarball),
 }
 const chosen = Object.entries(PARTS).filter(([name]) => (values.only ?? name) === name)

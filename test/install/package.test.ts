@@ -18,7 +18,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { build } from 'esbuild'
 import { rootPath, temporaryDirectory } from '../system/support.js'
-import { ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
+import { ADAPTERS, ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
 import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.js'
 import { MISUSED, TYPED, WHOLE_API } from './programs.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
@@ -117,6 +117,18 @@ test('each entry point finds the files that it reads or starts', async (t) => {
   t.is(await said('--no-experimental-require-module', 'parts.cjs'), '200 true true')
   const { stdout } = await run(process.execPath, [join(own, manifest.bin.vivarium), '--version'])
   t.is(stdout.trim(), manifest.version)
+})
+
+test('each adapter loads by import and by require, or says that its peer is missing', async (t) => {
+  const dir = otherProject(t)
+  writeFileSync(join(dir, 'adapters.cjs'), ADAPTERS)
+  const loaded = async (): Promise<string> => {
+    const args = ['--no-experimental-require-module', 'adapters.cjs']
+    return (await run(process.execPath, args, { cwd: dir })).stdout.trim().replaceAll('\n', ', ')
+  }
+  t.is(await loaded(), 'RateLimitStore, INSTALLATION, createStore, KeyvStore, INSTALLATION')
+  for (const name of Object.keys(manifest.peerDependencies)) lend(name, dir)
+  t.is(await loaded(), 'RateLimitStore, SessionStore, createStore, KeyvStore, createAdapter')
 })
 
 test('TypeScript finds its types with each setting for modules', async (t) => {

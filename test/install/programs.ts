@@ -65,9 +65,26 @@ const { startWorkers } = require('vivarium/cluster')
 const { schedule } = require('vivarium/recipes')
 ${PARTS}`
 
+/** Loads each adapter by `import` and by `require`, and prints its exports or the code of its error. */
+export const ADAPTERS: string = `
+async function main() {
+  for (const name of ['express-rate-limit', 'express-session', 'fastify-rate-limit', 'keyv', 'socket.io']) {
+    const load = [async (entry) => import(entry), async (entry) => require(entry)]
+    const results = load.map((each) => each('vivarium/adapters/' + name).then(Object.keys, (error) => error.code))
+    console.log(...new Set((await Promise.all(results)).map(String)))
+  }
+}
+main()
+`
+
 /** Uses a type of each entry point. The errors of a wrong call are expected, so that a package without types does not pass. */
 export const TYPED: string = `
 import { join, ZooKeeperError, type Session } from 'vivarium'
+import { RateLimitStore } from 'vivarium/adapters/express-rate-limit'
+import { SessionStore } from 'vivarium/adapters/express-session'
+import { createStore } from 'vivarium/adapters/fastify-rate-limit'
+import { KeyvStore } from 'vivarium/adapters/keyv'
+import { createAdapter } from 'vivarium/adapters/socket.io'
 import { admin } from 'vivarium/admin'
 import { startWorkers } from 'vivarium/cluster'
 import { serve } from 'vivarium/gateway'
@@ -82,6 +99,9 @@ export async function main(): Promise<number> {
   await startWorkers()
   await serve(zk.replica, { port: 2181 })
   admin(zk).close()
+  void [new RateLimitStore(zk, '/a'), new SessionStore(zk, '/b'), new KeyvStore(zk, '/c'), createStore(zk, '/d')]
+  // @ts-expect-error: it takes a path.
+  createAdapter(zk)
   await (await ensemble({ size: 3 })).close()
   try {
     return await new Lock(zk, '/lock').with(async ({ token }) => token)

@@ -1,0 +1,83 @@
+/**
+ * Counts the hits of each key in a window that begins with its first hit. That is what the rate limiters of Express and
+ * Fastify expect of a store: they compare the count with a limit of their own, which may differ for each request.
+ */
+import { createHash } from 'node:crypto'
+import type { Store } from '../recipes/store.js'
+import { checkOptions } from '../session/arguments.js'
+import { Backend, storeTtlOf } from './backend.js'
+import type { BackendOptions } from './backend.js'
+import type { SessionSource } from './place.js'
+
+export interface Window {
+  readonly count: number
+  /** The time until the window ends. */
+  readonly leftMs: number
+}
+
+/** Longer keys are stored as their hash. Clients often choose their keys, and an error could let them pass. */
+const PLAIN_UNITS_MAX = 200
+
+export class Hits {
+  readonly #backend: Backend<number>
+
+  constructor(session: SessionSource, path: string, options: BackendOptions | undefined) {
+    checkOptions(options, ['maxKeys', 'timeout'])
+    this.#backend = new Backend(session, path, options)
+  }
+
+  /** @param ceiling From this count on, further hits change nothing for the caller. They are answered from memory. */
+  add(key: string, windowMs: number, ceiling: number): Promise<Window> {
+    return this.#backend.run(async ({ store }) => {
+      const own = storedKeyOf(key)
+      const known = windowOf(store, own)
+      if (known !== undefined && known.count >= ceiling) return { ...known, count: known.count + 1 }
+      const count = await store.add(own, 1, { ttl: storeTtlOf(windowMs) })
+      return { count: Math.max(count, 1), leftMs: windowOf(store, own)?.leftMs ?? 0 }
+    })
+  }
+
+  /** Takes one hit back, if the key has one. */
+  subtract(key: string): Promise<Window | undefined> {
+    return this.#backend.runFresh(async ({ store }) => {
+      const own = storedKeyOf(key)
+      const known = windowOf(store, own)
+      if (known === undefined || known.count === 0) return known
+      // A compare-and-set would keep losing against the hits of a busy key.
+      const options = { ttl: storeTtlOf(known.leftMs) }
+      if ((await store.add(own, -1, options)) < 0) await store.add(own, 1, options)
+      return windowOf(store, own)
+    })
+  }
+
+  read(key: string): Promise<Window | undefined> {
+    return this.#backend.runFresh(({ store }) => windowOf(store, storedKeyOf(key)))
+  }
+
+  /** Lets the key's window end after this time. */
+  async prolong(key: string, leftMs: number): Promise<void> {
+    const options = { ttl: storeTtlOf(leftMs) }
+    await this.#backend.run(({ store }) => store.touch(storedKeyOf(key), options))
+  }
+
+  async reset(key: string): Promise<void> {
+    await this.#backend.run(({ store }) => store.delete(storedKeyOf(key)))
+  }
+
+  resetAll(): Promise<void> {
+    return this.#backend.run(({ store }) => store.clear())
+  }
+}
+
+function windowOf(store: Store<number>, key: string): Window | undefined {
+  const entry = store.entry(key)
+  return entry && { count: Math.max(entry.value, 0), leftMs: Math.ceil(entry.ttl) }
+}
+
+/** The libraries pass on any result of a `keyGenerator`, also a number. A hashed key is longer than all plain ones. */
+function storedKeyOf(key: unknown): string {
+  const text = String(key)
+  if (text.length <= PLAIN_UNITS_MAX) return text
+  const hash = createHash('sha256').update(text, 'utf16le').digest('base64url')
+  return text.slice(0, PLAIN_UNITS_MAX) + hash
+}

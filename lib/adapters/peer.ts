@@ -1,0 +1,38 @@
+/**
+ * Loads the libraries that adapters extend. They are optional peers. An `import` would make every bundler look for them,
+ * because the CommonJS build is one file.
+ */
+import { createRequire } from 'node:module'
+import { codeOf } from '../base/kind.js'
+import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+
+/**
+ * Fits every type, like the result of `JSON.parse`. It stands for the types of other libraries, so that the published
+ * declarations compile without them.
+ */
+export type Foreign = ReturnType<JSON['parse']>
+
+/**
+ * @param dependency Loads this dependency of the peer instead, in the version that the peer uses.
+ * @throws ZooKeeperError INSTALLATION if the peer is not installed.
+ */
+export function loadPeer(name: string, dependency?: string): unknown {
+  const require = createRequire(import.meta.url)
+  let path: string
+  try {
+    path = require.resolve(name)
+  } catch (cause) {
+    if (codeOf(cause) !== 'MODULE_NOT_FOUND') throw cause
+    const message = `vivarium/adapters/${name} needs the package ${name}, which is not installed`
+    throw new ZooKeeperError('INSTALLATION', message, { cause })
+  }
+  return dependency === undefined ? require(path) : createRequire(path)(dependency)
+}
+
+/**
+ * The time as the other libraries see it, also under fake timers. Their dates are converted to durations with it, because a
+ * session may have another time.
+ */
+export function libraryNow(): number {
+  return Date.now()
+}

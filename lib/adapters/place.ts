@@ -1,0 +1,17 @@
+/** The first two arguments of every adapter: a session and a path. */
+import { checkSession } from '../recipes/endings.js'
+import { checkPath } from '../session/arguments.js'
+import type { Session } from '../session/session.js'
+
+/** A session, or the promise of `join` in a program that cannot await it first. */
+export type SessionSource = Session | PromiseLike<Session>
+
+export function isPending(source: SessionSource): source is PromiseLike<Session> {
+  return typeof (source as Partial<PromiseLike<Session>> | undefined)?.then === 'function'
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid. */
+export function checkPlace(source: SessionSource, path: string): void {
+  if (!isPending(source)) checkSession(source)
+  checkPath(path)
+}
