@@ -1,7 +1,7 @@
 /** Today's build of the library, and those of released commits, which are made from the repository's own history. */
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { copyFile, mkdir, mkdtemp, rename, rm, symlink } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
@@ -16,7 +16,10 @@ import { rootPath } from '../system/support.js'
  * They use the packages that are installed for today's code. If a release needs other versions, let `compile` take its
  * package-lock.json too and run `npm ci` in its folder: Node finds packages there first.
  */
-const RELEASED: readonly string[] = ['8c11f43e69f9a766db00029bc542ac34acc1d384']
+const RELEASED: readonly string[] = [
+  '8c11f43e69f9a766db00029bc542ac34acc1d384',
+  '9143eb1ecd57eeda25b6901014c8773c844f35d5',
+]
 
 const run = promisify(execFile)
 /** Shared by all processes of this checkout, and ignored by git. */
@@ -81,6 +84,7 @@ async function compile(commit: string, folder: string): Promise<void> {
       tsconfig: join(source, 'tsconfig.json'),
       format: 'esm',
     })
+    await bundleThread(join(output, 'dist/lib/host'))
     await copyFile(join(source, 'package.json'), join(output, 'package.json'))
     // Releases know only this name, and the package of that name has no binary on a newer Node.
     await mkdir(join(output, 'node_modules'))
@@ -92,6 +96,23 @@ async function compile(commit: string, folder: string): Promise<void> {
   } finally {
     await rm(output, { recursive: true, force: true })
   }
+}
+
+/** From `9143eb1` on, the replica's thread runs one CommonJS file. This makes it as `.build/bundle.js` of that release does. */
+async function bundleThread(host: string): Promise<void> {
+  const name = 'replica-thread.bundle.cjs'
+  if (!(await readFile(join(host, 'thread.js'), 'utf8')).includes(name)) return
+  await build({
+    entryPoints: [join(host, 'replica-thread.js')],
+    outfile: join(host, name),
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'cjs',
+    alias: { 'msgpackr/pack': 'msgpackr/index-no-eval' },
+    define: { 'import.meta.url': 'ownUrl' },
+    banner: { js: "const ownUrl = require('node:url').pathToFileURL(__filename).href" },
+  })
 }
 
 function libraryIn(folder: string): string {

@@ -8,10 +8,11 @@ import type * as Inspection from '../../lib/host/inspect.js'
 import { join } from '../../lib/index.js'
 import type * as Vivarium from '../../lib/index.js'
 import { temporaryDirectory } from '../system/support.js'
+import { IS_THOROUGH } from '../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { Ensemble } from './ensemble.js'
-import { LAST, RELEASED, test } from './test.js'
+import { FIRST, LAST, RELEASED, test } from './test.js'
 
 /** Everything in the files of a replica that does not run, as a build reads it. */
 async function stateIn(dir: string, id: number, { library }: Build): Promise<unknown> {
@@ -21,33 +22,35 @@ async function stateIn(dir: string, id: number, { library }: Build): Promise<unk
   return { digest, lastZxid, znodes: shown }
 }
 
-test('the last release starts no replica in a directory whose restore was interrupted', async (t) => {
+test('no release starts a replica in a directory whose restore was interrupted', async (t) => {
   const dir = temporaryDirectory(t)
   markIncomplete(dir, [1])
-  const { join: joinAsBefore } = (await import(`${LAST.library}index.js`)) as typeof Vivarium
-  await t.throwsAsync(joinAsBefore({ dir }), { code: 'NEWER_FORMAT' })
+  for (const release of RELEASED) {
+    const { join: joinAsBefore } = (await import(`${release.library}index.js`)) as typeof Vivarium
+    const code = release === FIRST ? 'NEWER_FORMAT' : 'DAMAGED'
+    await t.throwsAsync(joinAsBefore({ dir }), { code })
+  }
 })
 
-test('the last release starts no replica in a directory whose size was changed, and leaves it as it is', async (t) => {
+test('the first release starts no replica in a directory whose size was changed, and leaves it as it is', async (t) => {
   const dir = temporaryDirectory(t)
   const zk = await join({ dir })
   await zk.create('/kept', 'kept')
   await zk.replica.reconfigure({ size: 2 })
   await zk.replica.reconfigure({ size: 1 })
   await zk.close()
-  const { join: joinAsBefore } = (await import(`${LAST.library}index.js`)) as typeof Vivarium
+  const { join: joinAsBefore } = (await import(`${FIRST.library}index.js`)) as typeof Vivarium
   await t.throwsAsync(joinAsBefore({ dir }), { code: 'NEWER_FORMAT' })
   const again = await join({ dir })
   t.teardown(() => again.close())
   t.is(again.getDataSync('/kept', { encoding: 'utf8' }).data, 'kept')
 })
 
-const PAIRS = RELEASED.flatMap((release) => [
-  { writer: release, reader: TODAY },
-  { writer: TODAY, reader: release },
-])
+const UPGRADES = RELEASED.map((release) => ({ writer: release, reader: TODAY }))
+const PAIRS = [...UPGRADES, ...RELEASED.map((release) => ({ writer: TODAY, reader: release }))]
 
-for (const { writer, reader } of PAIRS) {
+// Each of these tests also lets the writer read what the reader has left.
+for (const { writer, reader } of IS_THOROUGH ? PAIRS : UPGRADES) {
   const title = `build ${reader.name} opens what build ${writer.name} left`
 
   test(`${title}: one replica with a snapshot and a trimmed log, killed`, async (t) => {
@@ -64,6 +67,11 @@ for (const { writer, reader } of PAIRS) {
     await ensemble.end('leave')
     t.deepEqual(await stateIn(dir, 1, reader), await stateIn(dir, 1, writer))
   })
+}
+
+for (const { writer, reader } of PAIRS) {
+  if (!IS_THOROUGH && writer !== LAST && reader !== LAST) continue
+  const title = `build ${reader.name} opens what build ${writer.name} left`
 
   test(`${title}: three replicas in a long path, killed, one of them damaged and put aside`, async (t) => {
     // With a path this long, the sockets are in another directory.

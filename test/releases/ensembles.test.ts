@@ -8,7 +8,7 @@ import { eventually, temporaryDirectory } from '../system/support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { Ensemble } from './ensemble.js'
-import { LAST, test } from './test.js'
+import { FIRST, LAST, test } from './test.js'
 
 function otherThan(build: Build): Build {
   return build === TODAY ? LAST : TODAY
@@ -59,11 +59,11 @@ test('a leader that has trimmed its log sends a snapshot to a member on the othe
 
 // The last voter to come is the first leader.
 for (const builds of [
-  [TODAY, TODAY, LAST],
-  [LAST, TODAY, TODAY],
+  [TODAY, TODAY, FIRST],
+  [FIRST, TODAY, TODAY],
 ]) {
   const names = builds.map(({ name }) => name).join(', ')
-  test(`the voters do not change while one is on the last release (${names})`, async (t) => {
+  test(`the voters do not change while one is on the first release (${names})`, async (t) => {
     const ensemble = await Ensemble.create(t, { form: 'unix', voters: 3 })
     for (const place of ensemble.places) ensemble.start(place, builds[place - 1] ?? TODAY)
     await ensemble.written()
@@ -106,7 +106,7 @@ for (const from of [LAST, TODAY]) {
   })
 }
 
-test('the last release follows a leader whose database was once started with wrong peers', async (t) => {
+test('the first release follows a leader whose database was once started with wrong peers', async (t) => {
   const root = temporaryDirectory(t)
   const start = (ids: number[]): Promise<Remote[]> =>
     Promise.all(ids.map((id) => Remote.join(t, listed(root, id))))
@@ -124,13 +124,13 @@ test('the last release follows a leader whose database was once started with wro
   await misled.call('create', '/kept', '')
   await Promise.all([first!.kill(), misled.kill()])
   await start([2, 3])
-  const { join }: typeof Library = await import(`${LAST.library}index.js`)
+  const { join }: typeof Library = await import(`${FIRST.library}index.js`)
   const zk = await join({ ...listed(root, 1), signal: AbortSignal.timeout(60_000) })
   t.teardown(() => zk.close())
   t.truthy(zk.existsSync('/kept'))
 })
 
-test('a member on the last release understands a refusal by the limit on the state', async (t) => {
+test('a member on the first release understands a refusal by the limit on the state', async (t) => {
   const base = temporaryDirectory(t)
   const peers = { 1: `unix:${base}/1.sock` }
   const start = async (build: Build, id: number, more: object): Promise<Library.Session> => {
@@ -148,7 +148,7 @@ test('a member on the last release understands a refusal by the limit on the sta
     return zk
   }
   const leader = await start(TODAY, 1, { maxStateBytes: 100_000 })
-  const old = await start(LAST, 2, { observer: true })
+  const old = await start(FIRST, 2, { observer: true })
   const data = Buffer.alloc(100_000)
   await t.throwsAsync(old.create('/a', data), { code: 'QUOTA_EXCEEDED' })
   const refused = await t.throwsAsync(old.transaction().create('/a').create('/b', data).commit())

@@ -9,6 +9,8 @@ const { builds, missing } = await releasedBuilds()
 if (missing !== undefined) ava.skip(`skipped, ${missing}`, (t) => t.pass())
 
 export const RELEASED: readonly Build[] = builds
+/** The first release. It cannot change the voters, and knows no restore. */
+export const FIRST: Build = builds[0] ?? TODAY
 /** The last release; where there is none no test uses it. */
 export const LAST: Build = builds.at(-1) ?? TODAY
 
