@@ -2,7 +2,7 @@
  * Chooses the epoch with which a restored or recovered ensemble begins. Its zxids are fencing tokens, so they should be
  * greater than all that its predecessors have used. docs/backup.md says when that holds.
  */
-import { EPOCH_MAX, epochOf } from '../protocol/zxid.js'
+import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../protocol/zxid.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 
 /** The elections that an ensemble may have had since its last known epoch. Each election uses one epoch. */
@@ -33,6 +33,7 @@ export function firstEpoch(before: Predecessors): Epoch {
   const byAge = epoch + minutes + (isRecovery ? 2 : 1) * ELECTIONS
   // A guess takes at most half of the remaining epochs, so that the ensemble can always hold elections.
   const limit = epoch + Math.ceil((EPOCH_MAX - 1 - epoch) / 2)
-  const guessed = Math.min(Math.max(byAge, earlierEpoch + ELECTIONS), limit)
-  return afterToken === undefined ? guessed : Math.max(guessed, epochOf(afterToken) + ELECTIONS)
+  // These epochs were certainly used, so only the reserve above `TOKEN_MAX` limits them.
+  const used = Math.max(Math.min(earlierEpoch, epochOf(TOKEN_MAX)), epochOf(afterToken ?? 0))
+  return Math.max(Math.min(byAge, limit), used + ELECTIONS)
 }
