@@ -7,8 +7,8 @@ import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { isBytes, reasonOf } from '../base/kind.js'
-import { performance } from '../time/real-time.js'
-import { trustAnchors } from './authorities.js'
+import { performance, wallMs } from '../time/real-time.js'
+import { nextChangeOf, trustAnchors } from './authorities.js'
 
 /** Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. */
 export interface TlsOptions {
@@ -42,6 +42,17 @@ const NAMES: readonly string[] = [...PARTS, 'passphrase', 'allowPlain']
 /** Files are checked for changes at most this often. */
 const CHECK_EVERY_MS = 1000
 
+/** The content of the files. */
+type Loaded = SecureContextOptions & { readonly ca: string[] | undefined }
+
+interface Prepared {
+  readonly loaded: Loaded
+  /** With the marks of trusted intermediate authorities. */
+  readonly context: SecureContextOptions
+  /** The time at which the marks may change, in ms since 1970. */
+  readonly untilMs: number
+}
+
 /**
  * Checks the options. Reads the files too, so that a wrong one is found at once.
  *
@@ -64,13 +75,13 @@ export function checkTls(options: unknown): CheckedTls {
   }
   if (crl !== undefined && ca === undefined) throw new Error("option 'tls.crl' needs 'tls.ca'")
   const checked = { cert, key, passphrase, ca, crl, allowPlain }
-  load(checked)
+  prepared(load(checked))
   return checked
 }
 
 export class Credentials {
   readonly #tls: CheckedTls
-  #context: SecureContextOptions
+  #prepared: Prepared
   /** Identifies the versions of the files in use (`stampOf`). */
   #stamp: string
   /** The `stampOf` value of the unusable files that were last warned about. Prevents repeated warnings. */
@@ -81,7 +92,7 @@ export class Credentials {
   constructor(tls: CheckedTls) {
     this.#tls = tls
     this.#stamp = stampOf(tls)
-    this.#context = load(tls)
+    this.#prepared = prepared(load(tls))
   }
 
   get allowPlain(): boolean {
@@ -93,14 +104,15 @@ export class Credentials {
     return this.#tls.ca !== undefined
   }
 
-  /** The options for new connections. It is the same object until a file changes. */
+  /** The options for new connections. It is the same object until a file changes, or an authority's validity. */
   get context(): SecureContextOptions {
     const now = performance.now()
     if (now - this.#checkedAtMs >= CHECK_EVERY_MS) {
       this.#checkedAtMs = now
       this.#reload()
+      if (wallMs() >= this.#prepared.untilMs) this.#prepared = prepared(this.#prepared.loaded)
     }
-    return this.#context
+    return this.#prepared.context
   }
 
   /**
@@ -111,7 +123,7 @@ export class Credentials {
     const stamp = stampOf(this.#tls)
     if (stamp === this.#stamp) return
     try {
-      this.#context = load(this.#tls)
+      this.#prepared = prepared(load(this.#tls))
       this.#stamp = stamp
     } catch (error) {
       // There is one warning per change. The next check tries these files again, because the cause may disappear
@@ -142,16 +154,15 @@ function isPem(text: string): boolean {
   return text.includes(BEGIN)
 }
 
-function load(tls: CheckedTls): SecureContextOptions {
+function load(tls: CheckedTls): Loaded {
   const [cert, key, ca, crl] = PARTS.map((name) => blocksOf(name, read(name, tls[name])))
   // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a certificate.
   for (const block of ca ?? []) checkCertificate(block)
-  const context: SecureContextOptions = {
+  const context: Loaded = {
     cert: cert?.join('\n'),
     key: key?.join('\n'),
     passphrase: tls.passphrase,
-    // OpenSSL checks every certificate of a chain against a list of its issuer. So with `crl`, chains must end at a root.
-    ca: ca === undefined || crl !== undefined ? ca : trustAnchors(ca),
+    ca,
     crl,
     minVersion: 'TLSv1.2',
     maxVersion: 'TLSv1.3',
@@ -164,6 +175,14 @@ function load(tls: CheckedTls): SecureContextOptions {
     throw new Error(`the certificate and key cannot be used: ${reasonOf(error)}`, { cause: error })
   }
   return context
+}
+
+function prepared(loaded: Loaded): Prepared {
+  const { ca, crl } = loaded
+  // OpenSSL checks every certificate of a chain against a list of its issuer. So with `crl`, chains must end at a root.
+  if (ca === undefined || crl !== undefined) return { loaded, context: loaded, untilMs: Infinity }
+  const untilMs = nextChangeOf(ca)
+  return { loaded, context: { ...loaded, ca: trustAnchors(ca) }, untilMs }
 }
 
 /**

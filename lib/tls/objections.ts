@@ -20,12 +20,15 @@ const REASONS: ReadonlyMap<string, string> = new Map([
     'UNABLE_TO_GET_CRL',
     '`crl` has no list of the authority that issued the certificate: it needs one for each authority up to the root, which must be in `ca`',
   ],
-  ['INVALID_PURPOSE', 'the extended key usage of the certificate does not include this use'],
+  [
+    'INVALID_PURPOSE',
+    'the extended key usage of the certificate or of its authority does not include this use',
+  ],
   ['DEPTH_ZERO_SELF_SIGNED_CERT', ISSUER],
   ['SELF_SIGNED_CERT_IN_CHAIN', ISSUER],
   [
     'UNABLE_TO_GET_ISSUER_CERT',
-    '`ca` has the intermediate authority of the certificate, but not its root',
+    '`ca` has the intermediate authority of the certificate without its root, and that authority is not valid now',
   ],
   ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', CHAIN],
   ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', CHAIN],

@@ -13,10 +13,12 @@ export interface Issued {
   readonly key: string
 }
 
-export interface Validity {
+export interface Terms {
   /** The time in the form `YYYYMMDDHHMMSSZ`. */
   readonly from?: string
   readonly until?: string
+  /** The extended key usage, such as `serverAuth`. */
+  readonly usage?: string
 }
 
 const CONFIG = `[ca]
@@ -44,8 +46,11 @@ export class Authority {
   readonly dir: string = mkdtempSync(join(tmpdir(), 'vt-ca-'))
   readonly ca: string = join(this.dir, 'ca.pem')
 
-  /** @param parent  Makes this an intermediate authority. */
-  constructor(name = 'tests', parent?: Authority) {
+  /**
+   * @param parent  Makes this an intermediate authority.
+   * @param terms  The terms of its own certificate then.
+   */
+  constructor(name = 'tests', parent?: Authority, terms: Terms = {}) {
     writeFileSync(join(this.dir, 'ca.cnf'), CONFIG)
     writeFileSync(join(this.dir, 'index.txt'), '')
     writeFileSync(join(this.dir, 'serial'), '01\n')
@@ -53,7 +58,7 @@ export class Authority {
       this.#request('ca', name, ['-x509', '-days', '3650', '-out', 'ca.pem'], 'CA:TRUE')
       return
     }
-    const { cert, key } = parent.issue(name, 'CA:TRUE')
+    const { cert, key } = parent.issue(name, 'CA:TRUE', terms)
     copyFileSync(cert, this.ca)
     copyFileSync(key, join(this.dir, 'ca.key'))
   }
@@ -63,9 +68,11 @@ export class Authority {
    *
    * @param names  The names in the certificate, such as `DNS:a.example` or `IP:127.0.0.1`.
    */
-  issue(file: string, names: string, { from, until = '20990101000000Z' }: Validity = {}): Issued {
+  issue(file: string, names: string, terms: Terms = {}): Issued {
+    const { from, until = '20990101000000Z', usage } = terms
     const [cert, key] = [`${file}.pem`, `${file}.key`]
-    this.#request(file, file, ['-out', `${file}.csr`], names)
+    const limits = usage === undefined ? [] : ['-addext', `extendedKeyUsage=${usage}`]
+    this.#request(file, file, ['-out', `${file}.csr`, ...limits], names)
     const start = from === undefined ? [] : ['-startdate', from]
     const dates = [...start, '-enddate', until]
     this.#run(

@@ -8,6 +8,7 @@ import { Admission } from '../../lib/host/admission.js'
 import { Credentials, checkTls, type TlsOptions } from '../../lib/tls/credentials.js'
 import { checkName } from '../../lib/tls/objections.js'
 import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import { eventually } from '../system/support.js'
 import { Authority, HAS_OPENSSL, type Issued } from '../tls/authority.js'
 import { GUEST, LISTED, conformance } from './conformance.js'
 import { Recorder, freePort, memberOf } from './support.js'
@@ -309,6 +310,35 @@ test('an intermediate authority in `ca` admits its own certificates, and not tho
   const crl = department.revoked()
   const revoking = await start(t, { 1: { ...one, crl }, 2: { ...two, crl } })
   await heard(revoking.get(1)!, /up to the root, which must be in `ca`/)
+})
+
+for (const [what, terms, reason] of [
+  ['has expired', { from: '20200101000000Z', until: '20210101000000Z' }, /not valid now/],
+  ['is only for signing code', { usage: 'codeSigning' }, /extended key usage/],
+  ['is only for servers', { usage: 'serverAuth' }, /extended key usage/],
+] as const) {
+  test(`an intermediate authority in \`ca\` that ${what} admits no member`, async (t) => {
+    const department = new Authority('department', authority, terms)
+    t.teardown(() => department.remove())
+    const { ca } = department
+    const [one, two] = [1, 2].map((id) => ({
+      ...department.issue(`d${id}`, `IP:${hostOf(id)}`),
+      ca,
+    }))
+    const nodes = await start(t, { 1: one, 2: two })
+    await heard(nodes.get(1)!, reason)
+    t.deepEqual(nodes.get(1)!.host.links, [])
+  })
+}
+
+test('an intermediate authority stops being trusted when it expires, although no file changes', async (t) => {
+  const until = new Date(Date.now() + 2000).toISOString().replaceAll(/[-:T]|\.\d+/g, '')
+  const department = new Authority('department', authority, { until })
+  t.teardown(() => department.remove())
+  const credentials = new Credentials(checkTls({ ...issued.get(1)!, ca: department.ca }))
+  const isTrusted = (): boolean => String(credentials.context.ca).includes('BEGIN TRUSTED')
+  await eventually('it is not trusted', () => !isTrusted())
+  t.false(isTrusted())
 })
 
 test('a wildcard stands for the first label of a host, and a refusal names the rule', (t) => {
