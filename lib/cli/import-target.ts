@@ -1,5 +1,6 @@
 /** The place to which `import` writes: a server, or the replicas of a directory. */
 import { randomBytes } from 'node:crypto'
+import { assert } from '../base/assert.js'
 import { CREATE_FLAGS, errorName } from '../gateway/jute/opcodes.js'
 import type { WriteOperation } from '../gateway/jute/operations.js'
 import type { WireAcl } from '../gateway/jute/records.js'
@@ -32,6 +33,19 @@ export interface Target {
    */
   ownEntry(isPublic: boolean): Promise<WireAcl>
   close(): Promise<void>
+}
+
+/** For a dry run, whose user may have no permission to write. It asks no server, and allows everything. */
+export const UNASKED_TARGET: Target = {
+  open: async () => undefined,
+  send: async () => assert(false, 'a dry run must not write'),
+  takesAcl: async () => true,
+  takesTtl: async () => true,
+  takesRequestOf: async () => true,
+  mayAt: async () => true,
+  mayWith: async () => true,
+  ownEntry: async () => ({ perms: PERMS.ALL, scheme: 'auth', id: '' }),
+  close: async () => undefined,
 }
 
 /** A version that a znode has only after four billion changes. */

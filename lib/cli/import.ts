@@ -1,6 +1,7 @@
 /** `vivarium import`: creates and changes znodes, so that they match a file from `vivarium export`. */
 import { createReadStream } from 'node:fs'
 import { KEPT, SCAFFOLD } from '../protocol/retention.js'
+import type { ZooKeeperClient } from './client.js'
 import { integerOf, isSet, textOf } from './command.js'
 import type { Given } from './command.js'
 import { withoutChroot } from './connect-string.js'
@@ -10,7 +11,7 @@ import { DirectoryTarget } from './import-directory.js'
 import { planImport } from './import-plan.js'
 import { survey } from './import-survey.js'
 import type { Placed } from './import-survey.js'
-import { ServerTarget } from './import-target.js'
+import { ServerTarget, UNASKED_TARGET } from './import-target.js'
 import type { Target } from './import-target.js'
 import { writeSteps } from './import-writes.js'
 import type { Report } from './import-writes.js'
@@ -41,8 +42,7 @@ export async function importTree(
   if (dir !== undefined) checkIdentities(wanted)
   const remote = dir === undefined ? await openRemote(given) : undefined
   const reader = remote ?? (await openReader(given, output))
-  const target =
-    remote === undefined ? new DirectoryTarget(dir ?? '', given) : new ServerTarget(remote.client)
+  const target = targetOf(given, remote?.client)
   const printer = new Printer(output, chroot)
   try {
     const lose = (znode: Placed, what: string): void => printer.lose(znode, what)
@@ -64,6 +64,12 @@ export async function importTree(
     await reader.close()
   }
   return EXIT.ok
+}
+
+function targetOf(given: Given, client: ZooKeeperClient | undefined): Target {
+  if (client === undefined) return new DirectoryTarget(textOf(given, 'dir') ?? '', given)
+  const onlyPrints = isSet(given, 'dry-run') && !isSet(given, 'exact')
+  return onlyPrints ? UNASKED_TARGET : new ServerTarget(client)
 }
 
 async function readLines(file: string): Promise<readonly WantedZnode[]> {
@@ -126,7 +132,7 @@ class Printer implements Report {
     const raises = steps.reduce((sum, step) => sum + (step.raises ?? 0), 0)
     if (opened > 0) {
       this.#output.note(
-        `${opened} znodes get their ACL last, which raises its version to at least 1. Until then this user may change them`,
+        `${opened} znodes get their ACL last, which raises its version to at least 1. Until then this user may change them. If it has no identity, everybody may change those that everybody may read`,
       )
     }
     if (raises > RAISES_NOTED) {

@@ -315,3 +315,16 @@ test.serial('a temporary ACL does not reveal the data of a secret znode', async 
   t.regex((await vivarium(['import', ...connect, '/app'], file)).stderr, /still have a temporary/)
   t.regex((await vivarium(['get', ...connect, '/app/secret'])).stderr, /NO_AUTH/)
 })
+
+test('a dry run needs only the permission to read, and sends no write unless it is exact', async (t) => {
+  const { zk, connect } = await start(t)
+  await zk.create('/app', 'old', { acl: acl.readOnly })
+  const line = { acl: ['world:anyone:r'] }
+  const file = fileOf({ ...line, path: '/', data: 'new' }, { ...line, path: '/child', ttl: 1000 })
+  const args = ['import', ...connect, '--dry-run', '/app']
+  const { lastZxid } = zk.replica.status()
+  t.is(await must(t, args, file), 'set /app\ncreate /app/child\n')
+  await zk.sync()
+  t.true(zk.replica.status().lastZxid <= lastZxid + 3, 'only its session and this sync are txns')
+  t.regex((await vivarium([...args, '--exact'], file)).stderr, /NO_AUTH/)
+})
