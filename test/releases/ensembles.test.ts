@@ -1,6 +1,10 @@
 /** Members on the last release and on today's code form one ensemble, in any mix. */
 import { rmSync } from 'node:fs'
 import type * as Library from '../../lib/index.js'
+import { refusalOf } from '../../lib/protocol/change-refusal.js'
+import type { Outcome } from '../../lib/protocol/request.js'
+import { SUPERUSER } from '../../lib/session/auth.js'
+import { remoteSessions } from '../../lib/session/remote-sessions.js'
 import { OPEN, RawClient } from '../gateway/raw-client.js'
 import { listed } from '../system/listed.js'
 import { Remote } from '../system/remote.js'
@@ -157,4 +161,42 @@ test('a member on the first release understands a refusal by the limit on the st
   await leader.sync()
   await old.sync()
   t.is(old.replica.metrics()['reloads'], 0)
+})
+
+test('the last release follows and then leads with the line of an observer and an ACL of certificates', async (t) => {
+  const root = temporaryDirectory(t)
+  const peers = { 1: `unix:${root}/1.sock` }
+  const start = async (build: Build, id: number): Promise<Library.Session> => {
+    const { join } = (await import(`${build.library}index.js`)) as typeof Library
+    const place = { dir: `${root}/${id}`, id, listen: `unix:${root}/${id}.sock`, peers }
+    const zk = await join({ ...place, observer: id !== 1, sessionTimeout: 60_000 })
+    t.teardown(() => zk.close({ timeout: 0 }))
+    return zk
+  }
+  const change = (zk: Library.Session): Promise<Outcome> => {
+    const add = { id: 9, address: 'tcp://127.0.0.1:2888', electionPort: 3888, isObserver: true }
+    const client = { auth: [SUPERUSER], onEvent: () => undefined, onEnd: () => undefined }
+    return remoteSessions(zk.replica)
+      .open(60_000, client)
+      .then(
+        (session) =>
+          new Promise((resolve) =>
+            session.request({ kind: 'reconfigure', version: -1, add }, resolve),
+          ),
+      )
+  }
+  const leader = await start(TODAY, 1)
+  await leader.create('/private', '', { acl: [{ perms: 31, scheme: 'x509', id: 'CN=client' }] })
+  t.like(await change(leader), { kind: 'ok' })
+  const old = await start(LAST, 2)
+  await t.throwsAsync(old.getData('/private'), { code: 'NO_AUTH' })
+  await old.close()
+  await leader.close()
+
+  const oldLeader = await start(LAST, 1)
+  const observer = await start(TODAY, 2)
+  t.deepEqual(oldLeader.replica.status().voters, [1])
+  await t.throwsAsync(observer.setData('/private', 'x'), { code: 'NO_AUTH' })
+  const refused = await change(observer)
+  t.is(refused.kind === 'error' && refusalOf(refused.code), 'RECONFIG_DISABLED')
 })
