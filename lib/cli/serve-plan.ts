@@ -66,6 +66,7 @@ export interface ServeFlags extends TlsFlags {
   readonly 'admin-write'?: boolean | undefined
   readonly 'session-timeout'?: string | undefined
   readonly 'four-letter-words'?: string | undefined
+  readonly 'strict-addresses'?: boolean | undefined
   readonly 'max-state-mib'?: string | undefined
   readonly 'super-digest'?: string | undefined
   readonly 'login-file'?: string | undefined
@@ -93,7 +94,7 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
       secret,
       tls: flags.peers === undefined ? undefined : memberTls(flags),
       insecure: flags.insecure,
-      ...stateLimitOf(flags),
+      ...leaderRulesOf(flags),
     },
     gateway: {
       port: 2181,
@@ -153,7 +154,7 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const size = members.peers === undefined ? { size: members.size ?? 1 } : {}
   const isOnOneAddress = config.listensEverywhere && own?.role === 'observer'
   return {
-    join: { dir, ...size, ...members, secret, tls: membersTls, insecure, ...stateLimitOf(flags) },
+    join: { dir, ...size, ...members, secret, tls: membersTls, insecure, ...leaderRulesOf(flags) },
     gateway,
     secureGateway,
     internals: {
@@ -335,8 +336,12 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
   }
 }
 
-function stateLimitOf({ 'max-state-mib': mib }: ServeFlags): { maxStateBytes?: number } {
-  return mib === undefined ? {} : { maxStateBytes: integerOf('--max-state-mib', mib) * 2 ** 20 }
+function leaderRulesOf(flags: ServeFlags): Pick<JoinOptions, 'maxStateBytes' | 'strictAddresses'> {
+  const { 'max-state-mib': mib, 'strict-addresses': strictAddresses } = flags
+  return {
+    ...(mib === undefined ? {} : { maxStateBytes: integerOf('--max-state-mib', mib) * 2 ** 20 }),
+    ...(strictAddresses === undefined ? {} : { strictAddresses }),
+  }
 }
 
 function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {

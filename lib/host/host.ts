@@ -29,7 +29,7 @@ import { Disk } from './disk.js'
 import type { HostOptions } from './host-options.js'
 import { databaseIdentityOf, identityOf } from './identity.js'
 import type { DatabaseIdentity } from './identity.js'
-import { KnownVoters, voterAddressesOf } from './known-voters.js'
+import { KnownVoters, misaddressOf, voterAddressesOf } from './known-voters.js'
 import { PACE_MS, Pacing } from './pacing.js'
 import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
@@ -392,8 +392,12 @@ export class Host {
   #setVoters(voters: readonly ListedVoter[]): void {
     this.#admission.changed(voters.map(({ id }) => id))
     // Handshakes omit the socket addresses of a shared directory, because they are valid only in this process.
-    if (this.#options.place.address !== undefined)
+    const { address } = this.#options.place
+    if (address !== undefined) {
       this.#identity = { ...this.#identity, voterAddresses: voterAddressesOf(voters) }
+      const warning = misaddressOf(voters, this.#options.replica.id, address)
+      if (warning !== undefined) process.emitWarning(warning, { type: 'VivariumWarning' })
+    }
     this.#transport.setPeers(this.#voters.decided(voters))
     this.#checkLinks()
   }

@@ -3,6 +3,7 @@
  * other voters. So a member that was away during changes finds the leader if any of these addresses is still valid.
  */
 import type { Member } from '../protocol/member.js'
+import { isNameAndNumber, isSpellingOf } from '../protocol/voter-list.js'
 import type { ListedVoter } from '../protocol/voter-list.js'
 import type { ReplicaStatus } from '../replica/view-message.js'
 import { addressIn } from '../transport/address.js'
@@ -85,4 +86,15 @@ export function voterAddressesOf(voters: readonly ListedVoter[]): Member['voterA
       ? []
       : [[id, address] as const]
   })
+}
+
+/** Returns a warning if the list gives the member `id` another address than `own`, at which it runs. */
+export function misaddressOf(
+  voters: readonly ListedVoter[],
+  id: number,
+  own: string,
+): string | undefined {
+  const listed = voters.find((voter) => voter.id === id)?.address ?? ''
+  if (listed === '' || isSpellingOf(own, listed) || isNameAndNumber(own, listed)) return undefined
+  return `member ${id} runs at ${own}, but the list of voters has ${listed} for it, which the others dial after their next start. Unless it is being moved, add it again with its own address`
 }

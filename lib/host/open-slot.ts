@@ -155,6 +155,7 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
     voterIds,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
     servers: options.servers,
+    strictAddresses: options.strictAddresses,
     areViewsWaiting: options.areViewsWaiting,
     areVotersSlots: options.ensemble.kind === 'shared',
     process: ownProcess(),

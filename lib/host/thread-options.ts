@@ -20,6 +20,7 @@ export interface ThreadOptions {
   readonly isVisitor?: boolean | undefined
   /** The servers of a configuration file, with their ports for clients. */
   readonly servers?: readonly ListedServer[] | undefined
+  readonly strictAddresses?: boolean | undefined
   readonly secret: Uint8Array | undefined
   /** The secret as the last release read it from the same file, if that differs. */
   readonly formerSecret?: Uint8Array | undefined

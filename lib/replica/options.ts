@@ -27,6 +27,8 @@ export interface ReplicaOptions {
   readonly addresses?: ReadonlyMap<number, string> | undefined
   /** The servers of a configuration file. They supply what the stored list lacks when this replica changes it. */
   readonly servers?: readonly ListedServer[] | undefined
+  /** True if this replica, as a leader, gives a running member no other address than its own. */
+  readonly strictAddresses?: boolean | undefined
   /**
    * True if the members share a directory, where each occupies a numbered set of files (a slot). The lowest-numbered
    * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.

@@ -40,7 +40,10 @@ export type ChangeDecision =
   | { readonly kind: 'handOver' }
 
 type VoterChange = Pick<ReconfigureOperation, 'add' | 'remove'>
-type ListOptions = Pick<ReplicaOptions, 'addresses' | 'areVotersSlots' | 'servers'>
+type ListOptions = Pick<
+  ReplicaOptions,
+  'addresses' | 'areVotersSlots' | 'servers' | 'strictAddresses'
+>
 
 export class VoterChanges {
   readonly #zab: ZabMember<Txn>
@@ -114,9 +117,11 @@ export class VoterChanges {
 
   /**
    * True if the member runs, and tells another address as its own. Its links would stay, so the mistake would show only
-   * at the next start. A member that does not run can get any address.
+   * at the next start. A member that does not run can get any address. So can every member without `strictAddresses`,
+   * because a new address may be announced before the member moves there.
    */
   #isMistyped({ id, address }: ListedVoter, isNew: boolean, list: readonly ListedVoter[]): boolean {
+    if (this.#options.strictAddresses !== true) return false
     const option = this.#options.addresses?.get(id)
     const told = id === this.#zab.options.id ? option : this.#zab.links.of(id)?.member.address
     if (address === '' || told === undefined || isSpellingOf(told, address)) return false

@@ -60,6 +60,11 @@ export interface JoinOptions {
   readonly tls?: MemberTlsOptions | undefined
   /** Accept TCP connections without any authentication. */
   readonly insecure?: boolean | undefined
+  /**
+   * While this member leads, it refuses to give a running member another address than its own (`BAD_ARGUMENTS`).
+   * Default: false; then that member warns.
+   */
+  readonly strictAddresses?: boolean | undefined
   /** @deprecated Has no effect. No process slows its writes for another. */
   readonly throttle?: boolean | undefined
   /**
@@ -90,6 +95,7 @@ const NAMES: readonly string[] = [
   'secret',
   'tls',
   'insecure',
+  'strictAddresses',
   'throttle',
   'maxStateBytes',
   'replace',
@@ -117,6 +123,7 @@ export interface CheckedJoin extends CheckedSession {
   /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
   readonly tls: unknown
   readonly insecure: boolean
+  readonly strictAddresses: boolean
   readonly maxStateBytes: number | undefined
   readonly replace: string | undefined
 }
@@ -133,6 +140,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
   }
   checkBoolean('insecure', given.insecure)
   checkBoolean('observer', given.observer)
+  checkBoolean('strictAddresses', given.strictAddresses)
   checkBoolean('throttle', given.throttle)
   return {
     ...checkSessionOptions(given),
@@ -141,6 +149,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     secret: checkSecret(given.secret),
     tls: given.tls,
     insecure: given.insecure === true,
+    strictAddresses: given.strictAddresses === true,
     maxStateBytes: checkMaxStateBytes(given.maxStateBytes),
     replace: checkReplace(given.replace),
   }

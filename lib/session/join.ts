@@ -111,7 +111,8 @@ export async function joinWith(options: JoinOptions, internals: JoinInternals): 
   }
 }
 
-function settingsOf({ ensemble, secret, tls, insecure, maxStateBytes }: CheckedJoin): Settings {
+function settingsOf(checked: CheckedJoin): Settings {
+  const { ensemble, secret, tls, insecure, maxStateBytes, strictAddresses } = checked
   const [shared, listed] = ensemble.kind === 'shared' ? [ensemble] : [undefined, ensemble]
   return {
     peers: listed?.peers,
@@ -123,6 +124,7 @@ function settingsOf({ ensemble, secret, tls, insecure, maxStateBytes }: CheckedJ
     tls,
     insecure,
     maxStateBytes,
+    strictAddresses,
   }
 }
 
@@ -172,6 +174,7 @@ async function start(
     insecure,
     tls,
     maxStateBytes: checked.maxStateBytes,
+    strictAddresses: checked.strictAddresses,
     areViewsWaiting,
     bounds,
     timing,

@@ -1,6 +1,6 @@
 /** A member that was away during changes finds the voters again. */
 import test from 'ava'
-import { KnownVoters, voterAddressesOf } from '../../lib/host/known-voters.js'
+import { KnownVoters, misaddressOf, voterAddressesOf } from '../../lib/host/known-voters.js'
 import type { Member } from '../../lib/protocol/member.js'
 
 function peer(replicaId: number, voterAddresses: Member['voterAddresses']): Member {
@@ -39,4 +39,14 @@ test('a handshake has room for the addresses of a long list', (t) => {
   const told = voterAddressesOf(voters) ?? []
   t.true(told.length > 0)
   t.true(JSON.stringify(told).length < 3000)
+})
+
+test('a member names both addresses if the list has another one than its own', (t) => {
+  const warningOf = (address: string): string | undefined => {
+    return misaddressOf([{ id: 2, address }], 2, 'tcp://two:2888')
+  }
+  for (const same of ['tcp://Two.example:2888', 'tcp://10.0.0.2:2888', ''])
+    t.is(warningOf(same), undefined, same)
+  for (const other of ['tcp://tow:2888', 'tcp://two:2889'])
+    t.regex(warningOf(other) ?? '', new RegExp(`runs at tcp://two:2888.* ${other}`))
 })

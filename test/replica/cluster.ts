@@ -68,6 +68,8 @@ export class Cluster {
   readonly #voterIds: readonly number[]
 
   readonly #areVotersSlots: boolean
+  /** The option of the members that start from now on. */
+  strictAddresses: boolean = false
 
   /**
    * @param observers  Further members, which follow without a vote.
@@ -192,6 +194,7 @@ export class Cluster {
       id: node.id,
       voterIds: this.#voterIds,
       areVotersSlots: this.#areVotersSlots,
+      strictAddresses: this.strictAddresses,
       process: { bootId: 'boot', pidNamespace: 'pids', pid: node.id, startTime: this.now },
       timing: DEFAULT_TIMING,
       bounds: this.#bounds,
