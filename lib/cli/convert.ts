@@ -32,5 +32,6 @@ export function convertFiles(
       ['voters', made.voterIds.join(', ')],
     ])
   })
-  return EXIT.ok
+  // A script must not go on to restore a state that may lack txns.
+  return made.zooKeeperDigest === 'different' ? EXIT.refused : EXIT.ok
 }

@@ -183,6 +183,15 @@ test('missing logs are noticed', (t) => {
   t.regex(made.notes, /do not match ZooKeeper’s digest/)
 })
 
+test('the command exits with 1 if the digest shows that txns are missing', async (t) => {
+  const next = logOf([{ ...txnOf(makeZxid(1, 1)), digest: 5 }])
+  const dir = directoryWith(t, { 'snapshot.0': EMPTY, 'log.100000001': next })
+  const { code, stderr } = await vivarium(['convert', dir, join(dir, 'backup')])
+  t.regex(stderr, /do not match ZooKeeper’s digest/)
+  t.is(code, 1)
+  t.true(existsSync(join(dir, 'backup')), 'the backup can be compared with those of other servers')
+})
+
 test('znodes beyond a limit are named, and ACLs of unknown schemes are kept with a note', (t) => {
   const entry = { perms: 1, scheme: 'custom', id: 'x' }
   const changes = [
