@@ -109,15 +109,22 @@ class Publisher {
     return clock.wall() - znode.stat.mtime > IDLE_MS / 3
   }
 
-  /** Sends the requests after which the znode exists and is young. `#creating` resolves with a lasting refusal. */
+  /**
+   * Sends the requests after which the znode exists and is young. It gets the ACL of the topic's path.
+   * `#creating` resolves with a lasting refusal.
+   */
   #create(): void {
     const session = this.#session
     // If the znode exists, the create fails, and the leader could delete the znode right after that. A write prevents it.
     void handled(session.setData(this.#path, ''))
     const parents = createScaffolds(session, parentOf(this.#path))
-    const created = session.create(this.#path, '', { ttl: IDLE_MS }).catch((error: unknown) => {
-      if (codeOf(error) !== 'NODE_EXISTS' && codeOf(error) !== 'NO_NODE') throw error
-    })
+    const { scope } = session
+    const acl = scope.core.localState.tree.get(scope.toTreePath(parentOf(this.#path)))?.acl
+    const created = session
+      .create(this.#path, '', { ttl: IDLE_MS, acl })
+      .catch((error: unknown) => {
+        if (codeOf(error) !== 'NODE_EXISTS' && codeOf(error) !== 'NO_NODE') throw error
+      })
     this.#creating = Promise.all([...parents, created])
       .then(
         () => undefined,

@@ -53,7 +53,8 @@ export class TopicSubscription<T> implements Subscription<T> {
     this.#topic = parentOf(path)
     this.#onMissed = onMissed
     this.#bytesMax = maxBufferBytes
-    const reason: unknown = signal?.aborted === true ? signal.reason : endOf(session)
+    const reason: unknown =
+      signal?.aborted === true ? signal.reason : (endOf(session) ?? refusalOf(session, path))
     if (reason !== undefined) {
       this.#end({ reason })
       return
@@ -173,4 +174,16 @@ export class TopicSubscription<T> implements Subscription<T> {
     for (const stop of this.#stops.splice(0)) stop()
     this.#deliver()
   }
+}
+
+/** Returns the error if an ACL hides the messages. A watch would just stay silent. */
+function refusalOf(session: Session, path: string): unknown {
+  for (const each of [parentOf(path), path]) {
+    try {
+      session.getDataSync(each, { encoding: 'utf8' })
+    } catch (error) {
+      if (codeOf(error) === 'NO_AUTH') return error
+    }
+  }
+  return undefined
 }

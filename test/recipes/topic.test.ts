@@ -1,5 +1,6 @@
 // `Topic`: order, sharing of writes, missed messages, and what stays behind.
 import test from 'ava'
+import { acl } from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
 import { Topic } from '../../lib/recipes/index.js'
 import type { SubscribeOptions } from '../../lib/recipes/index.js'
@@ -169,6 +170,20 @@ test('a write of another program is a message if it is JSON, and a gap if not', 
     await one.setData(ZNODE, data)
   await world.advance(10)
   t.deepEqual(seen, [1, { a: 1 }, 2, 'missed', 'missed', 'missed', 3])
+})
+
+test('the ACL of the path protects the messages, and a subscriber that may not read is told', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  await one.addAuth('digest', 'ops:secret')
+  await one.create('/events', '', { acl: acl.creatorAll })
+  await two.sync()
+  const seen = [listen(one), listen(two)]
+  t.is(await codeOf(new Topic(two, '/events').publish(0)), 'NO_AUTH')
+  await new Topic(one, '/events').publish(1)
+  t.is(await codeOf(new Topic(two, '/events').publish(2)), 'NO_AUTH')
+  await world.advance(10)
+  t.deepEqual(seen, [[1], ['NO_AUTH']])
 })
 
 test('an unused topic leaves no znode, and its subscribers get later messages', async (t) => {
