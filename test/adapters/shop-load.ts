@@ -13,6 +13,8 @@ export interface Plan {
   /** Callers that log in and use up their limit, again and again. */
   readonly shoppers: number
   readonly chatters: number
+  /** Gets a line for each kill. */
+  readonly log?: (line: string) => void
 }
 
 export interface Outcome {
@@ -154,7 +156,9 @@ class Load {
       timeout: REQUEST_TIMEOUT_MS,
     })
     return new Promise((resolve) => {
-      socket.once('connect_error', () => void pause(100).then(() => resolve(undefined)))
+      // If the worker dies during the handshake, only `disconnect` fires.
+      for (const event of ['connect_error', 'disconnect'])
+        socket.once(event, () => void pause(100).then(() => resolve(undefined)))
       socket.once('connect', () => {
         const chatter: Chatter = { socket, from: this.#senders.length, heard: [] }
         socket.on('said', (_, number: number) => {
@@ -241,6 +245,7 @@ export async function loadShop({
   pauseMs,
   shoppers,
   chatters,
+  log,
 }: Plan): Promise<Outcome> {
   const port = await freePorts(1)
   const env = { PORT: String(port), COOKIE_SECRET: 'a secret for tests' }
@@ -258,6 +263,9 @@ export async function loadShop({
       const victim = all.find(({ leads }) => leads && kill % 2 === 0) ?? all[kill % all.length]!
       if (victim.leads) load.counts['killed leaders'] += 1
       if (victim.pid !== undefined) process.kill(victim.pid, 'SIGKILL')
+      log?.(
+        `killed ${victim.leads ? 'the leader' : 'a follower'} after ${load.counts.requests} requests`,
+      )
     }
     await pause(pauseMs)
     load.isOver = true

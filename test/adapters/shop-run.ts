@@ -20,7 +20,9 @@ const dir = mkdtempSync(join(tmpdir(), 'vivarium-shop-'))
 process.once('exit', () => rmSync(dir, { recursive: true, force: true, maxRetries: 9 }))
 process.once('SIGINT', () => process.exit(1))
 
-const { counts, faults } = await loadShop({ dir, kills, pauseMs: 3000, shoppers: 4, chatters: 12 })
+const log = (line: string): void => console.log(`${process.uptime().toFixed(0)} s: ${line}`)
+const plan = { dir, kills, pauseMs: 3000, shoppers: 4, chatters: 12, log }
+const { counts, faults } = await loadShop(plan)
 console.table({ kills, ...counts })
 for (const fault of faults.slice(0, 20)) console.log(fault)
 console.log(
