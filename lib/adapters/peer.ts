@@ -17,16 +17,16 @@ export type Foreign = ReturnType<JSON['parse']>
  * @throws ZooKeeperError INSTALLATION if the peer is not installed.
  */
 export function loadPeer(name: string, dependency?: string): unknown {
-  const require = createRequire(import.meta.url)
+  const load = createRequire(import.meta.url)
   let path: string
   try {
-    path = require.resolve(name)
+    path = load.resolve(name)
   } catch (cause) {
     if (codeOf(cause) !== 'MODULE_NOT_FOUND') throw cause
     const message = `vivarium/adapters/${name} needs the package ${name}, which is not installed`
     throw new ZooKeeperError('INSTALLATION', message, { cause })
   }
-  return dependency === undefined ? require(path) : createRequire(path)(dependency)
+  return dependency === undefined ? load(path) : createRequire(path)(dependency)
 }
 
 /**
