@@ -165,7 +165,7 @@ export function keysOf(session: Session, path: string, kind: KeysKind): KeysRepo
     }
     const copy = new KeyCopy(place)
     const table = copy.tryRead()
-    const count = table && table.rows.size - table.countExpired(copy.now())
+    const count = table && table.rows.size - table.expiredAt(copy.now()).length
     return { count, isExact: true, ...sizes }
   } catch {
     return undefined

@@ -45,10 +45,17 @@ export class KeyedHeap<K> {
     return first.key
   }
 
-  /** Returns the number of keys with a rank below `rank`, in a time that is linear in that number. */
-  countBelow(rank: number, from = 0): number {
-    if ((this.#entries[from]?.rank ?? rank) >= rank) return 0
-    return 1 + this.countBelow(rank, 2 * from + 1) + this.countBelow(rank, 2 * from + 2)
+  /** Returns the keys with a rank below `rank`, in a time that is linear in their number. */
+  keysBelow(rank: number): K[] {
+    const keys: K[] = []
+    const open = [0]
+    for (let at = open.pop(); at !== undefined; at = open.pop()) {
+      const entry = this.#entries[at]
+      if (entry === undefined || entry.rank >= rank) continue
+      keys.push(entry.key)
+      open.push(2 * at + 1, 2 * at + 2)
+    }
+    return keys
   }
 
   /** Moves the entry up or down until the heap is in order. */

@@ -4,6 +4,7 @@
  */
 import { joinPath, nameOf, parentOf } from '../protocol/path.js'
 import { microtask } from '../session/microtask.js'
+import type { Clock } from '../session/port.js'
 import { refusalError } from '../session/refusal.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
@@ -27,6 +28,7 @@ export class KeyCopy {
   /** They are called after each batch, for each of its changes. */
   readonly listeners: Set<OnChange> = new Set()
   readonly #place: KeysPlace
+  readonly #clock: Clock
   /** The tree that the copy was read from; `undefined` if it must be read again. */
   #tree: object | undefined
   #readZxid = 0
@@ -36,6 +38,7 @@ export class KeyCopy {
 
   constructor(place: KeysPlace) {
     this.#place = place
+    this.#clock = place.session.clock
   }
 
   /**
@@ -62,12 +65,12 @@ export class KeyCopy {
   /** Estimates the table's time of a write that the leader would make now. */
   now(): number {
     const { time, shiftMs } = this.table
-    return Math.max(this.#place.session.clock.wall() + this.#aheadMs + shiftMs, time)
+    return Math.max(this.#clock.wall() + this.#aheadMs + shiftMs, time)
   }
 
   /** Learns from a write that the leader made at `time`. This process sent it at `sentAt`, by its own wall clock. */
   onOwnWrite(time: number, sentAt: number): void {
-    const leastMs = time - this.#place.session.clock.wall()
+    const leastMs = time - this.#clock.wall()
     this.#aheadMs = Math.max(Math.min(this.#aheadMs, time - sentAt), leastMs)
   }
 
@@ -115,7 +118,7 @@ export class KeyCopy {
     } finally {
       table.onChange = undefined
     }
-    const leastMs = table.time - table.shiftMs - this.#place.session.clock.wall()
+    const leastMs = table.time - table.shiftMs - this.#clock.wall()
     this.#aheadMs = Math.max(this.#aheadMs, leastMs)
     for (const [before, after] of changes) this.#tell(before, after)
     return true
@@ -177,7 +180,7 @@ export class KeyCopy {
   #load({ items }: Part): void {
     for (const item of items) {
       if ('results' in item) this.answers.set(item.position, item)
-      else this.table.put(item[0], item[1], item[3] ?? Infinity, item[2])
+      else this.table.load(item[0], item[1], item[3] ?? Infinity, item[2])
     }
   }
 

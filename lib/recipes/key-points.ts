@@ -45,13 +45,15 @@ export function withPoints(points: Points, now: number, count: number, intervalM
   const next = points.slice(firstCounted(points, now))
   const last = next.length - 2
   const freeAt = now + intervalMs
-  const lastAt = next[last] ?? -Infinity
+  const lastAt = last < 0 ? -Infinity : next[last]!
   const partMs = intervalMs / PARTS
   const isNear =
     next.length >= 2 * PARTS && Math.floor(lastAt / partMs) === Math.floor(freeAt / partMs)
-  if (lastAt < freeAt && !isNear) return next.concat(freeAt, count)
-  next[last] = Math.max(lastAt, freeAt)
-  next[last + 1] = next[last + 1]! + count
+  if (lastAt < freeAt && !isNear) next.push(freeAt, count)
+  else {
+    next[last] = Math.max(lastAt, freeAt)
+    next[last + 1] = next[last + 1]! + count
+  }
   return next
 }
 

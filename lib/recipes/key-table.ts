@@ -16,8 +16,10 @@ export interface Row {
   readonly version: string
   /** By the table's time; `Infinity` for never. */
   readonly expiresAt: number
-  /** The value as the application has read it, and the `validate` that made it. */
-  decoded: { readonly by: unknown; readonly value: unknown } | undefined
+  /** The value as the application has read it. */
+  decoded: unknown
+  /** The `validate` that made `decoded`, or `undefined` for none; `null` before the first read. */
+  decodedBy: unknown
 }
 
 /** The version that the key must have; `null` if it must be absent, 0 if anything will do. */
@@ -58,6 +60,7 @@ export class KeyTable {
   /** The approximate size of a checkpoint. */
   bytes = 0
   onChange: OnChange | undefined
+  /** A key's rank is not after its expiry. Most writes make an expiry later, and need not move the key. */
   readonly #expiries = new KeyedHeap<string>()
   #version = ''
   /** Stands at the oldest row. A new iterator for each eviction would pass the holes of all earlier ones. */
@@ -68,19 +71,15 @@ export class KeyTable {
     this.shiftMs = Math.max(this.shiftMs, this.time - wall)
     this.time = wall + this.shiftMs
     this.#version = version
-    for (;;) {
-      const key = this.#expiries.popBelow(this.time + 1)
-      if (key === undefined) break
-      this.#remove(key)
-    }
+    for (const key of this.expiredAt(this.time)) this.#remove(key)
     const results = commands.map((command) => this.#run(command))
     this.#oldest = undefined
     return results
   }
 
-  /** Returns the number of rows that have expired at that time. */
-  countExpired(now: number): number {
-    return this.#expiries.countBelow(now + 1)
+  /** Returns the keys that have expired at that time. */
+  expiredAt(now: number): string[] {
+    return this.#expiries.keysBelow(now + 1).filter((key) => this.#hasExpired(key, now))
   }
 
   /** True if the command may add a key, or make a value longer. */
@@ -92,21 +91,44 @@ export class KeyTable {
   }
 
   pointsOf(key: string): Points {
-    const value = this.rows.get(key)?.value
-    return typeof value === 'object' ? value : NO_POINTS
+    return pointsIn(this.rows.get(key))
   }
 
-  /** Adds or replaces a row. */
-  put(key: string, value: Stored, expiresAt: number, version: string = this.#version): void {
-    const before = this.rows.get(key)
-    const row: Row = { key: before?.key ?? key, value, version, expiresAt, decoded: undefined }
-    this.rows.set(key, row)
-    this.bytes += bytesOf(row) - (before === undefined ? 0 : bytesOf(before))
-    if (expiresAt !== (before?.expiresAt ?? Infinity)) {
-      if (expiresAt === Infinity) this.#expiries.delete(key)
-      else this.#expiries.set(key, expiresAt)
+  /** Adds a row of a checkpoint. */
+  load(key: string, value: Stored, expiresAt: number, version: string): void {
+    this.#put(this.rows.get(key), key, value, expiresAt, version)
+  }
+
+  #put(
+    before: Row | undefined,
+    key: string,
+    value: Stored,
+    expiresAt: number,
+    version = this.#version,
+  ): void {
+    // The Map keeps its first string for the key. Another one in the row would double the memory.
+    const row: Row = {
+      key: before?.key ?? key,
+      value,
+      version,
+      expiresAt,
+      decoded: undefined,
+      decodedBy: null,
     }
-    if (before?.value !== value || before.version !== version) this.onChange?.(before, row)
+    this.rows.set(row.key, row)
+    this.bytes += bytesOf(row) - (before === undefined ? 0 : bytesOf(before))
+    if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(row.key, expiresAt)
+    if (this.onChange === undefined) return
+    if (before?.value !== value || before.version !== version) this.onChange(before, row)
+  }
+
+  /** Ranks the key by its expiry if that is still to come. */
+  #hasExpired(key: string, now: number): boolean {
+    const { expiresAt } = this.rows.get(key)!
+    if (expiresAt <= now) return true
+    if (expiresAt === Infinity) this.#expiries.delete(key)
+    else this.#expiries.set(key, expiresAt)
+    return false
   }
 
   #run(command: Command): Result {
@@ -117,12 +139,14 @@ export class KeyTable {
       case 'replace': {
         if (!meets(row, command[5])) return false
         const kept = command[0] === 'replace' ? row?.expiresAt : undefined
-        return this.#store(key, command[2], kept ?? this.#after(command[3]), command[4]) || 'full'
+        return (
+          this.#store(row, key, command[2], kept ?? this.#after(command[3]), command[4]) || 'full'
+        )
       }
       case 'add':
         return this.#add(row, command)
       case 'touch':
-        if (row !== undefined) this.put(key, row.value, this.#after(command[2]), row.version)
+        if (row !== undefined) this.#put(row, key, row.value, this.#after(command[2]), row.version)
         return row !== undefined
       case 'delete':
         if (!meets(row, command[2])) return false
@@ -132,9 +156,9 @@ export class KeyTable {
         for (const each of this.rows.keys()) this.#remove(each)
         return true
       case 'take':
-        return this.#take(key, command[2], command[3], command[4])
+        return this.#take(row, command)
       case 'refund':
-        this.#putPoints(key, withoutPoints(this.pointsOf(key), this.time, command[2]))
+        this.#putPoints(row, key, withoutPoints(pointsIn(row), this.time, command[2]))
         return true
       default:
         throw new TypeError(`no command is named ${JSON.stringify(command[0])}`)
@@ -146,28 +170,35 @@ export class KeyTable {
     if (typeof before !== 'number') return 'no number'
     const sum = before + n
     if (!Number.isSafeInteger(sum)) return 'unsafe'
-    return this.#store(key, sum, row?.expiresAt ?? this.#after(ttlMs), room) ? sum : 'full'
+    return this.#store(row, key, sum, row?.expiresAt ?? this.#after(ttlMs), room) ? sum : 'full'
   }
 
-  #take(key: string, count: number, limit: number, intervalMs: number): Consumption {
-    const points = this.pointsOf(key)
+  #take(row: Row | undefined, command: Command & { 0: 'take' }): Consumption {
+    const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
+    const points = pointsIn(row)
     const consumption = judge(points, this.time, count, limit, intervalMs)
-    if (consumption.allowed) this.#putPoints(key, withPoints(points, this.time, count, intervalMs))
+    if (consumption.allowed)
+      this.#putPoints(row, key, withPoints(points, this.time, count, intervalMs))
     return consumption
   }
 
-  #putPoints(key: string, points: Points): void {
+  #putPoints(row: Row | undefined, key: string, points: Points): void {
     if (points.length === 0) this.#remove(key)
-    else this.put(key, points, points[points.length - 2]!, '')
+    else this.#put(row, key, points, points[points.length - 2]!, '')
   }
 
   /** @returns false if there is no room for a new key. */
-  #store(key: string, value: Stored, expiresAt: number, room: number): boolean {
+  #store(
+    before: Row | undefined,
+    key: string,
+    value: Stored,
+    expiresAt: number,
+    room: number,
+  ): boolean {
     const { rows } = this
-    if (room > 0 && rows.size >= room && !rows.has(key)) return false
-    const before = room < 0 ? rows.get(key) : undefined
-    if (before !== undefined && rows.delete(key)) rows.set(key, before)
-    this.put(key, value, expiresAt)
+    if (room > 0 && rows.size >= room && before === undefined) return false
+    if (room < 0) rows.delete(key)
+    this.#put(before, key, value, expiresAt)
     if (room >= 0) return true
     while (rows.size > -room) {
       this.#oldest ??= rows.keys()
@@ -188,6 +219,10 @@ export class KeyTable {
   #after(ttlMs: number): number {
     return ttlMs === 0 ? Infinity : this.time + ttlMs
   }
+}
+
+function pointsIn(row: Row | undefined): Points {
+  return typeof row?.value === 'object' ? row.value : NO_POINTS
 }
 
 function meets(row: Row | undefined, condition: Condition): boolean {

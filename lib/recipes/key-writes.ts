@@ -23,6 +23,8 @@ const COMMANDS_MAX = 1000
 const COMMAND_BYTES = 256
 /** One set of keys may take this share of the state. During a compaction the state has it three times, as JSON. */
 const STATE_SHARE = 1 / 5
+/** The limit on the state is read again after this time. */
+const LIMIT_MS = 1000
 
 /** Stands for a sync among the calls. It is never written. */
 export const SYNC: Command = ['refund', '', 0]
@@ -45,6 +47,7 @@ export class KeyWrites {
   readonly #waiting = new Fifo<Call>()
   /** For each key of a rate limiter, the number of unsettled calls that give points back. */
   readonly #refunds = new Map<string, number>()
+  #limit = { at: -Infinity, bytes: Infinity }
   #isBusy = false
   #last: number | undefined
 
@@ -80,7 +83,7 @@ export class KeyWrites {
   /** Returns the refusal of a `take` if memory shows that its points do not fit. */
   refusalOf(command: Command): Consumption | undefined {
     if (command[0] !== 'take') return undefined
-    const [, key, count, limit, intervalMs] = command
+    const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
     const points = this.#copy.tryRead()?.pointsOf(key)
     if (points === undefined || points.length === 0 || this.#refunds.has(key)) return undefined
     const consumption = judge(points, this.#copy.now(), count, limit, intervalMs)
@@ -162,7 +165,11 @@ export class KeyWrites {
     const { bytes } = this.#copy.table
     const { session, path } = this.#place
     if (bytes < STATE_RESERVE_BYTES * STATE_SHARE) return undefined
-    const { bytesLimit } = session.replica.status()
+    const now = session.clock.mono()
+    // A status costs as much as many commands.
+    if (now - this.#limit.at > LIMIT_MS)
+      this.#limit = { at: now, bytes: session.replica.status().bytesLimit }
+    const bytesLimit = this.#limit.bytes
     if (bytes < bytesLimit * STATE_SHARE) return undefined
     const message = `the keys of ${path} take ${bytes} bytes; their limit is a fifth of the limit on the state, which is ${bytesLimit}`
     return refusalError({ code: 'QUOTA_EXCEEDED', message })

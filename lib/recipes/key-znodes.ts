@@ -8,6 +8,7 @@
  *
  * The keys are those of the newest checkpoint, changed by all later batches.
  */
+import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
 import { joinPath } from '../protocol/path.js'
 import { op } from '../session/op.js'
@@ -130,7 +131,8 @@ export function useReserve({ path, kind }: KeysPlace): Op[] {
 
 /** Keys and values get the ACL of the path, because they may be secrets. */
 function aclOf({ session: { scope }, path }: KeysPlace): readonly Acl[] | undefined {
-  return scope.core.localState.tree.get(scope.toTreePath(path))?.acl
+  const acl = scope.core.localState.tree.get(scope.toTreePath(path))?.acl
+  return acl === OPEN_ACL ? undefined : acl
 }
 
 /**

@@ -105,7 +105,7 @@ export class SharedKeys {
       if (isQuiet && copy.listeners.size === 0) this.#close()
       return
     }
-    const expired = table.countExpired(copy.now())
+    const expired = table.expiredAt(copy.now()).length
     const isEmpty = expired === table.rows.size && isQuiet
     const hasLog = names.some(({ role, position: at }) => role === 'batch' || at !== base)
     const isOld = now - this.#seen.baseAt >= Math.max(LOG_MS_MIN, table.bytes / IDLE_BYTES_PER_MS)

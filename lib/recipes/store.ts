@@ -118,7 +118,7 @@ export class Store<T = unknown> {
   get size(): number {
     const { copy } = this.#keys()
     const table = copy.read()
-    return table.rows.size - table.countExpired(copy.now())
+    return table.rows.size - table.expiredAt(copy.now()).length
   }
 
   /** Reads from memory. A JSON value is deeply frozen, and bytes are a new Buffer. */
@@ -347,15 +347,18 @@ export class Store<T = unknown> {
 
   #valueOf(row: Row | undefined): T | undefined {
     if (row === undefined) return undefined
+    return row.decodedBy === this.#validate ? (row.decoded as T) : this.#decode(row)
+  }
+
+  #decode(row: Row): T | undefined {
     const by = this.#validate
-    if (row.decoded !== undefined && row.decoded.by === by) return row.decoded.value as T
     try {
       const decoded = decodeValue(row.value)
       const value = by === undefined ? (decoded as T) : by(decoded)
-      if (!isEncodedBytes(row.value)) row.decoded = { by, value }
+      if (!isEncodedBytes(row.value)) [row.decoded, row.decodedBy] = [value, by]
       return value
     } catch (error) {
-      row.decoded = { by, value: undefined }
+      ;[row.decoded, row.decodedBy] = [undefined, by]
       if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.

@@ -336,6 +336,8 @@ class Run implements Trial {
       // A session that a fault has ended may learn of that only now.
       await Promise.allSettled(sessions.map((session) => session.sync()))
     }
+    // An expiry that a fault has begun must not interrupt `finish`.
+    if (this.#subject.finish !== undefined) await this.#world.advance(3 * SESSION_TIMEOUT_MS)
     const living = sessions.filter(({ alive }) => alive)
     await this.#subject.finish?.(living, (ms) => this.#world.advance(ms))
     if (this.violation !== undefined) return

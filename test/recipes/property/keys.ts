@@ -14,7 +14,7 @@ const INTERVAL_MS = 1000
 /** The time of right wall clocks when the run begins. */
 const START = 1_700_000_000_000
 /** After this time without use, no znode and no watch is left. */
-const REST_MS = 9000
+const REST_MS = 7000
 
 /** What the callers know of one number. */
 class Tally {
@@ -84,7 +84,6 @@ function startStore(trial: Trial): Subject {
     },
     finish: async (sessions, advance) => {
       const stores = sessions.map((session) => new Store(session, PATH))
-      await advance(5000)
       await Promise.all(stores.map((store) => store.ready()))
       const texts = new Set(stores.map((store) => JSON.stringify([...store])))
       if (texts.size > 1) trial.fail('the sessions have different keys')
@@ -123,7 +122,6 @@ function startConsume(trial: Trial): Subject {
     finish: async (sessions, advance) => {
       const [session] = sessions
       if (session === undefined) return
-      await advance(INTERVAL_MS + 2)
       const limiter = new RateLimiter(session, PATH, { limit: LIMIT, interval: INTERVAL_MS })
       if (!(await limiter.consume('k0', LIMIT)).allowed) trial.fail('points are not free again')
       await advance(REST_MS)
