@@ -51,6 +51,6 @@ test('any mix of pushes and pops gives the same order as a stable sort', (t) => 
       }
       if (heap.size !== model.length) return t.fail(`seed ${seed}: size ${heap.size}`)
     }
+    t.is(heap.peek(), model[0], `seed ${seed}`)
   }
-  t.pass()
 })

@@ -67,9 +67,8 @@ test('any properties are read as they were written', (t) => {
     })
     const text = lines.join(`${random.pick(BREAKS)}\n# \\${random.pick(BREAKS)}`)
     const found = parseProperties(text).map(({ key, value }) => [key, value])
-    if (JSON.stringify(found) !== JSON.stringify(pairs)) t.deepEqual(found, pairs, text)
+    t.is(JSON.stringify(found), JSON.stringify(pairs), text)
   }
-  t.pass()
 })
 
 test('any passwords of a login file are read as they were written', (t) => {
@@ -95,9 +94,8 @@ test('any passwords of a login file are read as they were written', (t) => {
     ]
     const text = words.map((word) => word + gap()).join('')
     const [entry] = Object.entries(parseLoginFile(text, 'Server'))
-    if (entry?.[1] !== password) t.deepEqual(entry, ['__proto__', password], text)
+    t.is(entry?.join('='), `__proto__=${password}`, text)
   }
-  t.pass()
 })
 
 test('a damaged file is read or refused, and a refusal of a login file shows no password', (t) => {

@@ -1,11 +1,11 @@
 // `vivarium serve` as a process: its start, its output and its end, with options and with a zoo.cfg.
-import { spawnSync } from 'node:child_process'
 import { chmodSync, existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
+import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../system/file-size-limit.js'
 import { Child, eventually, freePorts, temporaryDirectory } from '../system/support.js'
 import { planFromZooCfg } from '../../lib/cli/serve-plan.js'
 import { COMMAND, PATIENT, ask, jsonOf, serve, serving, startServer, vivarium } from './support.js'
@@ -13,6 +13,7 @@ import type { Server } from './support.js'
 
 /** The tests are serial, because one measures the time of a start. */
 const test = ava.serial
+const withFullDisk = CAN_LIMIT_FILE_SIZE ? test : test.skip
 
 /** Ends the process like a supervisor: with SIGTERM. */
 async function terminate({ child }: Server): Promise<number | null> {
@@ -119,12 +120,10 @@ test('the first of three servers says that a new ensemble needs all three, and c
   t.true(readdirSync(dir).includes('1.db'))
 })
 
-test('disk errors are reported with each new attempt, and finally end the server', async (t) => {
+withFullDisk('disk errors are reported with each new attempt, and finally end the server', async (t) => {
   const server = await serve(t, ['--dir', temporaryDirectory(t)])
   const { child, address } = server
-  // With this limit no file can grow any more, as if the disk were full for this process only.
-  const limit = ['--pid', String(child.process.pid), '--fsize=0']
-  if (spawnSync('prlimit', limit).status !== 0) return t.log('skipped: no limit can be set here')
+  limitFileSize(child.process.pid, 0)
   const creating = vivarium(['create', '--connect', address, '/lost', 'x'])
   const { code, stderr } = await child.end()
   t.is(code, 1)

@@ -1,5 +1,4 @@
 /** `startWorkers` starts, restarts, replaces and ends the processes of programs that have no code for it. */
-import { spawnSync } from 'node:child_process'
 import cluster from 'node:cluster'
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
@@ -8,6 +7,7 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../lib/cluster/index.js'
 import type { Workers, WorkersOptions, WorkerStatus } from '../../lib/cluster/index.js'
 import { join } from '../../lib/index.js'
+import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../system/file-size-limit.js'
 import {
   Child,
   eventually,
@@ -112,7 +112,9 @@ test.serial(
   },
 )
 
-test.serial(
+const withFullDisk = CAN_LIMIT_FILE_SIZE ? test.serial : test.serial.skip
+
+withFullDisk(
   'a worker whose replica has stopped for good is replaced like one that died',
   async (t) => {
     const workers = await start(
@@ -123,9 +125,7 @@ test.serial(
     const [pid = 0] = pidsOf(workers)
     const states: string[] = []
     workers.on('worker', ({ state }) => states.push(state))
-    // With this limit no file can grow any more, as if the disk were full for this process only.
-    const { status } = spawnSync('prlimit', ['--pid', String(pid), '--fsize=0'])
-    if (status !== 0) return t.log('skipped: no limit can be set on another process here')
+    limitFileSize(pid, 0)
     await eventually('it is replaced', () => !pidsOf(workers).includes(pid), HANG_MS)
     await eventually('it is ready', () => workers.status()[0]?.state === 'ready', HANG_MS)
     t.deepEqual([...new Set(states)], ['starting', 'stopping', 'waiting', 'ready'])

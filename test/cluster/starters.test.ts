@@ -1,5 +1,5 @@
 /** Starts one unchanged program in all documented ways: those of examples/workers/ and of docs/cluster.md. */
-import { execFile, spawn, spawnSync } from 'node:child_process'
+import { execFile, spawn } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync, readFileSync, symlinkSync } from 'node:fs'
@@ -7,14 +7,18 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { NPM_ENV } from '../npm.js'
+import { install, isInRegistry } from '../npm.js'
+import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../system/file-size-limit.js'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../system/support.js'
 import { isRunning, request } from './support.js'
 
 const run = promisify(execFile)
 
-const PM2 = '7.0.4'
+const PM2 = 'pm2@7.0.4'
 const MINUTES = 60_000
+
+const withFullDisk = CAN_LIMIT_FILE_SIZE ? test.serial : test.serial.skip
+const withPm2 = isInRegistry(PM2) ? test.serial : test.serial.skip
 
 /** Sends requests until `replicas` different replicas have answered. Each answer must have a greater number. */
 async function served(t: ExecutionContext, ports: readonly number[], replicas = 3): Promise<void> {
@@ -71,15 +75,13 @@ test.serial('child_process.fork', async (t) => {
   await endsInOrder(t, child)
 })
 
-test.serial('a service whose replica has failed ends, so that it is started again', async (t) => {
+withFullDisk('a service whose replica has failed ends, so that it is started again', async (t) => {
   t.timeout(2 * MINUTES)
   const port = await freePorts(1)
   const env = { PORT: String(port), VIVARIUM_DIR: join(temporaryDirectory(t), 'data') }
   const child = Child.start(t, rootPath('dist/examples/workers/service.js'), [], { env })
   await served(t, [port], 1)
-  // With this limit no file can grow any more, as if the disk were full for this process only.
-  const limit = ['--pid', String(child.process.pid), '--fsize=0']
-  if (spawnSync('prlimit', limit).status !== 0) return t.log('skipped: no limit can be set here')
+  limitFileSize(child.process.pid, 0)
   await request(port).catch(() => undefined)
   const { code, stderr } = await child.end(MINUTES)
   t.is(code, 1)
@@ -126,20 +128,10 @@ test.serial('the unit for systemd', async (t) => {
   )
 })
 
-test.serial('pm2 in cluster mode, and its reload', async (t) => {
+withPm2('pm2 in cluster mode, and its reload', async (t) => {
   t.timeout(6 * MINUTES)
   const dir = temporaryDirectory(t)
-  const quiet = ['--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
-  const patience = ['--fetch-retries=1', '--fetch-retry-mintimeout=1000']
-  const install = ['install', '--prefix', dir, ...quiet, ...patience, `pm2@${PM2}`]
-  try {
-    await run('npm', install, { cwd: dir, env: NPM_ENV, timeout: 3 * MINUTES })
-  } catch (error) {
-    const [reason = ''] = String(error).split('\n')
-    t.log(`skipped: pm2 ${PM2} cannot be installed here (${reason})`)
-    t.pass()
-    return
-  }
+  await install(dir, PM2)
   const port = await freePorts(1)
   const env = {
     ...process.env,

@@ -269,5 +269,5 @@ test.serial('a connection that a killed worker has not taken yet is closed', asy
   await pause(50)
   process.kill(pid, 'SIGKILL')
   await eventually('the connection is closed', () => socket.closed, 20_000)
-  t.pass()
+  t.is(socket.bytesRead, 0)
 })

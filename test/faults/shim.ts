@@ -42,9 +42,12 @@ int fsync(int fd) { return sync_once(fd, SYS_fsync); }
 int fdatasync(int fd) { return sync_once(fd, SYS_fdatasync); }
 `
 
+export const CAN_COMPILE_SHIM: boolean =
+  process.platform === 'linux' && spawnSync('cc', ['--version']).status === 0
+
 /** Path of the compiled library; `undefined` where there is no C compiler, or no Linux. */
 export function compileShim(directory: string): string | undefined {
-  if (process.platform !== 'linux') return undefined
+  if (!CAN_COMPILE_SHIM) return undefined
   const [source, library] = [join(directory, 'shim.c'), join(directory, 'shim.so')]
   writeFileSync(source, SOURCE)
   const { status } = spawnSync('cc', ['-shared', '-fPIC', '-o', library, source])

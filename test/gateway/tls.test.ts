@@ -66,7 +66,6 @@ test('with an authority the gateway refuses clients without a valid certificate'
   t.not(await ask(world.port, { ca }), 'imok')
   t.not(await ask(world.port, { ca, cert: pem(gone.cert), key: pem(gone.key) }), 'imok')
   await until(() => refusalsOf(world)['BAD_CERTIFICATE'] === 2)
-  t.pass()
 })
 
 test('with allowPlain one port serves clients with and without TLS', async (t) => {
@@ -80,7 +79,6 @@ test('a client that uses TLS at a gateway without it is counted as such', async 
   const world = await served(t)
   t.not(await ask(world.port, { rejectUnauthorized: false }), 'imok')
   await until(() => refusalsOf(world)['TLS_MISMATCH'] === 1)
-  t.pass()
 })
 
 test('a client that sends other bytes after its TLS handshake is disconnected', async (t) => {

@@ -1,5 +1,5 @@
-// Tidiness that no linter checks: the documentation names only files that exist, and the library
-// has no unfinished work and no suppressed checks.
+// Tidiness that no linter checks: the documentation names only files that exist, the library
+// has no unfinished work and no suppressed checks, and no test passes by doing nothing.
 import test from 'ava'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -23,6 +23,12 @@ const NAMED_PATH = /`((?:lib|test|docs|examples|benchmarks|\.ci)\/[\w./-]*)`/g
 /** The target of a link to a file, without its anchor. */
 const LINK = /\]\((?![a-z]+:|#)([^)#\s]+)/g
 
+/** An assertion that cannot fail, or a log line in place of a skipped test. */
+const EMPTY_PASS = /\bt\.pass\(|\breturn t\.log\(|\bt\.log\(.skip/
+
+/** The body of a test, after its indentation. */
+const TEST_BODY = /^( *)\S.*\(t\) => \{\n([^]*?)^\1\}/gm
+
 function documents(): string[] {
   const docs = existsSync(join(root, 'docs')) ? readdirSync(join(root, 'docs')) : []
   const pages = docs.filter((name) => name.endsWith('.md')).map((name) => `docs/${name}`)
@@ -42,11 +48,20 @@ function missingPaths(file: string, text: string): string[] {
   return [...named, ...linked].filter((path) => !existsSync(join(root, path)))
 }
 
+/** Returns the code with which a test could pass without having run. */
+function emptyPasses(text: string): string[] {
+  const earlyReturns = [...text.matchAll(TEST_BODY)].flatMap(([, outer = '', body = '']) => {
+    const indent = `${outer}  `
+    const guard = `^${indent}if \\(.*\\)(?: |(?: \\{)?\\n(?:${indent} .*\\n)*?${indent}  )return$`
+    return body.match(new RegExp(guard, 'gm')) ?? []
+  })
+  return [...text.split('\n').filter((line) => EMPTY_PASS.test(line)), ...earlyReturns]
+}
+
 test('every path that the documentation names exists', (t) => {
   for (const file of documents()) {
     t.deepEqual(missingPaths(file, readFileSync(join(root, file), 'utf8')), [], file)
   }
-  t.pass()
 })
 
 test('a path that does not exist is found, in backticks and in links', (t) => {
@@ -93,4 +108,22 @@ test('the check recognises markers of unfinished work and suppression comments',
     t.regex(line, EXCUSES)
   }
   t.notRegex('const methodToDo = hackney', EXCUSES)
+})
+
+test('no test passes by doing nothing', (t) => {
+  // This file has examples of such tests.
+  const files = sourcesOf('test').filter((file) => !file.endsWith('tidy.test.ts'))
+  const found = files.flatMap((file) =>
+    emptyPasses(readFileSync(join(root, file), 'utf8')).map((code) => `${file}: ${code.trim()}`),
+  )
+  t.deepEqual(found, [], 'assert a result, or declare the test with `canRun ? test : test.skip`')
+})
+
+test('the check recognises an empty assertion and an early return, but not that of a listener', (t) => {
+  const countIn = (body: string): number => emptyPasses(`test('a', (t) => {\n${body}\n})\n`).length
+  t.is(countIn('  t.pass()'), 1)
+  t.is(countIn("  if (!cc) return t.log('no compiler')"), 1)
+  t.is(countIn('  if (!cc) return'), 1)
+  t.is(countIn('  if (!cc) {\n    note()\n    return\n  }'), 1)
+  t.is(countIn('  on(() => {\n    if (done) return\n  })'), 0)
 })

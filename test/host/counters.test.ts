@@ -37,7 +37,6 @@ test('every transaction is counted, with and without a subscriber', async (t) =>
   t.true(fsyncMsMax >= 0)
   await scene.write(2)
   await scene.until(() => (scene.counters['fsyncs'] ?? 0) > fsyncs)
-  t.pass()
 })
 
 test('links, frames and bytes are counted, and invalid frames by their reason', async (t) => {

@@ -208,7 +208,6 @@ each(
     t.true(gone > 2500, `gone after ${gone} ms`)
     proxy.open()
     await client.until('it is told', () => client.states.includes('EXPIRED'))
-    t.pass()
   },
 )
 

@@ -1,4 +1,5 @@
 // Waiting calls of recipes when their session or their object ends.
+import { setImmediate } from 'node:timers/promises'
 import test from 'ava'
 import {
   Barrier,
@@ -10,40 +11,45 @@ import {
   Queue,
   Rendezvous,
 } from '../../lib/recipes/index.js'
-import { namesIn, scene } from './support.js'
+import { codeOf, namesIn, scene } from './support.js'
 
 test('a dropped waiting promise causes no unhandled rejection when the session ends', async (t) => {
   const { world, sessions } = await scene(t)
   const [one, two, three] = sessions
   await new Barrier(three, '/barrier').close({ ephemeral: true })
-  for (const session of [one, two]) {
+  const dropped = [one, two].map((session): Promise<unknown>[] => {
     const queue = new Queue(session, '/queue')
-    void queue.take()
-    void queue.takeLocked()
-    void queue.consume(() => undefined)
-    void new Barrier(session, '/barrier').wait()
-    void new DoubleBarrier(session, '/double', 5).enter()
-    void new Rendezvous(session, '/meet').wait()
-    void new Config(session, '/config', { validate: String }).ready()
-    void new ConfigSet(session, '/set', { ready: true }).ready()
-    void new PersistentEphemeral(session.replica, '/barrier', 'x').ready()
-  }
+    return [
+    queue.take(),
+    queue.takeLocked(),
+    queue.consume(() => undefined),
+    new Barrier(session, '/barrier').wait(),
+    new DoubleBarrier(session, '/double', 5).enter(),
+    new Rendezvous(session, '/meet').wait(),
+    new Config(session, '/config', { validate: String }).ready(),
+    new ConfigSet(session, '/set', { ready: true }).ready(),
+    new PersistentEphemeral(session.replica, '/barrier', 'x').ready(),
+]
+})
   await world.advance(100)
   await world.expire(two)
   await one.close()
   await world.advance(100)
-  // An unhandled rejection would make this file fail.
-  t.pass()
+  // The promises have no handler until now. An unhandled rejection would make this file fail.
+  await setImmediate()
+  const codes = await Promise.all(dropped.map((calls) => Promise.all(calls.map(codeOf))))
+  t.deepEqual(codes.map((each) => [...new Set(each)]), [['SESSION_CLOSED'], ['SESSION_EXPIRED']])
 })
 
 test('a dropped take from a queue causes no unhandled rejection when the queue closes', async (t) => {
   const { world, sessions } = await scene(t)
   const queue = new Queue(sessions[0], '/queue')
-  void queue.consume(() => undefined)
+  const dropped = queue.consume(() => undefined)
   await world.advance(100)
   queue.close()
   await world.advance(100)
-  t.pass()
+  await setImmediate()
+  t.is(await codeOf(dropped), 'SESSION_CLOSED')
 })
 
 test('a lock that is disposed of while it is being acquired is released', async (t) => {

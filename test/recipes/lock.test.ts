@@ -1,5 +1,6 @@
 // `Lock`: one holder at a time, in the order of the calls. A holder learns that it has lost before another process can
 // have the lock.
+import { setImmediate } from 'node:timers/promises'
 import test from 'ava'
 import { acl } from '../../lib/index.js'
 import { Lock } from '../../lib/recipes/index.js'
@@ -125,7 +126,6 @@ test('a holder keeps the lock when another client changes the data of its znode'
   t.true(handle.held)
   await sessions[1].delete(`/a/${name}`)
   await world.until(() => handle.lost.aborted)
-  t.pass()
 })
 
 test('an abort ends the waiting at once, and leaves neither znode nor watch', async (t) => {
@@ -175,12 +175,13 @@ test('the end of the session rejects a waiting call with the reason', async (t) 
 test('a dropped promise causes no unhandled rejection when the session ends', async (t) => {
   const { world, sessions } = await scene(t)
   await new Lock(sessions[0], '/a').acquire()
-  void new Lock(sessions[1], '/a').acquire()
+  const dropped = new Lock(sessions[1], '/a').acquire()
   await world.advance(50)
   await sessions[1].close()
   await world.advance(50)
-  // An unhandled rejection would make this file fail.
-  t.pass()
+  // The promise has no handler until now. An unhandled rejection would make this file fail.
+  await setImmediate()
+  t.is(await codeOf(dropped), 'SESSION_CLOSED')
 })
 
 test('a holder that dies is followed by the next: after its timeout, or at once on one machine', async (t) => {

@@ -125,7 +125,6 @@ test('`wait` ends with its session, and an ephemeral barrier with the session th
   t.is(await codeOf(lost), 'SESSION_EXPIRED')
   await world.kill(1)
   await passed
-  t.pass()
 })
 
 test('the members of a double barrier enter together and leave together, in several rounds', async (t) => {

@@ -78,7 +78,6 @@ test('if a job throws, its process gives up its shards, and the others take over
   t.is(await reasonOf(failing), failure)
   const other = takePart(sessions[1])
   await world.until(() => sizes([other]) === '10')
-  t.pass()
 })
 
 test('wrong arguments are refused, and so is another number of shards than in the other processes', async (t) => {

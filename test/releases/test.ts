@@ -6,7 +6,7 @@ import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
 
 const { builds, missing } = await releasedBuilds()
-if (missing !== undefined) ava.skip(`skipped, ${missing}`, (t) => t.pass())
+if (missing !== undefined) ava.skip(`skipped, ${missing}`, (t) => t.fail())
 
 export const RELEASED: readonly Build[] = builds
 /** The first release. It cannot change the voters, and knows no restore. */

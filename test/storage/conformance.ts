@@ -160,7 +160,7 @@ export function testConformance(name: string, makeStorages: MakeStorages): void 
     const snapshot = recovered.nextSnapshot
     second.write([{ kind: 'snapshotNodes', snapshot, nodes: znodes(70, 2) }])
     second.write([{ kind: 'snapshotComplete', snapshot, tail: tailOf(z(2), z(2)) }])
-    while (second.maintain(1)) t.pass()
+    while (second.maintain(1)) continue
     t.deepEqual([...(next().open().snapshot?.nodes ?? [])].flat(), znodes(70, 2))
   })
 
@@ -171,7 +171,7 @@ export function testConformance(name: string, makeStorages: MakeStorages): void 
     storage.write([{ kind: 'snapshotComplete', snapshot: 1, tail: tailOf(z(1), z(2)) }])
     storage.write([{ kind: 'snapshotNodes', snapshot: 2, nodes: znodes(9, 3) }])
     storage.write([{ kind: 'snapshotAbort', snapshot: 2 }])
-    while (storage.maintain(1)) t.pass()
+    while (storage.maintain(1)) continue
     t.deepEqual([...(next().open().snapshot?.nodes ?? [])].flat(), znodes(0, 3))
   })
 
@@ -184,7 +184,7 @@ export function testConformance(name: string, makeStorages: MakeStorages): void 
     storage.write([{ kind: 'snapshotComplete', snapshot: 2, tail: tailOf(z(3), z(4)) }])
     const second = next()
     t.deepEqual([...(second.open().snapshot?.nodes ?? [])].flat(), znodes(5, 4))
-    while (second.maintain(1)) t.pass()
+    while (second.maintain(1)) continue
     const recovered = next().open()
     t.deepEqual([...(recovered.snapshot?.nodes ?? [])].flat(), znodes(5, 4))
     t.is(recovered.nextSnapshot, 3)
@@ -202,7 +202,7 @@ export function testConformance(name: string, makeStorages: MakeStorages): void 
       const recovered = second.open()
       t.is(recovered.base, z(1500))
       t.deepEqual(zxidsOf(recovered), zxids(1, 1501, 2000))
-      while (second.maintain(1)) t.pass()
+      while (second.maintain(1)) continue
       second.write([append(1, 2001, 2001)])
       t.deepEqual(zxidsOf(next().open()), zxids(1, 1501, 2001))
     },

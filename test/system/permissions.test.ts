@@ -3,7 +3,6 @@ import { spawnSync } from 'node:child_process'
 import { chmodSync, chownSync, mkdirSync, readdirSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import ava from 'ava'
-import type { ExecutionContext } from 'ava'
 import { joinWith } from '../../lib/session/join.js'
 import { afterMounts, testWithMounts } from './mounts.js'
 import { canRunAs } from './other-user.js'
@@ -23,13 +22,12 @@ function as(user: number): RemoteOptions {
 }
 
 /** Only root can switch to other users, and they must be able to read this program. */
-function canBeOthers(t: ExecutionContext): boolean {
+function canBeOthers(): boolean {
   const [command = '', ...args] = as(20_001).wrapper ?? []
-  if (canRunAs(20_001, TEAM) && spawnSync(command, [...args, 'true']).status === 0) return true
-  t.log('skipped: no process of another user can run this program')
-  t.pass()
-  return false
+  return canRunAs(20_001, TEAM) && spawnSync(command, [...args, 'true']).status === 0
 }
+
+const withOtherUsers = canBeOthers() ? test : test.skip
 
 function made(mode: number, group: number, ...parts: readonly string[]): string {
   const path = join(...parts)
@@ -71,8 +69,7 @@ test('existing files keep their mode, and new directories and files are private'
   t.is(modeOf(join(base, 'parent', 'new')), '700')
 })
 
-test('a volume that a group may write to works for each user of the group, also after a crash', async (t) => {
-  if (!canBeOthers(t)) return
+withOtherUsers('a volume that a group may write to works for each user of the group, also after a crash', async (t) => {
   const base = temporaryDirectory(t)
   chmodSync(base, 0o755)
   // With and without the bit that gives new files the group of the directory.
@@ -90,8 +87,7 @@ test('a volume that a group may write to works for each user of the group, also 
   }
 })
 
-test('a permission error names the owner, the mode and the required access', async (t) => {
-  if (!canBeOthers(t)) return
+withOtherUsers('a permission error names the owner, the mode and the required access', async (t) => {
   const base = temporaryDirectory(t)
   chmodSync(base, 0o755)
   const user = 'EACCES: user 20001 \\(groups 20000, 20001\\) must be allowed to'

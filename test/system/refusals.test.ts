@@ -188,8 +188,13 @@ test('an invalid directory is refused with the system’s error', async (t) => {
   t.regex(await refusalOf(t, { dir: '/proc/nothing/here' }), /^STORAGE: .*ENOENT/)
   mkdirSync(join(base, 'occupied', '1.db'), { recursive: true })
   t.regex(await refusalOf(t, { dir: join(base, 'occupied') }), /^(STORAGE|DAMAGED): .*1\.db/)
-  if (process.getuid?.() === 0)
-    return t.log('root may write anywhere: a read-only directory is not shown')
+})
+
+/** Root may write anywhere. */
+const asOrdinaryUser = process.getuid?.() === 0 ? test.skip : test
+
+asOrdinaryUser('a directory that the user may not write to is refused', async (t) => {
+  const base = temporaryDirectory(t)
   chmodSync(base, 0o500)
   t.regex(await refusalOf(t, { dir: join(base, 'new') }), /^STORAGE: .*EACCES/)
   chmodSync(base, 0o700)

@@ -1,14 +1,16 @@
 /** The rest of a process whose replica's disk fails: other threads, adopted replicas, and the process's end. */
-import { spawnSync } from 'node:child_process'
 import { rmSync } from 'node:fs'
-import test from 'ava'
+import ava from 'ava'
 import type { ExecutionContext } from 'ava'
+import { CAN_LIMIT_FILE_SIZE, limitFileSize } from './file-size-limit.js'
 import { listed } from './listed.js'
 import { Remote } from './remote.js'
 import { Child, codeOf, eventually, pause, programPath, temporaryDirectory } from './support.js'
 import type { Reaction } from './refusing-disk-program.js'
 import { join } from '../../lib/index.js'
 import { sqliteIn } from '../storage/support.js'
+
+const test = CAN_LIMIT_FILE_SIZE ? ava : ava.skip
 
 /** This timeout only guards against a hang. */
 const HANG_MS = 120_000
@@ -17,15 +19,6 @@ function start(t: ExecutionContext, dir: string, size: number, reaction: Reactio
   t.timeout(2 * HANG_MS)
   const program = programPath('refusing-disk-program.js')
   return Child.start(t, program, [dir, String(size), reaction])
-}
-
-/** Sets the file size limit of one process; 0 simulates a full disk. Returns false if no limit can be set. */
-function allow(t: ExecutionContext, { process }: Child | Remote, bytes: 0 | 'unlimited'): boolean {
-  const limit = ['--pid', String(process.pid), `--fsize=${bytes}:unlimited`]
-  if (spawnSync('prlimit', limit).status === 0) return true
-  t.log('skipped: no limit can be set on another process here')
-  t.pass()
-  return false
 }
 
 async function endsWithoutRejections(t: ExecutionContext, child: Child): Promise<void> {
@@ -38,9 +31,9 @@ async function endsWithoutRejections(t: ExecutionContext, child: Child): Promise
 test('the sessions of other threads continue too', async (t) => {
   const child = start(t, temporaryDirectory(t), 1, 'goes on')
   await child.said('ready', HANG_MS)
-  if (!allow(t, child, 0)) return
+  limitFileSize(child.process.pid, 0)
   await child.said('refused 3', HANG_MS)
-  allow(t, child, 'unlimited')
+  limitFileSize(child.process.pid, 'unlimited')
   await endsWithoutRejections(t, child)
 })
 
@@ -51,10 +44,10 @@ test('a process that hosts another vote recovers both', async (t) => {
   const [last = t.fail(), ...others] = children
   await Promise.all(others.map((child) => child.kill()))
   await last.said('hosts 1', HANG_MS)
-  if (!allow(t, last, 0)) return
+  limitFileSize(last.process.pid, 0)
   // The first of the two to write meets the error; the other may then have nothing to write.
   await pause(1000)
-  allow(t, last, 'unlimited')
+  limitFileSize(last.process.pid, 'unlimited')
   await endsWithoutRejections(t, last)
 })
 
@@ -66,7 +59,7 @@ for (const [reaction, expected] of [
     const dir = temporaryDirectory(t)
     const child = start(t, dir, 1, reaction)
     await child.said('ready', HANG_MS)
-    if (!allow(t, child, 0)) return
+    limitFileSize(child.process.pid, 0)
     const { code, stderr } = await child.end(HANG_MS)
     t.is(code, expected, stderr)
     const zk = await join({ dir })
@@ -84,11 +77,11 @@ test('a database that replaces a lost one keeps the voters of the ensemble, desp
     ...options,
     peers: { ...options.peers, 4: `unix:${root}/4.sock` },
   })
-  if (!allow(t, misled, 0)) return
+  limitFileSize(misled.process.pid, 0)
   for (const name of ['1.db', '1.db-wal']) rmSync(`${options.dir}/${name}`)
   await second!.call('create', '/a', '')
   await eventually('its disk has failed', async () => !(await misled.call('status')).established)
-  allow(t, misled, 'unlimited')
+  limitFileSize(misled.process.pid, 'unlimited')
   await eventually(
     'it follows again',
     async () => (await misled.call('status')).established,

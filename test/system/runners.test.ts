@@ -1,49 +1,34 @@
 /** `vivarium/testing` under the test runners that people use, from the packed package, as the documentation says. */
-import { execFile, execFileSync } from 'node:child_process'
+import { execFileSync } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { promisify } from 'node:util'
 import test from 'ava'
 import { SQLITE_PACKAGE } from '../install/sqlite-package.js'
 import type { ExecutionContext } from 'ava'
-import { NPM_ENV } from '../npm.js'
+import { install, isInRegistry } from '../npm.js'
 import { shownFile, testFor, titles } from '../testing/guide.js'
 import { IS_THOROUGH } from '../thorough.js'
 import { Child, rootPath, temporaryDirectory } from './support.js'
 
-const run = promisify(execFile)
-
 /** The newest versions that still run on Node 20. */
-const VITEST = '4.1.12'
-const JEST = '30.5.2'
+const VITEST = 'vitest@4.1.12'
+const JEST = 'jest@30.5.2'
 
 const MINUTES = 60_000
 
 /** These tests install packages from the registry. */
-const thorough = IS_THOROUGH ? test.serial : test.serial.skip
+function testWith(runner: string): typeof test.serial.skip {
+  return IS_THOROUGH && isInRegistry(runner) ? test.serial : test.serial.skip
+}
 
-/** A project with that runner from the registry. `undefined`, with a log line, if the runner is not available. */
-async function project(
-  t: ExecutionContext,
-  runner: string,
-  version: string,
-): Promise<string | undefined> {
+/** Returns the directory of a project with that runner from the registry. */
+async function project(t: ExecutionContext, runner: string): Promise<string> {
   const dir = temporaryDirectory(t)
   writeFileSync(
     join(dir, 'package.json'),
     '{ "name": "user", "private": true, "type": "module", "jest": { "transform": {} } }',
   )
-  const quiet = ['--ignore-scripts', '--no-audit', '--no-fund', '--prefer-offline']
-  const patience = ['--fetch-retries=1', '--fetch-retry-mintimeout=1000']
-  const args = ['install', '--prefix', dir, ...quiet, ...patience, `${runner}@${version}`]
-  try {
-    await run('npm', args, { cwd: dir, env: NPM_ENV, timeout: 3 * MINUTES })
-  } catch (error) {
-    const [reason = ''] = String(error).split('\n')
-    t.log(`skipped: ${runner} ${version} cannot be installed here (${reason})`)
-    t.pass()
-    return undefined
-  }
+  await install(dir, runner)
   unpack(dir)
   writeFileSync(join(dir, 'office.js'), shownFile('office.js'))
   return dir
@@ -110,10 +95,9 @@ async function check(
   t.deepEqual([numPassedTests, numTotalTests], [titles().length + 1, titles().length + 1])
 }
 
-thorough('Vitest runs the example of the documentation, without flags', async (t) => {
+testWith(VITEST)('Vitest runs the example of the documentation, without flags', async (t) => {
   t.timeout(6 * MINUTES)
-  const dir = await project(t, 'vitest', VITEST)
-  if (dir === undefined) return
+  const dir = await project(t, VITEST)
   const imports = "import { afterEach, test } from 'vitest'"
   writeFileSync(join(dir, 'office.test.js'), testFor(imports))
   const fake = underFakeTimers("import { test, vi } from 'vitest'", 'vi.useFakeTimers()')
@@ -121,10 +105,9 @@ thorough('Vitest runs the example of the documentation, without flags', async (t
   await check(t, dir, 'vitest/vitest.mjs', ['run', '--root', dir, '--reporter=json'])
 })
 
-thorough('Jest runs it, as its own documentation says for ES modules', async (t) => {
+testWith(JEST)('Jest runs it, as its own documentation says for ES modules', async (t) => {
   t.timeout(6 * MINUTES)
-  const dir = await project(t, 'jest', JEST)
-  if (dir === undefined) return
+  const dir = await project(t, JEST)
   const imports = "import { afterEach, test } from '@jest/globals'"
   writeFileSync(join(dir, 'office.test.js'), testFor(imports))
   const fake = underFakeTimers("import { jest, test } from '@jest/globals'", 'jest.useFakeTimers()')

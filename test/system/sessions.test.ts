@@ -1,6 +1,7 @@
 /** Sessions of real replicas: several of them, without a quorum, and on a disk that is full. */
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
@@ -91,27 +92,26 @@ test('without a leader a join with readOnly answers from the disk, and its sessi
   t.is(await alone.call('data', '/a'), 'kept')
 })
 
-/** A small disk of its own, where the system allows one. */
-function smallDisk(t: ExecutionContext, megabytes: number): string | undefined {
+function canMount(): boolean {
+  const dir = mkdtempSync(join(tmpdir(), 'vivarium-'))
+  const isMounted = spawnSync('mount', ['-t', 'tmpfs', 'tmpfs', dir]).status === 0
+  if (isMounted) execFileSync('umount', [dir])
+  rmSync(dir, { recursive: true })
+  return isMounted
+}
+
+const withSmallDisk = canMount() ? test : test.skip
+
+/** Mounts a small disk, and returns its directory. */
+function smallDisk(t: ExecutionContext, megabytes: number): string {
   const dir = temporaryDirectory(t)
-  try {
-    execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', dir], {
-      stdio: 'ignore',
-    })
-  } catch {
-    return undefined
-  }
+  execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', dir])
   t.teardown(() => execFileSync('umount', ['-l', dir]))
   return dir
 }
 
-test('a replica with a full disk reports its failure, its process lives, and the others continue', async (t) => {
+withSmallDisk('a replica with a full disk reports its failure, its process lives, and the others continue', async (t) => {
   const disk = smallDisk(t, 12)
-  if (disk === undefined) {
-    t.log('no small disk can be mounted here: a full disk is not shown')
-    t.pass()
-    return
-  }
   const dir = temporaryDirectory(t)
   const where = (id: number) => ({
     ...listed(dir, id),

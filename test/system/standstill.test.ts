@@ -6,7 +6,7 @@ import type { ExecutionContext } from 'ava'
 import { startWorkers } from '../../lib/cluster/index.js'
 import type { Status } from '../../lib/index.js'
 import { request, writeProgram } from '../cluster/support.js'
-import { compileShim } from '../faults/shim.js'
+import { CAN_COMPILE_SHIM, compileShim } from '../faults/shim.js'
 import { Remote } from './remote.js'
 import { Child, eventually, pause, programPath, temporaryDirectory } from './support.js'
 
@@ -70,13 +70,11 @@ test('a process that was paused itself accuses no other one', async (t) => {
   t.false(paused.output.includes('holds the vote'), paused.output)
 })
 
-test('while its disk hangs a process is not ready, says why, and is named by the others', async (t) => {
+const withShim = CAN_COMPILE_SHIM ? test : test.skip
+
+withShim('while its disk hangs a process is not ready, says why, and is named by the others', async (t) => {
   const base = temporaryDirectory(t)
-  const shim = compileShim(base)
-  if (shim === undefined) {
-    t.pass()
-    return t.log('skipped: there is no C compiler')
-  }
+  const shim = compileShim(base) ?? t.fail('the shim does not compile')
   const [dir, sign] = [join(base, 'data'), join(base, 'hangs')]
   const { child, get } = await service(t, dir, { LD_PRELOAD: shim, SYNC_HANGS_WHILE: sign })
   const other = await Remote.join(t, { dir })

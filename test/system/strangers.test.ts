@@ -96,7 +96,6 @@ test('invalid data ends only its own socket, and is logged with a reason', async
     const known = leader.output.length
     await send(path, bytes)
     await eventually(String(reason), () => reason.test(leader.output.slice(known)))
-    t.pass()
   }
   await Promise.all(Array.from({ length: 200 }, () => send(path, randomBytes(64))))
   await expectUndisturbed(t, remotes)

@@ -12,6 +12,8 @@ import { eventually, freePorts, temporaryDirectory } from './support.js'
 // Every address of 127.0.0.0/8 is this machine's on Linux only.
 const canRun = HAS_OPENSSL && process.platform === 'linux'
 const test = (canRun ? anyTest : anyTest.skip) as TestFn
+const { builds } = await releasedBuilds()
+const withRelease = builds.length > 0 ? test : anyTest.skip
 
 const authority = canRun ? new Authority() : (undefined as unknown as Authority)
 anyTest.after.always(() => authority?.remove())
@@ -87,10 +89,8 @@ test('a further process on the machine of a member joins by the same certificate
   t.is(await beside.close(), 0)
 })
 
-test('while plain links are allowed, members of the last release take part', async (t) => {
-  const { builds, missing } = await releasedBuilds()
-  const last = builds.at(-1)
-  if (last === undefined) return t.log(missing)
+withRelease('while plain links are allowed, members of the last release take part', async (t) => {
+  const last = builds.at(-1)!
   const released = (await import(`${last.library}index.js`)) as { readonly join: typeof join }
   const dir = temporaryDirectory(t)
   const port = await freePorts(1)

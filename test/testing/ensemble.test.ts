@@ -138,7 +138,8 @@ test('on one machine the death of a process ends its sessions at once', async (t
   await three.kill(2)
   // If the leader was killed, another one is elected first.
   await three.until(() => one.existsSync('/two') === null, { timeout: 1500 })
-  t.pass()
+  t.is(one.existsSync('/two'), null)
+  t.not(one.state, 'expired')
 })
 
 test('a killed leader is replaced, and unanswered writes take effect once', async (t) => {
@@ -187,7 +188,6 @@ test('a replica that has lost its disk gets all data from the others', async (t)
   await three.until(() => again.replica.status().voter)
   await three.kill(2)
   await one.create('/more')
-  t.pass('its vote counts again')
 })
 
 test('if the only disk is lost, the data is lost', async (t) => {
@@ -263,7 +263,6 @@ test('replicas that are in no group form their own group', async (t) => {
   await five.partition([4], [5])
   t.is(await two.create('/other'), '/other')
   await five.until(() => four.state === 'suspended')
-  t.pass()
 })
 
 test('an expiring session knows it before another session can get its locks', async (t) => {
@@ -298,7 +297,6 @@ test('a session also expires if its process cannot be reached', async (t) => {
   t.false(one.alive)
   await three.heal()
   await three.until(() => one.state === 'expired')
-  t.pass()
 })
 
 test('a main thread sees a lost session as soon as it is unblocked, before any event is delivered', async (t) => {
@@ -359,7 +357,6 @@ test('closing the session from `join` closes its replica, as in production', asy
   t.is(two.existsSync('/one'), null)
   await three.restart(1)
   await (await three.join(1)).create('/again')
-  t.pass()
 })
 
 test('`join` waits for a leader, and its signal ends the waiting', async (t) => {
@@ -374,7 +371,6 @@ test('`join` waits for a leader, and its signal ends the waiting', async (t) => 
   t.deepEqual(three.running, [], 'as in production it closes what it had begun')
   for (const id of [1, 2, 3]) await three.restart(id)
   await three.join(3)
-  t.pass()
 })
 
 test('an invalid argument is refused with an error that names it', async (t) => {

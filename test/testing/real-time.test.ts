@@ -44,6 +44,5 @@ test.serial(
     while (performance.now() < end);
     t.false(zk.alive)
     await three.until(() => zk.alive || zk.state === 'expired')
-    t.pass()
   },
 )

@@ -160,8 +160,7 @@ test('virtual time also continues until a longer session timeout has passed', as
     two.existsSync('/lock', { watch: resolve })
   })
   await three.kill(1)
-  await freed
-  t.pass()
+  t.like(await freed, { type: 'NodeDeleted', path: '/lock' })
 })
 
 test('a request that is never settled does not block the event loop', async (t) => {

@@ -47,9 +47,10 @@ for (const [kind, listed] of [
       ]) {
         const [first, second] = await start(t, secrets, listed)
         await Promise.all([first!.linkTo(2), second!.linkTo(1)])
+        const peers = [first!, second!].map(({ links }) => links.at(-1)?.peer.replicaId)
+        t.deepEqual(peers, [2, 1])
       }
     }
-    t.pass()
   })
 }
 

@@ -234,7 +234,7 @@ test('a member with TLS and one without say so on both sides', async (t) => {
   const nodes = await start(t, { 1: {}, 2: undefined })
   await heard(nodes.get(1)!, /127\.0\.0\.\d does not use TLS, which is required here/)
   await heard(nodes.get(2)!, /127\.0\.0\.\d uses TLS, but this replica does not/)
-  t.pass()
+  for (const { host } of nodes.values()) t.deepEqual(host.links, [])
 })
 
 test('while plain links are allowed, members with and without TLS form links', async (t) => {
@@ -242,7 +242,8 @@ test('while plain links are allowed, members with and without TLS form links', a
   await nodes.get(1)!.host.linkTo(2)
   await nodes.get(1)!.host.linkTo(3)
   await nodes.get(2)!.host.linkTo(1)
-  t.pass()
+  const peers = nodes.get(1)!.host.links.map(({ peer }) => peer.replicaId)
+  t.deepEqual(new Set(peers), new Set([2, 3]))
 })
 
 test('files that cannot be used are refused at the start, with their names', (t) => {
