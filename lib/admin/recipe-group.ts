@@ -1,7 +1,7 @@
 /** Collects the znodes (contenders) of one recipe, such as a lock, and splits them into holders and waiters. */
 import type { ZnodeEntry } from '../session/whole-state.js'
 import { Smallest } from './smallest.js'
-import type { Contender, Place, RecipeKind } from './recipe-znodes.js'
+import type { Contender, RecipeZnode, RecipeKind } from './recipe-znodes.js'
 
 /**
  * The number of contenders that are kept for each recipe. The overview shows far fewer, but the waiters are sorted
@@ -33,7 +33,7 @@ export class RecipeGroup {
   #writer = Infinity
 
   /** @param shown The maximum number of holders, and of waiters, that `contention` lists. */
-  constructor({ kind, path }: Place, shown: number) {
+  constructor({ kind, path }: RecipeZnode, shown: number) {
     this.kind = kind
     this.path = path
     this.#shown = shown

@@ -43,7 +43,7 @@ export interface Contender {
   readonly ctime: number
 }
 
-export interface Place {
+export interface RecipeZnode {
   readonly kind: RecipeKind
   /** The path with which the recipe was created. */
   readonly path: string
@@ -78,7 +78,7 @@ const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' 
 ]
 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
-export function placeOf(path: string, znode: ZnodeEntry): Place | undefined {
+export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefined {
   const slash = path.lastIndexOf('/')
   if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
     const kind = parseKeysName(path.slice(slash + 1))?.kind
@@ -116,7 +116,7 @@ export function queueOfDeadLetter(path: string): string | undefined {
 }
 
 /** Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate limiter. */
-function stateOf(path: string): Place | undefined {
+function stateOf(path: string): RecipeZnode | undefined {
   if (path.endsWith(TOPIC_END))
     return { kind: 'topic', path: path.slice(0, -TOPIC_END.length) || '/' }
   if (path.includes('/schedules/') && SCHEDULE.test(path)) return { kind: 'schedule', path }
@@ -129,7 +129,7 @@ function stateOf(path: string): Place | undefined {
 }
 
 /** Recognizes the ephemerals of schedules and shards. */
-function fixedPlaceOf(contender: Contender): Place | undefined {
+function fixedPlaceOf(contender: Contender): RecipeZnode | undefined {
   const [, schedule] = TURN.exec(contender.znode) ?? []
   if (schedule !== undefined) return { kind: 'schedule', path: schedule, contender }
   const [, path, shard] = SHARD.exec(contender.znode) ?? []
@@ -139,7 +139,7 @@ function fixedPlaceOf(contender: Contender): Place | undefined {
 }
 
 /** Recognizes a sequential ephemeral by its label. */
-function lineOf(path: string, label: string, contender: Contender): Place | undefined {
+function lineOf(path: string, label: string, contender: Contender): RecipeZnode | undefined {
   if (MEMBER_OF_BARRIER.test(label)) return { kind: 'doubleBarrier', path, contender }
   // An addition to a counter exists only for a moment.
   if (label.endsWith(`-${LABEL.addition}`)) return undefined
@@ -154,7 +154,7 @@ function itemOf(
   parent: string,
   item: ItemName,
   found: Omit<Contender, 'sequence'>,
-): Place | undefined {
+): RecipeZnode | undefined {
   const isLock = found.session !== 0
   const end = `/${isLock ? LOCKS : folderOf(item)}`
   if (!parent.endsWith(end)) return undefined
@@ -175,7 +175,7 @@ function itemOf(
  * empty string. An ephemeral of the application may look the same. A barrier without an owner looks like any other
  * znode, and is not recognized. An ephemeral with data looks like the member of a group.
  */
-function single(parent: string, { data }: ZnodeEntry, contender: Contender): Place {
+function single(parent: string, { data }: ZnodeEntry, contender: Contender): RecipeZnode {
   if (data !== undefined && data.length > 0) return { kind: 'group', path: parent, contender }
   return { kind: data === undefined ? 'simpleLock' : 'barrier', path: contender.znode, contender }
 }

@@ -14,7 +14,7 @@ const CONTENDER = new RegExp(`${LABEL.lock}(\\d{10,})$`)
 const EPHEMERAL_SEQUENTIAL = CREATE_FLAGS.ephemeral | CREATE_FLAGS.persistentSequential
 const OPEN = parseAcl(OPEN_ACL_TEXT)
 
-export interface Place {
+export interface LockPosition {
   /** The fencing token: the czxid of the contender's znode. */
   readonly token: string
   /** The names of the contenders before this one, the holder first. Empty if this one holds the lock. */
@@ -38,7 +38,7 @@ export class LockContender {
    *
    * @throws ClientError `NO_NODE` if the contender's znode was deleted, or another error of a request.
    */
-  async look(client: ZooKeeperClient): Promise<Place> {
+  async look(client: ZooKeeperClient): Promise<LockPosition> {
     this.#own ??= await this.#enter(client)
     const path = this.#own
     const operations = [{ kind: 'check', path, version: -1 }] as const

@@ -8,7 +8,7 @@ import { EXIT, Failure, failureOf, usageFailure } from './failure.js'
 import { GuardedCommand } from './guarded-command.js'
 import type { Ending } from './guarded-command.js'
 import { LockContender } from './lock-contender.js'
-import type { Place } from './lock-contender.js'
+import type { LockPosition } from './lock-contender.js'
 import { LockLease, msUntil, now } from './lock-lease.js'
 import type { Output } from './output.js'
 import { PAUSE_MS } from './reconnect.js'
@@ -131,7 +131,7 @@ class LockRun {
   }
 
   /** @returns `undefined` if the connection was lost. */
-  async #look(): Promise<Place | undefined> {
+  async #look(): Promise<LockPosition | undefined> {
     const { client } = this.#connection
     const timer = setTimeout(() => client.drop(), ANSWER_INTERVALS_MAX * this.#lease.intervalMs)
     try {
@@ -148,7 +148,7 @@ class LockRun {
     }
   }
 
-  #onPlace({ token, before }: Place): void {
+  #onPlace({ token, before }: LockPosition): void {
     const { end, graceMs } = this.#lease
     if (this.#command !== undefined) this.#command.extend(end)
     else if (before.length > 0) this.#onTaken(before)

@@ -9,13 +9,13 @@ import type { ReplicaOptions } from '../replica/options.js'
 import type { ReplicaStatus, ViewInput } from '../replica/view-message.js'
 import type { Storage } from '../storage/storage.js'
 import type { Transport } from '../transport/transport.js'
-import type { Place } from './identity.js'
+import type { ReplicaLocation } from './identity.js'
 import type { MemoryLimit } from './memory-limit.js'
 import type { HasDied } from './process-watch.js'
 
 export interface HostOptions {
   readonly replica: ReplicaOptions
-  readonly place: Place
+  readonly place: ReplicaLocation
   readonly random: Random
   /** Returns a new storage that is not open yet. Called each time the disk is loaded again. */
   readonly storage: () => Storage

@@ -8,11 +8,11 @@ import type { ReplicaOptions } from '../replica/options.js'
 export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'>
 
 /** Where the replica runs: its address and, for an adopted slot, the id of the replica whose process hosts it. */
-export type Place = Pick<Member, 'address' | 'adopter'>
+export type ReplicaLocation = Pick<Member, 'address' | 'adopter'>
 
 export function identityOf(
   { id, voterIds, process }: ReplicaOptions,
-  place: Place,
+  place: ReplicaLocation,
   recovered: Recovered,
 ): Member {
   const { meta, incarnation, incarnationKey } = recovered

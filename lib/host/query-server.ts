@@ -33,7 +33,7 @@ const STEP_BYTES = 32 * 1024
 export class QueryServer {
   readonly #host: Host
   readonly #options: ThreadOptions
-  readonly #place: Place
+  readonly #place: ReplicaContact
   readonly #sockets = new Set<Socket>()
   readonly #backups = new Map<number, BackupStream>()
   #next = FIRST_BACKUP_VIEW
@@ -186,10 +186,10 @@ export class QueryServer {
   }
 }
 
-type Place = Pick<StatusAnswer, 'pid' | 'host' | 'ensemble' | 'access' | 'adopter'>
+type ReplicaContact = Pick<StatusAnswer, 'pid' | 'host' | 'ensemble' | 'access' | 'adopter'>
 
 /** The paths of Unix sockets become absolute, because the process that asks has another working directory. */
-function placeOf({ ensemble, hosted, secret, tls, insecure }: ThreadOptions): Place {
+function placeOf({ ensemble, hosted, secret, tls, insecure }: ThreadOptions): ReplicaContact {
   const addresses = ensemble.kind === 'listed' && {
     listen: absolute(ensemble.listen),
     peers: ensemble.peers.map(([id, address]) => [id, absolute(address)] as const),

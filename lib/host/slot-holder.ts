@@ -14,7 +14,7 @@ import type { Slot } from './slots.js'
 
 const log = createDebug('vivarium:slots')
 
-type Place = Pick<Slot, 'lockPath'>
+type HeldSlot = Pick<Slot, 'lockPath'>
 
 interface HolderFile {
   readonly pid: number
@@ -40,7 +40,7 @@ export interface Holder {
 const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid', isStopped: false }
 
 /** Names this process. Call it while this process holds the lock. If the file cannot be written, the replica works without it. */
-export function recordHolder(slot: Place, incarnationKey?: number): void {
+export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
   try {
     const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
     const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
@@ -59,7 +59,7 @@ export function recordHolder(slot: Place, incarnationKey?: number): void {
 }
 
 /** Call it before this process releases the lock, unless the process exits. */
-export function eraseHolder(slot: Place): void {
+export function eraseHolder(slot: HeldSlot): void {
   try {
     rmSync(pathOf(slot), { force: true })
   } catch (error) {
@@ -68,7 +68,7 @@ export function eraseHolder(slot: Place): void {
 }
 
 /** An earlier release writes no file. So the file may be missing, or name a process that was killed. */
-export function holderOf(slot: Place): Holder {
+export function holderOf(slot: HeldSlot): Holder {
   const file = read(pathOf(slot))
   if (file === undefined) return UNKNOWN
   const { pid, host, identity } = file
@@ -84,7 +84,7 @@ export function holderOf(slot: Place): Holder {
  * True if the file names that incarnation, on this host and with this lock file, and the kernel knows no such pid. False
  * if both processes have /proc, which alone decides then.
  */
-export function isHolderGone(slot: Place, incarnationKey: number): boolean {
+export function isHolderGone(slot: HeldSlot, incarnationKey: number): boolean {
   const file = read(pathOf(slot))
   if (file?.incarnationKey !== incarnationKey) return false
   if (file.identity !== undefined && ownProcess() !== undefined) return false
@@ -92,7 +92,7 @@ export function isHolderGone(slot: Place, incarnationKey: number): boolean {
   return file.host === hostname() && !exists(file.pid)
 }
 
-function lockOf({ lockPath }: Place): string | undefined {
+function lockOf({ lockPath }: HeldSlot): string | undefined {
   const stats = statSync(lockPath, { bigint: true, throwIfNoEntry: false })
   return stats && `${stats.dev} ${stats.ino}`
 }
@@ -126,6 +126,6 @@ function read(path: string): HolderFile | undefined {
   }
 }
 
-function pathOf({ lockPath }: Place): string {
+function pathOf({ lockPath }: HeldSlot): string {
   return lockPath.replace(/lock$/, 'pid')
 }

@@ -11,7 +11,7 @@ import { observe } from './observe.js'
 import type { WatchCallbacks } from './observe.js'
 
 /** The path to watch for changes. */
-export interface Place {
+export interface WatchedPath {
   readonly session: Session
   readonly path: string
   /** Default: 'persistent'. */
@@ -30,7 +30,7 @@ export interface Place {
  * @throws Any error of `read` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired.
  */
 export function awaitState<T>(
-  { session, path, mode = 'persistent', follow }: Place,
+  { session, path, mode = 'persistent', follow }: WatchedPath,
   read: () => T | undefined,
   signal?: AbortSignal,
 ): Promise<T> {

@@ -76,7 +76,7 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
 
 /**
  * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
- * data stays; `Queue.check` (waiting.ts) validates it.
+ * data stays; `TurnRules.check` (waiting.ts) validates it.
  */
 async function initQueueData(session: Session, path: string, data: Data): Promise<void> {
   try {
@@ -85,7 +85,7 @@ async function initQueueData(session: Session, path: string, data: Data): Promis
     await session.patient.setData(path, data, stat.version)
   } catch {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
-    // `Queue.check` (waiting.ts) validates the znode's data later.
+    // `TurnRules.check` (waiting.ts) validates the znode's data later.
   }
 }
 

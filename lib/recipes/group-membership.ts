@@ -23,7 +23,7 @@ import type { Membership } from './membership.js'
 import { PersistentMembership } from './persistent-membership.js'
 import type { OwnZnode } from './persistent-membership.js'
 import { placeOf, ResumableObject } from './resumable-object.js'
-import type { Place } from './resumable-object.js'
+import type { RecipeIdentity } from './resumable-object.js'
 import { LABEL } from './znode-names.js'
 
 /** A member of the group. The object is frozen; after a change there is a new one. */
@@ -82,7 +82,7 @@ export class GroupMembership {
   readonly path: string
   /** The session that the program has given to the constructor. */
   readonly #first: Session
-  readonly #place: Place
+  readonly #place: RecipeIdentity
   readonly #isTemporary: boolean
   #session: Session
   readonly #cache: Cache<'json'>
@@ -197,7 +197,7 @@ export class GroupMembership {
   /** Creates the member's znode. First ends the lost membership that this one replaces, if there is one. */
   async #enter(
     session: Session,
-    place: Place,
+    place: RecipeIdentity,
     name: string | undefined,
     data: string,
   ): Promise<OwnZnode> {
@@ -205,7 +205,7 @@ export class GroupMembership {
     return this.#create(session, name, data)
   }
 
-  #keepMember(place: Place, name: string | undefined, data: string): PersistentMembership {
+  #keepMember(place: RecipeIdentity, name: string | undefined, data: string): PersistentMembership {
     const persistent: PersistentMembership = new PersistentMembership(data, {
       place,
       create: (session, said, before, signal) => this.#renew(session, name, said, before, signal),

@@ -20,7 +20,7 @@ import { inSessions } from './life.js'
 import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
 import { Ownership } from './ownership.js'
 import { contend, contendNow } from './waiting.js'
-import type { Queue } from './waiting.js'
+import type { TurnRules } from './waiting.js'
 
 /** An acquired znode, and the session that owns it. */
 export interface Own extends Pick<Entry, 'path' | 'czxid'> {
@@ -167,7 +167,7 @@ export function checkPlace(session: unknown, path: unknown): void {
   checkPath(path)
 }
 
-export function queued(queue: Omit<Queue, 'session'>): Contest {
+export function queued(queue: Omit<TurnRules, 'session'>): Contest {
   return {
     contend: (session, signal, take) =>
       contend({ ...queue, session }, signal, (entry) => take({ ...entry, session })),

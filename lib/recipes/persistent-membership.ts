@@ -12,7 +12,7 @@ import { inSessions, whenAlive } from './life.js'
 import { Membership } from './membership.js'
 import { Ownership } from './ownership.js'
 import { ResumableObject } from './resumable-object.js'
-import type { Place } from './resumable-object.js'
+import type { RecipeIdentity } from './resumable-object.js'
 
 /** The znode of a member. */
 export interface OwnZnode {
@@ -21,7 +21,7 @@ export interface OwnZnode {
 }
 
 export interface PersistentMembershipOptions {
-  readonly place: Place
+  readonly place: RecipeIdentity
   /** Creates the member's znode again. `before` is the znode of the lost membership. */
   readonly create: (
     session: Session,

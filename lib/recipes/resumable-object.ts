@@ -9,7 +9,7 @@ import type { LocalState } from '../session/local-state.js'
 import type { Session } from '../session/session.js'
 
 /** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
-export interface Place {
+export interface RecipeIdentity {
   readonly kind: string
   readonly path: string
   /** The czxid of the session's root znode. It distinguishes namespaces. */
@@ -22,7 +22,7 @@ export interface Place {
 const resumable = new WeakMap<ReplicaHandle, Map<string, Set<ResumableObject>>>()
 
 export class ResumableObject {
-  readonly #place: Place
+  readonly #place: RecipeIdentity
   readonly #replica: ReplicaHandle
   readonly #state: LocalState
   /**
@@ -40,7 +40,7 @@ export class ResumableObject {
   readonly end: () => void | Promise<void>
 
   /** Call this right after the recipe object's session has ended or its lease has lapsed. */
-  constructor({ replica, scope }: Session, place: Place, end: () => void | Promise<void>) {
+  constructor({ replica, scope }: Session, place: RecipeIdentity, end: () => void | Promise<void>) {
     this.#replica = replica
     this.#place = place
     this.#state = scope.core.localState
@@ -57,7 +57,7 @@ export class ResumableObject {
    *
    * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
-  static replacedBy(wanted: Place, session: Session, hasEndListener = false): ResumableObject[] {
+  static replacedBy(wanted: RecipeIdentity, session: Session, hasEndListener = false): ResumableObject[] {
     const { text } = wanted
     const { replica } = session
     // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
@@ -93,11 +93,11 @@ export class ResumableObject {
   }
 }
 
-function keyOf({ kind, path, root }: Place): string {
+function keyOf({ kind, path, root }: RecipeIdentity): string {
   return JSON.stringify([kind, path, root])
 }
 
-export function placeOf(session: Session, kind: string, path: string): Place {
+export function placeOf(session: Session, kind: string, path: string): RecipeIdentity {
   try {
     return { kind, path, root: session.existsSync('/')?.czxid }
   } catch {

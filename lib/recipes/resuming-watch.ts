@@ -9,7 +9,7 @@ import { inSessions } from './life.js'
 import { observe } from './observe.js'
 import type { WatchCallbacks } from './observe.js'
 import { placeOf, ResumableObject } from './resumable-object.js'
-import type { Place } from './resumable-object.js'
+import type { RecipeIdentity } from './resumable-object.js'
 
 export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
   /** The name of the recipe. After an expiry, only a new object of the same recipe can replace the watch's owner. */
@@ -31,7 +31,7 @@ export class ResumingWatch {
   readonly #path: string
   readonly #mode: WatchMode
   readonly #options: ResumingWatchOptions
-  readonly #place: Place
+  readonly #place: RecipeIdentity
   #object: ResumableObject | undefined
   #stop: (() => void) | undefined
 

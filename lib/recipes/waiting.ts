@@ -13,7 +13,7 @@ import { Line } from './line.js'
 import type { Rule } from './line.js'
 
 /** A queue, and the contender that enters it. Its session must not resume, because it owns the contender's znode. */
-export interface Queue extends EntryOptions {
+export interface TurnRules extends EntryOptions {
   readonly rule: Rule
   /** Throws if this contender must not enter the queue. */
   readonly check?: ((session: Session) => void) | undefined
@@ -34,7 +34,7 @@ type Outcome<T> = { readonly kind: 'taken'; readonly value: T } | { readonly kin
  * @throws The error of `queue.check`, if it throws.
  */
 export async function contend<T>(
-  queue: Queue,
+  queue: TurnRules,
   signal: AbortSignal | undefined,
   take: (entry: Entry) => T,
 ): Promise<T> {
@@ -57,7 +57,7 @@ export async function contend<T>(
 
 /** Like `contend`, but if it would have to wait, it leaves the queue and resolves with `undefined`. */
 export async function contendNow<T>(
-  queue: Queue,
+  queue: TurnRules,
   signal: AbortSignal | undefined,
   take: (entry: Entry) => T,
 ): Promise<T | undefined> {
@@ -85,10 +85,10 @@ export async function contendNow<T>(
 
 /** What one call sees of its queue. It uses the line only if there are other contenders. */
 class Outlook {
-  readonly queue: Queue
+  readonly queue: TurnRules
   #line: Line | undefined
 
-  constructor(queue: Queue) {
+  constructor(queue: TurnRules) {
     this.queue = queue
   }
 
@@ -164,6 +164,6 @@ function awaitTurn<T>(
   })
 }
 
-function leaveQuietly({ session }: Queue, { path }: Entry): void {
+function leaveQuietly({ session }: TurnRules, { path }: Entry): void {
   leave(session, path).catch(() => undefined)
 }

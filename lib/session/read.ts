@@ -48,7 +48,7 @@ export type ReadResults<Reads extends readonly ReadOp[]> = {
 }
 
 /** The target of a read. `at`: full path in the tree. `shown`: path for errors. `auth`: the reader's identities. */
-export interface Place {
+export interface ReadTarget {
   readonly at: string
   readonly shown: string
   readonly auth: readonly Identity[]
@@ -106,15 +106,15 @@ export function checkSyncRead(
   options.signal?.throwIfAborted()
 }
 
-/** Returns the `Place` of an asynchronous read, with the session's identities at the time of the call. */
-export function placeOf(namespace: Namespace, path: string): Place {
+/** Returns the `ReadTarget` of an asynchronous read, with the session's identities at the time of the call. */
+export function placeOf(namespace: Namespace, path: string): ReadTarget {
   return { at: namespace.toTreePath(path), shown: path, auth: namespace.core.auth }
 }
 
 /** Sets the watch whether or not the znode exists, but not if an ACL forbids the read. */
 export function readStat(
   namespace: Namespace,
-  { at, shown, auth }: Place,
+  { at, shown, auth }: ReadTarget,
   options: ReadOptions | undefined,
 ): Stat | null {
   const stat = statOf(namespace.core.localState.tree, at, auth, shown)
@@ -125,7 +125,7 @@ export function readStat(
 /** Sets the watch only if the read succeeds. */
 export function readData<E extends Encoding>(
   namespace: Namespace,
-  { at, shown, auth }: Place,
+  { at, shown, auth }: ReadTarget,
   options: ReadOptions | undefined,
 ): { data: Decoded[E]; stat: Stat } {
   const { content, stat } = dataOf(namespace.core.localState.tree, at, auth, shown)
@@ -138,7 +138,7 @@ export function readData<E extends Encoding>(
 /** Sets the watch only if the read succeeds. */
 export function readChildren(
   namespace: Namespace,
-  { at, shown, auth }: Place,
+  { at, shown, auth }: ReadTarget,
   options: ReadOptions | undefined,
 ): { children: string[]; stat: Stat } {
   const result = childrenOf(namespace.core.localState.tree, at, auth, shown)
@@ -148,7 +148,7 @@ export function readChildren(
 
 export function readAcl(
   { core }: Namespace,
-  { at, shown, auth }: Place,
+  { at, shown, auth }: ReadTarget,
 ): { acl: readonly Acl[]; stat: Stat } {
   return aclOf(core.localState.tree, at, auth, shown)
 }
@@ -162,7 +162,7 @@ export function readEphemerals(namespace: Namespace, prefix: string): string[] {
   return paths.map((path) => namespace.toClientPath(path))
 }
 
-export function countDescendants({ core }: Namespace, { at, shown, auth }: Place): number {
+export function countDescendants({ core }: Namespace, { at, shown, auth }: ReadTarget): number {
   return descendantsOf(core.localState.tree, at, auth, shown)
 }
 

@@ -43,7 +43,7 @@ import {
   readEphemerals,
   readStat,
 } from './read.js'
-import type { Place, ReadOptions, ReadResults } from './read.js'
+import type { ReadTarget, ReadOptions, ReadResults } from './read.js'
 import { refusalError } from './refusal.js'
 import {
   checkCreateOptions,
@@ -550,7 +550,7 @@ export class Session {
     path: string,
     options: ReadOptions | undefined,
     check: (options: ReadOptions | undefined) => void,
-    evaluate: (place: Place) => T,
+    evaluate: (place: ReadTarget) => T,
   ): Promise<T> {
     return attempt(() => {
       const place = placeOf(this.#namespace, path)
