@@ -11,7 +11,7 @@ import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { ownFile } from './own-file.js'
 import { makeBatchCounter } from './thread-options.js'
-import type { Port } from './thread-options.js'
+import type { AttachMessage, Port } from './thread-options.js'
 
 interface PortInfo {
   readonly kind: 'vivarium ticket'
@@ -27,32 +27,6 @@ interface PortInfo {
 
 /** The first message of a View. From then on the View receives the messages of the replica. */
 export const GREETING = 'vivarium view'
-
-/** Messages from the View to the replica's thread. An ArrayBuffer is a batch of outputs. */
-export type FromView = ArrayBuffer | AttachMessage | WantSizeMessage
-
-/** Messages from the replica's thread to the View. An ArrayBuffer is a batch of inputs. */
-export type ToAttached = ArrayBuffer | CloseMessage
-
-/** Announces that another View may attach through `port`. */
-export interface AttachMessage {
-  readonly kind: 'attach'
-  readonly port: MessagePort
-  /** Counts the batches that the View has received. The same shared memory as `PortInfo.taken`. */
-  readonly taken: Int32Array
-}
-
-/** Tells the replica's thread that the ensemble is being resized to `size` voters. `size` 0 ends the resize. */
-export interface WantSizeMessage {
-  readonly kind: 'wantSize'
-  readonly size: number
-}
-
-/** The replica is about to close. Sessions have `timeoutMs` to end before that. */
-export interface CloseMessage {
-  readonly kind: 'close'
-  readonly timeoutMs: number
-}
 
 export interface AttachPort extends Pick<PortInfo, 'gone' | 'taken' | 'dir'> {
   readonly port: MessagePort

@@ -5,9 +5,10 @@
 import type { MessagePort } from 'node:worker_threads'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import { GREETING } from './attach-port.js'
-import type { AttachPort, ToAttached } from './attach-port.js'
+import type { AttachPort } from './attach-port.js'
 import type { ThreadEvents } from './thread.js'
 import { countBatch, isBatch } from './thread-options.js'
+import type { ToAttached } from './thread-options.js'
 import { UNREADABLE, ViewChannel } from './view-channel.js'
 
 export interface AttachedThreadEvents extends ThreadEvents {

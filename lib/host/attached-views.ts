@@ -8,10 +8,9 @@ import type { ViewInput } from '../replica/view-message.js'
 import { free } from '../transport/free.js'
 import { decodeViewOutputs } from '../wire/port.js'
 import { GREETING } from './attach-port.js'
-import type { AttachMessage, CloseMessage, FromView } from './attach-port.js'
 import type { Host } from './host.js'
 import { isBatch, postBatch } from './thread-options.js'
-import type { Port } from './thread-options.js'
+import type { AttachMessage, CloseMessage, FromView, Port } from './thread-options.js'
 import { ViewSender } from './view-sender.js'
 
 /**

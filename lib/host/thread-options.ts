@@ -4,7 +4,6 @@ import type { ErrorCode } from '../protocol/error-code.js'
 import type { ListedServer } from '../protocol/voter-list.js'
 import type { ReplicaBounds, ReplicaTiming } from '../replica/options.js'
 import type { CheckedTls } from '../tls/credentials.js'
-import type { CloseMessage, FromView } from './attach-port.js'
 import type { Ensemble } from './slots.js'
 
 export interface ThreadOptions {
@@ -67,6 +66,32 @@ export function postBatch(port: Port, batch: ArrayBuffer): void {
 
 export function isBatch(message: ArrayBuffer | { readonly kind: string }): message is ArrayBuffer {
   return !('kind' in message)
+}
+
+/** Messages from the View to the replica's thread. An ArrayBuffer is a batch of outputs. */
+export type FromView = ArrayBuffer | AttachMessage | WantSizeMessage
+
+/** Messages from the replica's thread to the View. An ArrayBuffer is a batch of inputs. */
+export type ToAttached = ArrayBuffer | CloseMessage
+
+/** Announces that another View may attach through `port`. */
+export interface AttachMessage {
+  readonly kind: 'attach'
+  readonly port: MessagePort
+  /** Counts the batches that the View has received. The same shared memory as `PortInfo.taken`. */
+  readonly taken: Int32Array
+}
+
+/** Tells the replica's thread that the ensemble is being resized to `size` voters. `size` 0 ends the resize. */
+export interface WantSizeMessage {
+  readonly kind: 'wantSize'
+  readonly size: number
+}
+
+/** The replica is about to close. Sessions have `timeoutMs` to end before that. */
+export interface CloseMessage {
+  readonly kind: 'close'
+  readonly timeoutMs: number
 }
 
 /** Messages from the application's thread to the replica's thread. An ArrayBuffer is a batch of outputs of the View. */

@@ -15,14 +15,7 @@ import type {
 import type { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Deferred } from './deferred.js'
 import type { Moment } from './lease.js'
-import type { ViewSession } from './view-session.js'
-
-/** The caller that waits for the session. */
-export interface Caller {
-  readonly isOpen: boolean
-  resolve(): void
-  rejectQuietly(error: ZooKeeperError): void
-}
+import type { Caller, ViewSession } from './view-session.js'
 
 /** Returns a caller that resolves `answer` with `value`. */
 export function callerFor<T>(answer: Deferred<T>, value: T): Caller {

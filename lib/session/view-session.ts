@@ -9,12 +9,18 @@ import type { SessionRecord } from '../tree/record.js'
 import type { Jobs } from './jobs.js'
 import type { Moment } from './lease.js'
 import type { LocalState } from './local-state.js'
-import type { Caller } from './pending-sessions.js'
 import type { Clock } from './port.js'
 import type { Refusal } from './refusal.js'
 
 /** How a session ends for its View. `moved`: another View has attached the remote session, which continues there. */
 export type SessionEnd = 'expired' | 'closed' | 'failed' | 'moved'
+
+/** The caller that waits for a session to open. */
+export interface Caller {
+  readonly isOpen: boolean
+  resolve(): void
+  rejectQuietly(error: ZooKeeperError): void
+}
 
 export interface ViewSession {
   /** 0 until the txn that creates the session is applied. */

@@ -7,11 +7,9 @@ import { CONTAINER, SCAFFOLD } from '../protocol/retention.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { heapBytesOfAcl } from './acl-table.js'
 import type { Overlay } from './overlay.js'
+import { ZNODE_BYTES } from './size.js'
 import type { StateLimit, StateSize } from './size.js'
 import type { OperationTxn, SetAclTxn } from './txn.js'
-
-/** Approximate memory of a znode or session besides its path and data. */
-export const ZNODE_BYTES = 600
 
 export interface Growth extends StateSize {
   /** True if the write creates an ephemeral, a container or a scaffold. Those go away after their use. */

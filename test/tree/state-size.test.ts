@@ -2,7 +2,7 @@
 import test from 'ava'
 import { CONTAINER, SCAFFOLD } from '../../lib/protocol/retention.js'
 import { refusingLimitOf } from '../../lib/protocol/state-refusal.js'
-import { ZNODE_BYTES } from '../../lib/tree/state-size.js'
+import { ZNODE_BYTES } from '../../lib/tree/size.js'
 import type { TxnBody } from '../../lib/tree/txn.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
