@@ -57,7 +57,11 @@ export class ResumableObject {
    *
    * @param hasEndListener True if the application has added an `end` listener to the new object.
    */
-  static replacedBy(wanted: RecipeIdentity, session: Session, hasEndListener = false): ResumableObject[] {
+  static replacedBy(
+    wanted: RecipeIdentity,
+    session: Session,
+    hasEndListener = false,
+  ): ResumableObject[] {
     const { text } = wanted
     const { replica } = session
     // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.

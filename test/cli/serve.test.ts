@@ -120,19 +120,22 @@ test('the first of three servers says that a new ensemble needs all three, and c
   t.true(readdirSync(dir).includes('1.db'))
 })
 
-withFullDisk('disk errors are reported with each new attempt, and finally end the server', async (t) => {
-  const server = await serve(t, ['--dir', temporaryDirectory(t)])
-  const { child, address } = server
-  limitFileSize(child.process.pid, 0)
-  const creating = vivarium(['create', '--connect', address, '/lost', 'x'])
-  const { code, stderr } = await child.end()
-  t.is(code, 1)
-  const notes = stderr.match(
-    /1\.db cannot be used: .* \(this process tries again by itself in \d+ ms\)/g,
-  )
-  t.is(notes?.length, 6)
-  t.not((await creating).code, 0)
-})
+withFullDisk(
+  'disk errors are reported with each new attempt, and finally end the server',
+  async (t) => {
+    const server = await serve(t, ['--dir', temporaryDirectory(t)])
+    const { child, address } = server
+    limitFileSize(child.process.pid, 0)
+    const creating = vivarium(['create', '--connect', address, '/lost', 'x'])
+    const { code, stderr } = await child.end()
+    t.is(code, 1)
+    const notes = stderr.match(
+      /1\.db cannot be used: .* \(this process tries again by itself in \d+ ms\)/g,
+    )
+    t.is(notes?.length, 6)
+    t.not((await creating).code, 0)
+  },
+)
 
 test('a server beyond the size of its directory observes, and serves the same data', async (t) => {
   const dir = temporaryDirectory(t)

@@ -19,18 +19,19 @@ test('a dropped waiting promise causes no unhandled rejection when the session e
   await new Barrier(three, '/barrier').close({ ephemeral: true })
   const dropped = [one, two].map((session): Promise<unknown>[] => {
     const queue = new Queue(session, '/queue')
+    // This one outlives an expiry, so it may still wait at the end.
+    void new PersistentEphemeral(session.replica, '/barrier', 'x').ready()
     return [
-    queue.take(),
-    queue.takeLocked(),
-    queue.consume(() => undefined),
-    new Barrier(session, '/barrier').wait(),
-    new DoubleBarrier(session, '/double', 5).enter(),
-    new Rendezvous(session, '/meet').wait(),
-    new Config(session, '/config', { validate: String }).ready(),
-    new ConfigSet(session, '/set', { ready: true }).ready(),
-    new PersistentEphemeral(session.replica, '/barrier', 'x').ready(),
-]
-})
+      queue.take(),
+      queue.takeLocked(),
+      queue.consume(() => undefined),
+      new Barrier(session, '/barrier').wait(),
+      new DoubleBarrier(session, '/double', 5).enter(),
+      new Rendezvous(session, '/meet').wait(),
+      new Config(session, '/config', { validate: String }).ready(),
+      new ConfigSet(session, '/set', { ready: true }).ready(),
+    ]
+  })
   await world.advance(100)
   await world.expire(two)
   await one.close()
@@ -38,7 +39,10 @@ test('a dropped waiting promise causes no unhandled rejection when the session e
   // The promises have no handler until now. An unhandled rejection would make this file fail.
   await setImmediate()
   const codes = await Promise.all(dropped.map((calls) => Promise.all(calls.map(codeOf))))
-  t.deepEqual(codes.map((each) => [...new Set(each)]), [['SESSION_CLOSED'], ['SESSION_EXPIRED']])
+  t.deepEqual(
+    codes.map((each) => [...new Set(each)]),
+    [['SESSION_CLOSED'], ['SESSION_EXPIRED']],
+  )
 })
 
 test('a dropped take from a queue causes no unhandled rejection when the queue closes', async (t) => {

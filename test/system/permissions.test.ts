@@ -69,55 +69,61 @@ test('existing files keep their mode, and new directories and files are private'
   t.is(modeOf(join(base, 'parent', 'new')), '700')
 })
 
-withOtherUsers('a volume that a group may write to works for each user of the group, also after a crash', async (t) => {
-  const base = temporaryDirectory(t)
-  chmodSync(base, 0o755)
-  // With and without the bit that gives new files the group of the directory.
-  for (const dir of [made(0o2775, TEAM, base, 'volume'), made(0o770, TEAM, base, 'team')]) {
-    const first = await Remote.join(t, { dir }, as(20_001))
-    await first.call('create', '/kept', 'kept')
-    t.deepEqual(modesIn(dir), ['660'])
-    t.true(readdirSync(dir).every((name) => statSync(join(dir, name)).gid === TEAM))
-    const guest = await Remote.join(t, { dir }, as(20_002))
-    t.is(await guest.call('data', '/kept'), 'kept')
-    await Promise.all([first.kill(), guest.kill()])
-    const second = await Remote.join(t, { dir }, as(20_002))
-    t.is(await second.call('data', '/kept'), 'kept')
-    t.is(await second.close(), 0)
-  }
-})
+withOtherUsers(
+  'a volume that a group may write to works for each user of the group, also after a crash',
+  async (t) => {
+    const base = temporaryDirectory(t)
+    chmodSync(base, 0o755)
+    // With and without the bit that gives new files the group of the directory.
+    for (const dir of [made(0o2775, TEAM, base, 'volume'), made(0o770, TEAM, base, 'team')]) {
+      const first = await Remote.join(t, { dir }, as(20_001))
+      await first.call('create', '/kept', 'kept')
+      t.deepEqual(modesIn(dir), ['660'])
+      t.true(readdirSync(dir).every((name) => statSync(join(dir, name)).gid === TEAM))
+      const guest = await Remote.join(t, { dir }, as(20_002))
+      t.is(await guest.call('data', '/kept'), 'kept')
+      await Promise.all([first.kill(), guest.kill()])
+      const second = await Remote.join(t, { dir }, as(20_002))
+      t.is(await second.call('data', '/kept'), 'kept')
+      t.is(await second.close(), 0)
+    }
+  },
+)
 
-withOtherUsers('a permission error names the owner, the mode and the required access', async (t) => {
-  const base = temporaryDirectory(t)
-  chmodSync(base, 0o755)
-  const user = 'EACCES: user 20001 \\(groups 20000, 20001\\) must be allowed to'
-  const remote = Remote.start(t, as(20_001))
-  const expectRefusal = async (dir: string, what: string): Promise<void> => {
-    t.regex(await refusalOf(remote, dir), new RegExp(`STORAGE: .*${user} ${what}`))
-  }
-  const own = made(0o755, 0, base, 'own')
-  const whose = 'which belongs to user 0 \\(group 0\\) and has mode'
-  await expectRefusal(own, `read and write ${own}, ${whose} 0755`)
-  await expectRefusal(join(own, 'new', 'er'), `read and write ${own}, ${whose} 0755`)
-  const closed = made(0o700, 0, base, 'closed')
-  await expectRefusal(join(closed, 'new'), `enter ${closed}, ${whose} 0700`)
+withOtherUsers(
+  'a permission error names the owner, the mode and the required access',
+  async (t) => {
+    const base = temporaryDirectory(t)
+    chmodSync(base, 0o755)
+    const user = 'EACCES: user 20001 \\(groups 20000, 20001\\) must be allowed to'
+    const remote = Remote.start(t, as(20_001))
+    const expectRefusal = async (dir: string, what: string): Promise<void> => {
+      t.regex(await refusalOf(remote, dir), new RegExp(`STORAGE: .*${user} ${what}`))
+    }
+    const own = made(0o755, 0, base, 'own')
+    const whose = 'which belongs to user 0 \\(group 0\\) and has mode'
+    await expectRefusal(own, `read and write ${own}, ${whose} 0755`)
+    await expectRefusal(join(own, 'new', 'er'), `read and write ${own}, ${whose} 0755`)
+    const closed = made(0o700, 0, base, 'closed')
+    await expectRefusal(join(closed, 'new'), `enter ${closed}, ${whose} 0700`)
 
-  // The files of an earlier process of another user.
-  const team = made(0o2775, TEAM, base, 'team')
-  await (await joinWith({ dir: team }, {})).close()
-  for (const name of ['ensemble.json', '1.db', '1.lock']) {
-    const path = join(team, name)
-    const mode = name === 'ensemble.json' ? 0o600 : 0o644
-    chmodSync(path, mode)
-    await expectRefusal(
-      team,
-      `read and write ${path}, .*group 20000\\) and has mode 0${mode.toString(8)}`,
-    )
-    chmodSync(path, 0o660)
-  }
-  await remote.join({ dir: team })
-  t.is(await remote.close(), 0)
-})
+    // The files of an earlier process of another user.
+    const team = made(0o2775, TEAM, base, 'team')
+    await (await joinWith({ dir: team }, {})).close()
+    for (const name of ['ensemble.json', '1.db', '1.lock']) {
+      const path = join(team, name)
+      const mode = name === 'ensemble.json' ? 0o600 : 0o644
+      chmodSync(path, mode)
+      await expectRefusal(
+        team,
+        `read and write ${path}, .*group 20000\\) and has mode 0${mode.toString(8)}`,
+      )
+      chmodSync(path, 0o660)
+    }
+    await remote.join({ dir: team })
+    t.is(await remote.close(), 0)
+  },
+)
 
 testWithMounts('the error for a read-only file system says that it is read-only', async (t) => {
   const dir = temporaryDirectory(t)

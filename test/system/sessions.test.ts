@@ -110,37 +110,40 @@ function smallDisk(t: ExecutionContext, megabytes: number): string {
   return dir
 }
 
-withSmallDisk('a replica with a full disk reports its failure, its process lives, and the others continue', async (t) => {
-  const disk = smallDisk(t, 12)
-  const dir = temporaryDirectory(t)
-  const where = (id: number) => ({
-    ...listed(dir, id),
-    ...(id === 1 ? { dir: join(disk, '1') } : {}),
-  })
-  mkdirSync(join(disk, '1'))
-  const remotes = await Promise.all([1, 2, 3].map((id) => Remote.join(t, where(id))))
-  const [full, second, third] = remotes
-  await second!.call('create', '/a', '')
-  await second!.call('createMany', '/a', 0, 100, 100)
-  await agreed(remotes)
-  writeFileSync(join(disk, 'ballast'), Buffer.alloc(11 * 2 ** 20))
+withSmallDisk(
+  'a replica with a full disk reports its failure, its process lives, and the others continue',
+  async (t) => {
+    const disk = smallDisk(t, 12)
+    const dir = temporaryDirectory(t)
+    const where = (id: number) => ({
+      ...listed(dir, id),
+      ...(id === 1 ? { dir: join(disk, '1') } : {}),
+    })
+    mkdirSync(join(disk, '1'))
+    const remotes = await Promise.all([1, 2, 3].map((id) => Remote.join(t, where(id))))
+    const [full, second, third] = remotes
+    await second!.call('create', '/a', '')
+    await second!.call('createMany', '/a', 0, 100, 100)
+    await agreed(remotes)
+    writeFileSync(join(disk, 'ballast'), Buffer.alloc(11 * 2 ** 20))
 
-  await second!.call('setMany', '/a', 200, 10_000)
-  await eventually('it has failed', async () => (await full!.call('state')).state === 'failed')
-  const failures = (await full!.call('states')).slice(-1)
-  t.is(failures[0]?.code, 'REPLICA_FAILED')
-  t.is(await codeOf(full!.call('setData', '/a', '')), 'REPLICA_FAILED')
-  const { error } = await full!.call('status')
-  t.regex(String(error), /full|ENOSPC/i)
-  await second!.call('setData', '/a', 'by two')
+    await second!.call('setMany', '/a', 200, 10_000)
+    await eventually('it has failed', async () => (await full!.call('state')).state === 'failed')
+    const failures = (await full!.call('states')).slice(-1)
+    t.is(failures[0]?.code, 'REPLICA_FAILED')
+    t.is(await codeOf(full!.call('setData', '/a', '')), 'REPLICA_FAILED')
+    const { error } = await full!.call('status')
+    t.regex(String(error), /full|ENOSPC/i)
+    await second!.call('setData', '/a', 'by two')
 
-  t.is(await full!.close(), 0)
-  rmSync(join(disk, 'ballast'))
-  const back = await Remote.join(t, where(1))
-  await back.call('sync')
-  t.is(await back.call('data', '/a'), 'by two')
-  await agreed([second!, third!, back])
-})
+    t.is(await full!.close(), 0)
+    rmSync(join(disk, 'ballast'))
+    const back = await Remote.join(t, where(1))
+    await back.call('sync')
+    t.is(await back.call('data', '/a'), 'by two')
+    await agreed([second!, third!, back])
+  },
+)
 
 test('without a quorum a replica with several sessions closes within one timeout', async (t) => {
   const remotes = await threeListed(t, temporaryDirectory(t))

@@ -243,7 +243,10 @@ test('while plain links are allowed, members with and without TLS form links', a
   await nodes.get(1)!.host.linkTo(3)
   await nodes.get(2)!.host.linkTo(1)
   const peers = nodes.get(1)!.host.links.map(({ peer }) => peer.replicaId)
-  t.deepEqual(new Set(peers), new Set([2, 3]))
+  t.deepEqual(
+    peers.toSorted((a, b) => a - b),
+    [2, 3],
+  )
 })
 
 test('files that cannot be used are refused at the start, with their names', (t) => {
