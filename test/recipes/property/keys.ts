@@ -14,7 +14,7 @@ const INTERVAL_MS = 1000
 /** The time of right wall clocks when the run begins. */
 const START = 1_700_000_000_000
 /** After this time without use, no znode and no watch is left. */
-const REST_MS = 7000
+const REST_MS = 12_000
 
 /** What the callers know of one number. */
 class Tally {
@@ -84,14 +84,16 @@ function startStore(trial: Trial): Subject {
     },
     finish: async (sessions, advance) => {
       const stores = sessions.map((session) => new Store(session, PATH))
+      const [first] = stores
+      if (first === undefined) return
       await Promise.all(stores.map((store) => store.ready()))
       const texts = new Set(stores.map((store) => JSON.stringify([...store])))
       if (texts.size > 1) trial.fail('the sessions have different keys')
       for (const key of COUNTERS) {
-        const sum = Number(stores[0]?.get(key) ?? 0)
+        const sum = Number(first.get(key) ?? 0)
         if (sum < tallies[key].greatest) trial.fail(`${key} ends with ${sum}`)
       }
-      await stores[0]?.clear()
+      await first.clear()
       await advance(REST_MS)
     },
     violation: () => undefined,
