@@ -1,4 +1,5 @@
 /** Loads the shop of `examples/shop/` while its workers are killed, and checks logins, limits and the chat as its clients see them. */
+import cluster from 'node:cluster'
 import { Agent, request } from 'node:http'
 import { io } from 'socket.io-client'
 import type { Socket } from 'socket.io-client'
@@ -250,6 +251,9 @@ export async function loadShop({
   const port = await freePorts(1)
   const env = { PORT: String(port), COOKIE_SECRET: 'a secret for tests' }
   const exec = rootPath('dist/examples/shop/service.js')
+  let listening = 0
+  const onListening = (): void => void (listening += 1)
+  cluster.on('listening', onListening)
   const workers = await startWorkers({ workers: 4, dir, exec, env })
   const load = new Load(port)
   const killAll = async (): Promise<void> => {
@@ -271,6 +275,8 @@ export async function loadShop({
     load.isOver = true
   }
   try {
+    // Otherwise the first worker would get all clients.
+    await eventually('four workers listen', () => listening >= 4, 120_000)
     await Promise.all([
       killAll(),
       ...Array.from({ length: shoppers }, () => load.shop()),
@@ -279,6 +285,7 @@ export async function loadShop({
     await load.checkAtEnd()
     return { counts: load.counts, faults: load.faults }
   } finally {
+    cluster.off('listening', onListening)
     load.close()
     await workers.close()
   }
