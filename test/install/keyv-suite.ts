@@ -1,6 +1,6 @@
 /** A part of `npm run install-matrix`: Keyv's suite for storage adapters, which needs Vitest, and Keyv 6. */
 import { mkdirSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { delimiter, dirname, join } from 'node:path'
 import { lendAddon } from './addon.js'
 import { project, row, said } from './commands.js'
 
@@ -47,7 +47,9 @@ test.it('Keyv 6 keeps values, times and namespaces', async ({ expect }) => {
 export async function checkKeyv(node: string, tarball: string): Promise<void> {
   const dir = project('keyv')
   const packages = [tarball, 'vitest@4', '@keyv/test-suite@2', 'keyv@5', 'keyv6@npm:keyv@6']
-  await said(dir, 'npm', 'install', '--ignore-scripts', ...packages)
+  // npm chooses the addon for the Node that runs it.
+  const env = { PATH: `${dirname(node)}${delimiter}${process.env['PATH']}` }
+  await said({ cwd: dir, env }, 'npm', 'install', '--ignore-scripts', ...packages)
   lendAddon(dir)
   for (const [name, root, text] of [
     ["Keyv 5: Keyv's suite for storage adapters", 'five', KEYV_SUITE],
