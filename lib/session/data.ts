@@ -6,7 +6,6 @@
 import { TextDecoder } from 'node:util'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Znode } from '../tree/znode.js'
-import { copyInto } from '../wire/slab.js'
 import { badArguments, describe } from './arguments.js'
 
 /** The data of a znode, and the cache of that data decoded as text and JSON. */
@@ -54,7 +53,7 @@ export function decodeData(
 
 function bufferOf(data: Uint8Array): Buffer {
   const buffer = Buffer.allocUnsafe(data.length)
-  copyInto(buffer, 0, data)
+  buffer.set(data)
   return buffer
 }
 

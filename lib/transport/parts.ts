@@ -12,7 +12,7 @@
  */
 import { crc32 } from 'node:zlib'
 import { FrameError } from '../wire/frame.js'
-import { copyInto, viewOf } from '../wire/slab.js'
+import { viewOf } from '../wire/slab.js'
 import { free } from './free.js'
 
 /** The first protocol version that splits frames into checksummed parts. */
@@ -54,7 +54,7 @@ export function cutIntoParts(frame: Uint8Array): Part[] {
 
 function joinedPart(content: Uint8Array): Part {
   const joined = Buffer.allocUnsafe(PART_HEADER_BYTES + content.length)
-  copyInto(joined, PART_HEADER_BYTES, content)
+  joined.set(content, PART_HEADER_BYTES)
   const header = joined.subarray(0, PART_HEADER_BYTES)
   return { header, content: joined.subarray(PART_HEADER_BYTES), joined }
 }

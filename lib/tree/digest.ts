@@ -37,7 +37,7 @@ const HIGH_SEED = 0x6c07_8965
 
 /** `hashData` copies its input into one reused block of this size. That is faster than a new DataView for each call. */
 const BLOCK_BYTES = 4096
-const block = new Uint8Array(BLOCK_BYTES + 8)
+const block = new Uint8Array(BLOCK_BYTES)
 const words = new DataView(block.buffer)
 
 /** Sum of two digests, modulo 2^52. Exact, because both are below 2^52. */
@@ -144,12 +144,10 @@ export function hashData(data: Uint8Array | undefined): Digest {
   const { length } = data
   let low = LOW_SEED ^ length
   let high = HIGH_SEED ^ DATA
-  // `set` reads a `SharedArrayBuffer` byte by byte, unless source and target have the same alignment.
-  const begin = data.byteOffset & 7
   for (let from = 0; from < length; from += BLOCK_BYTES) {
-    block.set(length <= BLOCK_BYTES ? data : data.subarray(from, from + BLOCK_BYTES), begin)
-    const end = begin + (Math.min(BLOCK_BYTES, length - from) & ~3)
-    for (let index = begin; index < end; index += 4) {
+    block.set(length <= BLOCK_BYTES ? data : data.subarray(from, from + BLOCK_BYTES))
+    const end = Math.min(BLOCK_BYTES, length - from) & ~3
+    for (let index = 0; index < end; index += 4) {
       const word = words.getInt32(index, true)
       low = mixLow(low, word)
       high = mixHigh(high, word)

@@ -101,7 +101,7 @@ function read(from: Reader): Message {
 
 const FRAME: BatchFormat<Message> = { write, read }
 const writer = new BatchWriter(FRAME)
-const slabs = new Slabs({ hidesLarge: true })
+const slabs = new Slabs()
 
 /** Encodes the messages as one frame. `encodeFrames` limits the size of frames; this function does not. */
 export function encodeMessages(messages: readonly Message[]): Uint8Array {

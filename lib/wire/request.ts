@@ -39,7 +39,7 @@ import type { Part } from './slab.js'
 export const SESSION_REQUEST = 1
 const CREATE_SESSION = 2
 
-const slabs = new Slabs({ hidesLarge: true })
+const slabs = new Slabs()
 export const copyData: Part = (bytes, begin, end) => slabs.copy(bytes, begin, end, viewOf)
 
 export const REQUEST: Codec<Request> = { encode: encodeRequest, decode: decodeRequest }

@@ -13,7 +13,7 @@ import type { Part } from './slab.js'
 import { RECONFIGURE, REGISTER } from './txn-fields.js'
 import { Writer } from './writer.js'
 
-const slabs = new Slabs({ hidesLarge: true })
+const slabs = new Slabs()
 const writer = new Writer()
 
 /** Returns the txn's bytes. Do not change or transfer them. */

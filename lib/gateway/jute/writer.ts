@@ -88,8 +88,7 @@ export class JuteWriter {
   /** Copies the bytes without a length. */
   bytes(value: Uint8Array): void {
     const at = this.#grow(value.length)
-    // Znode data may be in a `SharedArrayBuffer`, which `set` would copy byte by byte.
-    if (value.length > 0) this.#bytes.fill(value, at, at + value.length)
+    this.#bytes.set(value, at)
   }
 
   /**
