@@ -90,7 +90,8 @@ test('connecting to a silent or missing server fails within the timeout', async 
   t.is(await refusal(connect({ ...place, auth })), 'CONNECTION_LOSS')
 })
 
-test('`close` waits for the server, but not longer than the timeout', async (t) => {
+// The handshake has the same short timeout, so no other test may block this thread meanwhile.
+test.serial('`close` waits for the server, but not longer than the timeout', async (t) => {
   const client = await connect({ ...(await scriptedServer(t, () => undefined)), timeoutMs: 100 })
   await client.close()
   t.false(client.isConnected)
