@@ -1,5 +1,5 @@
 /**
- * Gives better-sqlite3 12 its binary in a checkout, if this Node needs that version (lib/storage/sqlite.ts).
+ * Gives better-sqlite3 12 its binary in a checkout, if this Node needs that version (lib/shell/storage/sqlite.ts).
  *
  * `allowScripts` in package.json denies the install script, because it compiles for minutes where it cannot download,
  * and newer Nodes never load the result.

@@ -4,7 +4,7 @@
  * - `dist/module`: the library as ES modules (modules.js).
  * - `dist/commonjs`: the library for tools that cannot load ES modules, such as Jest. Jest loads its modules anew for each test file, so
  *   this is one file.
- * - `host/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also for `dist/commonjs`, and in `dist/lib`. Node
+ * - `shell/thread/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also for `dist/commonjs`, and in `dist/lib`. Node
  *   starts a thread faster if its file is CommonJS.
  * - `dist/module/cli/lock-guard.js`: the program that `vivarium lock` starts.
  */
@@ -17,7 +17,7 @@ import { common, copyTypes, publicEntries, from, places, root, slashed } from '.
 const commonjs = {
   ...common,
   format: 'cjs',
-  // As CommonJS, only this file of msgpackr does not load its native addon (lib/wire/pack.ts).
+  // As CommonJS, only this file of msgpackr does not load its native addon (lib/shell/wire/pack.ts).
   alias: { 'msgpackr/pack': 'msgpackr/index-no-eval' },
 }
 
@@ -27,10 +27,10 @@ await writeGuard()
 await writeCommonjs(join(root, 'dist/commonjs'))
 
 async function writeThread() {
-  const file = 'host/replica-thread.bundle.cjs'
+  const file = 'shell/thread/replica-thread.bundle.cjs'
   await build({
     ...commonjs,
-    entryPoints: [join(from, 'host/replica-thread.js')],
+    entryPoints: [join(from, 'shell/thread/replica-thread.js')],
     outfile: join(from, file),
     define: { 'import.meta.url': 'ownUrl' },
     banner: { js: "const ownUrl = require('node:url').pathToFileURL(__filename).href" },
@@ -41,7 +41,7 @@ async function writeThread() {
 }
 
 function writeGuard() {
-  const file = 'cli/lock-guard.js'
+  const file = 'cli/lock/lock-guard.js'
   const outfile = join(root, 'dist/module', file)
   return build({ ...common, format: 'esm', entryPoints: [join(from, file)], outfile })
 }

@@ -15,8 +15,8 @@ const to = join(root, 'dist/module')
 /** In the order in which a program loads them: at import, and for `join` before and after it has started the replica's thread. */
 const WHOLE = [
   ['index.js', 'session.js'],
-  ['session/start-replica.js', 'thread.js'],
-  ['session/open-replica-handle.js', 'replica.js'],
+  ['app/join/start-replica.js', 'thread.js'],
+  ['app/join/replica-handle.js', 'replica.js'],
 ]
 
 export async function writeModules() {

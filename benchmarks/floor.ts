@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { Worker, isMainThread, parentPort, workerData } from 'node:worker_threads'
 import { SQLITE_PACKAGE } from './report.js'
-import { connect } from '../lib/storage/sqlite.js'
+import { connect } from '../lib/shell/storage/sqlite.js'
 import { drive } from './run.js'
 import type { Run, RunResult, Writer } from './run.js'
 

@@ -1,5 +1,5 @@
 /** Changes the bytes of a valid input at random, for the fuzzing of parsers. */
-import type { Random } from '../lib/base/random.js'
+import type { Random } from '../lib/core/base/random.js'
 
 /** Values that are special as a length or a count. */
 const NUMBERS = [0, 1, 0x7f, 0xff, 0xffff, 0x7fff_ffff, 0x8000_0000, 0xffff_fffe, 0xffff_ffff]

@@ -1,11 +1,11 @@
 /** The `Store` behind an adapter. It opens when the session is there, and its calls have a time limit. */
-import { reasonOf } from '../base/kind.js'
-import { TTL_MS_MAX } from '../protocol/retention.js'
-import { Store } from '../recipes/store.js'
-import { checkDuration, checkInteger } from '../session/arguments.js'
-import { handled } from '../session/deferred.js'
-import type { Session } from '../session/session.js'
-import { warn } from '../session/warning.js'
+import { reasonOf } from '../core/base/kind.js'
+import { TTL_MS_MAX } from '../core/protocol/retention.js'
+import { Store } from '../recipes/sharing/store.js'
+import { checkDuration, checkInteger } from '../app/api/arguments.js'
+import { handled } from '../app/api/deferred.js'
+import type { Session } from '../app/session/session.js'
+import { warn } from '../app/api/warning.js'
 import { checkPlace, isPending } from './place.js'
 import type { SessionSource } from './place.js'
 

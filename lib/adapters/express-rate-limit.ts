@@ -1,6 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/express-rate-limit`: one count of hits for all processes. */
-import { dateOf } from '../recipes/time.js'
+import { dateOf } from '../recipes/common/time.js'
 import type { BackendOptions } from './backend.js'
 import { Hits } from './hits.js'
 import type { Window } from './hits.js'

@@ -1,12 +1,12 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/express-session`: logins that all processes share. */
 import type { EventEmitter } from 'node:events'
-import { TTL_MS_MAX } from '../protocol/retention.js'
-import { toJson } from '../recipes/requests.js'
-import type { StoreEntry } from '../recipes/store.js'
-import { dateOf } from '../recipes/time.js'
-import { checkDuration, checkOptions } from '../session/arguments.js'
-import { attempt } from '../session/deferred.js'
+import { TTL_MS_MAX } from '../core/protocol/retention.js'
+import { toJson } from '../recipes/common/requests.js'
+import type { StoreEntry } from '../recipes/sharing/store.js'
+import { dateOf } from '../recipes/common/time.js'
+import { checkDuration, checkOptions } from '../app/api/arguments.js'
+import { attempt } from '../app/api/deferred.js'
 import { Backend, callBack, storeTtlOf } from './backend.js'
 import type { BackendOptions } from './backend.js'
 import { libraryNow, loadPeer } from './peer.js'

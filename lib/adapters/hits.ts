@@ -3,8 +3,8 @@
  * Fastify expect of a store: they compare the count with a limit of their own, which may differ for each request.
  */
 import { createHash } from 'node:crypto'
-import type { Store } from '../recipes/store.js'
-import { checkOptions } from '../session/arguments.js'
+import type { Store } from '../recipes/sharing/store.js'
+import { checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
 import type { BackendOptions } from './backend.js'
 import type { SessionSource } from './place.js'

@@ -1,7 +1,7 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/keyv`: a storage adapter for Keyv 5 and 6. */
 import { EventEmitter } from 'node:events'
-import { checkBoolean, checkOptions } from '../session/arguments.js'
+import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
 import type { BackendOptions, Opened } from './backend.js'
 import type { Foreign } from './peer.js'

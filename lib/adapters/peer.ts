@@ -3,8 +3,8 @@
  * because the CommonJS build is one file.
  */
 import { createRequire } from 'node:module'
-import { codeOf } from '../base/kind.js'
-import { ZooKeeperError } from '../protocol/zookeeper-error.js'
+import { codeOf } from '../core/base/kind.js'
+import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 
 /**
  * Fits every type, like the result of `JSON.parse`. It stands for the types of other libraries, so that the published

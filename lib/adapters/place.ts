@@ -1,7 +1,7 @@
 /** The first two arguments of every adapter: a session and a path. */
-import { checkSession } from '../recipes/endings.js'
-import { checkPath } from '../session/arguments.js'
-import type { Session } from '../session/session.js'
+import { checkSession } from '../recipes/common/endings.js'
+import { checkPath } from '../app/api/arguments.js'
+import type { Session } from '../app/session/session.js'
 
 /** A session, or the promise of `join` in a program that cannot await it first. */
 export type SessionSource = Session | PromiseLike<Session>

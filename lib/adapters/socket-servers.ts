@@ -2,13 +2,13 @@
  * Connects the namespaces of one socket.io server with those of the others. A `Topic` carries their messages. Each
  * namespace of each server is a member of one group, so all servers learn at once that one has died.
  */
-import { joinPath } from '../protocol/path.js'
-import { isExpected } from '../recipes/endings.js'
-import { GroupMembership } from '../recipes/group-membership.js'
-import type { Member } from '../recipes/group-membership.js'
-import type { Membership } from '../recipes/membership.js'
-import { Topic } from '../recipes/topic.js'
-import type { Session } from '../session/session.js'
+import { joinPath } from '../core/protocol/path.js'
+import { isExpected } from '../recipes/common/endings.js'
+import { GroupMembership } from '../recipes/groups/group-membership.js'
+import type { Member } from '../recipes/groups/group-membership.js'
+import type { Membership } from '../recipes/groups/membership.js'
+import { Topic } from '../recipes/sharing/topic.js'
+import type { Session } from '../app/session/session.js'
 import { fromText } from './packet-text.js'
 
 /** What all messages of socket.io have in common. */

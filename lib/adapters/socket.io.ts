@@ -2,9 +2,9 @@
 /** The entry point of `vivarium/adapters/socket.io`: broadcasts, rooms and requests across all servers. */
 import type { Namespace } from 'socket.io'
 import type * as Peer from 'socket.io-adapter'
-import { reasonOf } from '../base/kind.js'
-import { badArguments, checkOptions, describe } from '../session/arguments.js'
-import { warn } from '../session/warning.js'
+import { reasonOf } from '../core/base/kind.js'
+import { badArguments, checkOptions, describe } from '../app/api/arguments.js'
+import { warn } from '../app/api/warning.js'
 import { checkPlace } from './place.js'
 import type { SessionSource } from './place.js'
 import { toText } from './packet-text.js'

@@ -6,11 +6,11 @@
  * members, so a client must send the token. If no token is set, only clients on this machine get them.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { badArguments, checkBoolean, checkOptions, describe } from '../session/arguments.js'
-import type { ReplicaHandle, Status } from '../session/handle.js'
+import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
+import type { ReplicaHandle, Status } from '../app/session/handle.js'
 import { JSON_TYPE, send } from './answer.js'
 import type { Answer } from './answer.js'
-import { Console } from './console.js'
+import { Console } from './console/console.js'
 import { Directory, hostsLeader } from './directory.js'
 import { refusedClient, refusedMethod } from './guard.js'
 import { Metrics } from './metrics.js'

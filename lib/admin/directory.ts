@@ -1,9 +1,9 @@
 /** The members of this process's directory, as the handler sees them. */
-import type { StatusAnswer } from '../host/query-message.js'
-import { askDirectory } from '../session/directory-members.js'
-import type { DirectoryMember } from '../session/directory-members.js'
-import type { ReplicaHandle, Status } from '../session/handle.js'
-import { timeoutSignal } from '../time/real-time.js'
+import type { StatusAnswer } from '../shell/directory/query-message.js'
+import { askDirectory } from '../app/tools/directory-members.js'
+import type { DirectoryMember } from '../app/tools/directory-members.js'
+import type { ReplicaHandle, Status } from '../app/session/handle.js'
+import { timeoutSignal } from '../shell/time/real-time.js'
 
 /** A stopped process delays an answer by this long. Prometheus waits ten times as long by default. */
 const ANSWER_MS_MAX = 1000

@@ -3,9 +3,9 @@
  * thread's event loop. The measurements begin when the object is created, and end with `close`.
  */
 import { subscribe, tracingChannel, unsubscribe } from 'node:diagnostics_channel'
-import type { RequestContext } from '../session/diagnostics.js'
-import { clearInterval, performance, setInterval } from '../time/real-time.js'
-import type { Timer } from '../time/real-time.js'
+import type { RequestContext } from '../app/api/diagnostics.js'
+import { clearInterval, performance, setInterval } from '../shell/time/real-time.js'
+import type { Timer } from '../shell/time/real-time.js'
 
 const REQUESTS = 'vivarium:request'
 const WRITES = new Set(['create', 'delete', 'setData', 'setACL', 'multi', 'sync'])

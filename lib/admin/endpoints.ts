@@ -7,7 +7,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { IncomingMessage } from 'node:http'
 import type { Server } from 'node:net'
 import { hostname } from 'node:os'
-import { setImmediate } from '../time/real-time.js'
+import { setImmediate } from '../shell/time/real-time.js'
 
 const LISTENED = 'tracing:net.server.listen:asyncEnd'
 const ENDPOINTS_MAX = 16

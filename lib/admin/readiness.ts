@@ -1,8 +1,8 @@
 /** Decides whether this process can do its work, for `/readyz`. */
-import { hasGateway } from '../session/gateways.js'
-import type { ReplicaHandle } from '../session/handle.js'
-import { viewOf } from '../session/remote-sessions.js'
-import { consoleSessionsOf } from './console-session.js'
+import { hasGateway } from '../app/view/gateway-count.js'
+import type { ReplicaHandle } from '../app/session/handle.js'
+import { viewOf } from '../app/view/gateway-sessions.js'
+import { consoleSessionsOf } from './console/console-session.js'
 
 /** Returns the reason why the process is not ready; `undefined` if it is ready. */
 export function obstacleOf(replica: ReplicaHandle): string | undefined {

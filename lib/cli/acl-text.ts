@@ -1,5 +1,5 @@
 /** ACLs in the notation of ZooKeeper's shell: `scheme:id:perms,…`. The permissions are letters of `cdrwa`. */
-import type { WireAcl } from '../gateway/jute/records.js'
+import type { WireAcl } from '../shell/jute/records.js'
 import { usageFailure } from './failure.js'
 
 const PERMS: Readonly<Record<string, number>> = { r: 1, w: 2, c: 4, d: 8, a: 16 }

@@ -1,5 +1,5 @@
 /** The option `--after-token` of `restore` and `recover`. */
-import { TOKEN_MAX, isToken } from '../protocol/zxid.js'
+import { TOKEN_MAX, isToken } from '../core/protocol/zxid.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { usageFailure } from './failure.js'

@@ -1,6 +1,6 @@
 /** ZooKeeper's connect string: `host:port,host:port/chroot`. */
 import { usageFailure } from './failure.js'
-import { parsePort } from './server-line.js'
+import { parsePort } from './serve/server-line.js'
 
 export interface Server {
   /** The host. An IPv6 address has no brackets here. */

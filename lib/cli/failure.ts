@@ -1,6 +1,6 @@
 /** The failure of a command. It has a message for people and a code for scripts. */
-import { brief } from '../base/brief.js'
-import { codeOf, isError, reasonOf } from '../base/kind.js'
+import { brief } from '../core/base/brief.js'
+import { codeOf, isError, reasonOf } from '../core/base/kind.js'
 
 /** Exit codes of the command. */
 export const EXIT = {

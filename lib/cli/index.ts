@@ -4,7 +4,7 @@
  */
 import { readFileSync } from 'node:fs'
 import { commandHelp, generalHelp, parseCommand } from './command.js'
-import { COMMANDS } from './commands.js'
+import { COMMANDS } from './command-table.js'
 import { EXIT, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
 import { Output } from './output.js'

@@ -18,6 +18,7 @@ ended if the lock is lost. Exit codes: that of the command; 1 the lock is not fr
     },
     words: [2, Infinity],
     runsProgram: true,
-    run: async (given, words, output) => (await import('./lock.js')).lock(given, words, output),
+    run: async (given, words, output) =>
+      (await import('./lock/lock.js')).lock(given, words, output),
   }
 }

@@ -21,7 +21,7 @@ sequence counter and quota are printed only if they are set. Ephemerals are omit
     options: { ...PLAIN, ...client, ...files, ...JSON_OPTION },
     words: [1, 1],
     run: async (given, words, output) => {
-      const { exportTree } = await import('./export.js')
+      const { exportTree } = await import('./moving/export.js')
       return exportTree(given, words, output)
     },
   }
@@ -49,7 +49,7 @@ names what cannot be kept. Versions and counters are raised by as many writes as
     },
     words: [1, 2],
     run: async (given, words, output) => {
-      const { importTree } = await import('./import.js')
+      const { importTree } = await import('./moving/import.js')
       return importTree(given, words, output)
     },
   }
@@ -68,7 +68,7 @@ except ephemerals, with their ACLs and stats. vivarium restore makes an ensemble
   },
   words: [2, 2],
   run: async (given, words, output) => {
-    const { convertFiles } = await import('./convert.js')
+    const { convertFiles } = await import('./moving/convert.js')
     return convertFiles(given, words, output)
   },
 }

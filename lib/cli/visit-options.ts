@@ -2,14 +2,14 @@
  * The options with which a command joins a running service. The service tells its ensemble. The user gives the secret
  * and the certificates, because they open more than this directory.
  */
-import type { JoinInternals } from '../session/join.js'
-import type { JoinOptions } from '../session/join-options.js'
-import type { LiveStatus } from '../session/live-state.js'
+import type { JoinInternals } from '../app/join/join.js'
+import type { JoinOptions } from '../app/join/join-options.js'
+import type { LiveStatus } from '../app/tools/live-state.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
-import { readSecret } from './config-files.js'
+import { readSecret } from './serve/config-files.js'
 import { EXIT, Failure, usageFailure } from './failure.js'
-import { memberTls } from './tls-flags.js'
+import { memberTls } from './serve/tls-flags.js'
 
 export interface Visit {
   readonly options: Omit<JoinOptions, 'dir'>

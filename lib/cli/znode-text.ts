@@ -1,8 +1,8 @@
 /** Formats znodes as text and as JSON: their stats, and their data in an encoding. */
 import { TextDecoder } from 'node:util'
-import { hexOfLong } from '../gateway/jute/long.js'
-import type { Long } from '../gateway/jute/long.js'
-import type { WireStat } from '../gateway/jute/records.js'
+import { hexOfLong } from '../shell/jute/long.js'
+import type { Long } from '../shell/jute/long.js'
+import type { WireStat } from '../shell/jute/records.js'
 import { EXIT, Failure, usageFailure } from './failure.js'
 import { fields } from './table.js'
 import { timeText } from './times.js'

@@ -8,7 +8,7 @@ import {
   checkOptions,
   checkSignal,
   describe,
-} from '../session/arguments.js'
+} from '../app/api/arguments.js'
 
 export interface WorkersOptions {
   /** The number of processes. Default: `size`. The first start of an ensemble needs `size` processes in total. */

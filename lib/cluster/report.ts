@@ -2,7 +2,7 @@
  * The reports that a worker sends to its primary process about its replica. The application may send its own messages
  * over the same channel.
  */
-import type { Status } from '../session/handle.js'
+import type { Status } from '../app/session/handle.js'
 
 export interface Report {
   /** The id of the replica; 0 while there is none. */

@@ -1,6 +1,6 @@
 /** Asks the system which processes a signal has stopped. A process that a debugger holds does not count. */
 import { spawnSync } from 'node:child_process'
-import { isStopped } from '../host/process-identity.js'
+import { isStopped } from '../shell/directory/process-identity.js'
 
 const PS_MS_MAX = 1000
 

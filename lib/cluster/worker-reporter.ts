@@ -1,10 +1,10 @@
 /** Reports the state of the replicas of one worker to the primary process, and handles SIGTERM. */
 import type { Worker } from 'node:cluster'
 import { once } from 'node:events'
-import type { ReplicaMessage } from '../session/join.js'
-import type { Session } from '../session/session.js'
-import { clearTimeout, setTimeout } from '../time/real-time.js'
-import type { Timer } from '../time/real-time.js'
+import type { ReplicaMessage } from '../app/join/join.js'
+import type { Session } from '../app/session/session.js'
+import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
+import type { Timer } from '../shell/time/real-time.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */

@@ -6,8 +6,8 @@
  */
 import cluster from 'node:cluster'
 import { subscribe } from 'node:diagnostics_channel'
-import type { ReplicaMessage } from '../session/join.js'
-import { setInterval } from '../time/real-time.js'
+import type { ReplicaMessage } from '../app/join/join.js'
+import { setInterval } from '../shell/time/real-time.js'
 import { WorkerReporter } from './worker-reporter.js'
 
 /** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */

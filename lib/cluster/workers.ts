@@ -3,18 +3,18 @@
  * Its methods wait for conditions, which are checked after each change of a worker.
  */
 import cluster from 'node:cluster'
-import { onAbort } from '../session/abort.js'
-import { badArguments, checkOptions, checkSignal } from '../session/arguments.js'
-import { Listeners } from '../session/listeners.js'
-import { refusalError } from '../session/refusal.js'
+import { onAbort } from '../app/api/abort.js'
+import { badArguments, checkOptions, checkSignal } from '../app/api/arguments.js'
+import { Listeners } from '../app/api/listeners.js'
+import { refusalError } from '../app/api/refusal.js'
 import {
   clearInterval,
   clearTimeout,
   performance,
   setInterval,
   setTimeout,
-} from '../time/real-time.js'
-import type { Timer } from '../time/real-time.js'
+} from '../shell/time/real-time.js'
+import type { Timer } from '../shell/time/real-time.js'
 import { checkWorkersOptions } from './options.js'
 import type { CheckedWorkers, WorkersOptions } from './options.js'
 import { canSpare } from './report.js'

@@ -1,9 +1,9 @@
 /**
- * The limits of connections. The limits of requests are those of the replica (base/limits.ts). The gateway refuses a
+ * The limits of connections. The limits of requests are those of the replica (core/base/limits.ts). The gateway refuses a
  * request that exceeds them, or stops reading from its client. So the replica accepts every request that the gateway
  * sends.
  */
-import { REQUEST_BYTES_MAX } from '../base/limits.js'
+import { REQUEST_BYTES_MAX } from '../core/base/limits.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -6,11 +6,11 @@
  * loses the changes that happened meanwhile. Here the client gets the changes that can be inferred from the znodes'
  * stats. The stats do not show which znodes were deleted: see docs/gateway.md.
  */
-import type { Stat } from '../protocol/stat.js'
-import type { WatchEvent } from '../protocol/watch-event.js'
-import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import type { Zxid } from '../protocol/zxid.js'
-import type { RemoteSession } from '../session/remote.js'
+import type { Stat } from '../core/protocol/stat.js'
+import type { WatchEvent } from '../core/protocol/watch-event.js'
+import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import type { RemoteSession } from '../app/view/gateway-port.js'
 import { CATCH_UP_NODES_MAX } from './bounds.js'
 
 export interface WatchLists {

@@ -2,8 +2,8 @@
  * The reasons why the gateway closes a connection. They are counted and logged. Connections that the client closes
  * count only if they end inside a frame (`TRUNCATED`).
  */
-import type { TlsRefusal } from '../tls/acceptor.js'
-import type { JuteErrorCode } from './jute/jute-error.js'
+import type { TlsRefusal } from '../shell/tls/acceptor.js'
+import type { JuteErrorCode } from '../shell/jute/jute-error.js'
 
 export type CloseReason =
   | JuteErrorCode

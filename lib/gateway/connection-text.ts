@@ -1,5 +1,5 @@
 /** Prints connections like ZooKeeper's `cons` and `stat`. */
-import { hexOfLong } from './jute/long.js'
+import { hexOfLong } from '../shell/jute/long.js'
 import type { ConnectionReport, GatewayReport } from './report.js'
 
 /** Returns one line for each connection. */

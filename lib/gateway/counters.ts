@@ -1,5 +1,5 @@
 /** Counts packets and latencies for the four-letter words, for one connection or the whole gateway. */
-import type { ClientRequest } from './jute/requests.js'
+import type { ClientRequest } from '../shell/jute/requests.js'
 
 /** The latency of a request is the time from its last byte to its answer, in whole ms as in ZooKeeper. */
 export class Counters {

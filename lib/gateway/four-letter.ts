@@ -4,7 +4,7 @@
  */
 import { arch, homedir, hostname, release, tmpdir, totalmem, type, userInfo } from 'node:os'
 import { connectionsText, addressText } from './connection-text.js'
-import { hexOfLong } from './jute/long.js'
+import { hexOfLong } from '../shell/jute/long.js'
 import { decimal, metricsText } from './metrics-text.js'
 import { modeOf, outstandingOf } from './report.js'
 import type { GatewayReport, ConnectionReport } from './report.js'

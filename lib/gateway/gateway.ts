@@ -2,20 +2,20 @@
 import createDebug from 'debug'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
-import { countGateway } from '../session/gateways.js'
-import type { ReplicaHandle } from '../session/handle.js'
-import { remoteSessions } from '../session/remote-sessions.js'
-import type { RemoteSessions } from '../session/remote.js'
-import { Acceptor } from '../tls/acceptor.js'
-import { Credentials } from '../tls/credentials.js'
+import { countGateway } from '../app/view/gateway-count.js'
+import type { ReplicaHandle } from '../app/session/handle.js'
+import { remoteSessions } from '../app/view/gateway-sessions.js'
+import type { RemoteSessions } from '../app/view/gateway-port.js'
+import { Acceptor } from '../shell/tls/acceptor.js'
+import { Credentials } from '../shell/tls/credentials.js'
 import {
   clearInterval,
   clearTimeout,
   performance,
   setInterval,
   setTimeout,
-} from '../time/real-time.js'
-import type { Timer } from '../time/real-time.js'
+} from '../shell/time/real-time.js'
+import type { Timer } from '../shell/time/real-time.js'
 import { CLOSE_MS_MAX, GREETING_MS_MAX, SWEEP_MS } from './bounds.js'
 import type { CloseReason } from './close-reason.js'
 import { Connection } from './connection.js'

@@ -1,12 +1,12 @@
 /** Decides by the first frame of a connection whether the client is accepted, and which session it gets. */
-import { PASSWORD_BYTES } from '../base/limits.js'
-import type { SessionId } from '../protocol/request.js'
-import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import type { RemoteClient, RemoteSession } from '../session/remote.js'
+import { PASSWORD_BYTES } from '../core/base/limits.js'
+import type { SessionId } from '../core/protocol/request.js'
+import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
+import type { RemoteClient, RemoteSession } from '../app/view/gateway-port.js'
 import type { CloseReason } from './close-reason.js'
-import { encodeConnectResponse } from './jute/connect.js'
-import type { ConnectRequest } from './jute/connect.js'
-import type { Long } from './jute/long.js'
+import { encodeConnectResponse } from '../shell/jute/connect.js'
+import type { ConnectRequest } from '../shell/jute/connect.js'
+import type { Long } from '../shell/jute/long.js'
 import type { GatewayReport } from './report.js'
 
 /**

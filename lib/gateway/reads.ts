@@ -3,16 +3,16 @@
  * order with the session's other requests. The checks and their order are ZooKeeper's. An invalid path is not refused:
  * there is just no znode with that path. Only `exists` refuses a path that contains NUL.
  */
-import { MULTI_OPERATIONS_MAX } from '../base/limits.js'
-import { ERRNO } from '../protocol/error-code.js'
-import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import type { RemoteSession } from '../session/remote.js'
+import { MULTI_OPERATIONS_MAX } from '../core/base/limits.js'
+import { ERRNO } from '../core/protocol/error-code.js'
+import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
+import type { RemoteSession } from '../app/view/gateway-port.js'
 import { MULTI_READ_BYTES_MAX } from './bounds.js'
-import { WIRE_ERROR } from './jute/opcodes.js'
-import type { ReadOperation } from './jute/operations.js'
-import type { ReplyBody } from './jute/replies.js'
-import type { RequestOf } from './jute/requests.js'
-import type { OperationResult } from './jute/results.js'
+import { WIRE_ERROR } from '../shell/jute/opcodes.js'
+import type { ReadOperation } from '../shell/jute/operations.js'
+import type { ReplyBody } from '../shell/jute/replies.js'
+import type { RequestOf } from '../shell/jute/requests.js'
+import type { OperationResult } from '../shell/jute/results.js'
 
 export type ReadRequest = RequestOf<
   | 'exists'

@@ -3,14 +3,14 @@
  * txn adds or removes one voter, so one request may need several txns. The client's later requests wait for the last
  * txn.
  */
-import { refusalOf } from '../protocol/change-refusal.js'
-import { ERRNO } from '../protocol/error-code.js'
-import type { Outcome, ReconfigureOperation } from '../protocol/request.js'
-import { CONFIG_PATH, parseServer, serversIn, validateVoter } from '../protocol/voter-list.js'
-import type { ListedServer } from '../protocol/voter-list.js'
-import type { RemoteSession, RemoteSessions } from '../session/remote.js'
-import { setImmediate, setTimeout } from '../time/real-time.js'
-import type { ReconfigRequest } from './jute/requests.js'
+import { refusalOf } from '../core/protocol/change-refusal.js'
+import { ERRNO } from '../core/protocol/error-code.js'
+import type { Outcome, ReconfigureOperation } from '../core/protocol/request.js'
+import { CONFIG_PATH, parseServer, serversIn, validateVoter } from '../core/protocol/voter-list.js'
+import type { ListedServer } from '../core/protocol/voter-list.js'
+import type { RemoteSession, RemoteSessions } from '../app/view/gateway-port.js'
+import { setImmediate, setTimeout } from '../shell/time/real-time.js'
+import type { ReconfigRequest } from '../shell/jute/requests.js'
 import { refusal } from './reads.js'
 import type { Answer } from './reads.js'
 

@@ -1,6 +1,6 @@
 /** Reports about a gateway and its connections, for the program that runs it and for the four-letter words. */
-import type { SessionId } from '../protocol/request.js'
-import type { RemoteSessions } from '../session/remote.js'
+import type { SessionId } from '../core/protocol/request.js'
+import type { RemoteSessions } from '../app/view/gateway-port.js'
 import type { Counters, LastRequest } from './counters.js'
 import type { CheckedOptions } from './options.js'
 

@@ -3,23 +3,23 @@
  * to the leader. All other requests are evaluated here, after the earlier writes. connection.ts has the socket, and
  * decides when to read more.
  */
-import { IDENTITIES_MAX } from '../base/limits.js'
-import { QUOTA_EXEMPT } from '../protocol/acl.js'
-import type { Identity } from '../protocol/acl.js'
-import { ERRNO } from '../protocol/error-code.js'
-import type { WatchEvent } from '../protocol/watch-event.js'
-import type { Zxid } from '../protocol/zxid.js'
-import { authenticate, shownIdentity } from '../session/auth.js'
-import type { RemoteSession } from '../session/remote.js'
-import { wallMs } from '../time/real-time.js'
+import { IDENTITIES_MAX } from '../core/base/limits.js'
+import { QUOTA_EXEMPT } from '../core/protocol/acl.js'
+import type { Identity } from '../core/protocol/acl.js'
+import { ERRNO } from '../core/protocol/error-code.js'
+import type { WatchEvent } from '../core/protocol/watch-event.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import { authenticate, shownIdentity } from '../app/api/auth.js'
+import type { RemoteSession } from '../app/view/gateway-port.js'
+import { wallMs } from '../shell/time/real-time.js'
 import type { CloseReason } from './close-reason.js'
 import { NO_REQUEST, shortNameOf } from './counters.js'
 import type { Counters, LastRequest } from './counters.js'
 import { DigestMd5Login } from './digest-md5.js'
 import type { LoginStep } from './digest-md5.js'
-import { WIRE_ERROR, XID } from './jute/opcodes.js'
-import { writeNotification, writeReply } from './jute/replies.js'
-import { decodeRequest } from './jute/requests.js'
+import { WIRE_ERROR, XID } from '../shell/jute/opcodes.js'
+import { writeNotification, writeReply } from '../shell/jute/replies.js'
+import { decodeRequest } from '../shell/jute/requests.js'
 import type {
   AuthRequest,
   ClientRequest,
@@ -27,8 +27,8 @@ import type {
   ReconfigRequest,
   RequestOf,
   SaslRequest,
-} from './jute/requests.js'
-import type { JuteWriter } from './jute/writer.js'
+} from '../shell/jute/requests.js'
+import type { JuteWriter } from '../shell/jute/writer.js'
 import { DONE, errnoOf, evaluate, refusal } from './reads.js'
 import type { Answer } from './reads.js'
 import { reconfigure } from './reconfig.js'

@@ -1,18 +1,18 @@
 /** Answers requests about watches. They only decide which events this session gets, so they need no leader. */
 import createDebug from 'debug'
-import { ERRNO } from '../protocol/error-code.js'
-import type { WatchEvent, WatchKind } from '../protocol/watch-event.js'
-import type { Zxid } from '../protocol/zxid.js'
-import type { RemoteSession } from '../session/remote.js'
+import { ERRNO } from '../core/protocol/error-code.js'
+import type { WatchEvent, WatchKind } from '../core/protocol/watch-event.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import type { RemoteSession } from '../app/view/gateway-port.js'
 import { catchUp } from './catch-up.js'
-import { ADD_WATCH_MODE, WATCHER_TYPE, WIRE_ERROR } from './jute/opcodes.js'
+import { ADD_WATCH_MODE, WATCHER_TYPE, WIRE_ERROR } from '../shell/jute/opcodes.js'
 import type {
   AddWatchRequest,
   RequestOf,
   SetWatches2Request,
   SetWatchesRequest,
   WatcherRequest,
-} from './jute/requests.js'
+} from '../shell/jute/requests.js'
 import { DONE, refusal } from './reads.js'
 import type { Answer } from './reads.js'
 

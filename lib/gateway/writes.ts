@@ -11,9 +11,9 @@ import {
   IDENTITY_UNITS_MAX,
   MULTI_OPERATIONS_MAX,
   PATH_BYTES_MAX,
-} from '../base/limits.js'
-import type { Acl } from '../protocol/acl.js'
-import { ERRNO } from '../protocol/error-code.js'
+} from '../core/base/limits.js'
+import type { Acl } from '../core/protocol/acl.js'
+import { ERRNO } from '../core/protocol/error-code.js'
 import type {
   CreateOperation,
   Operation,
@@ -21,14 +21,14 @@ import type {
   Outcome,
   OutcomeResult,
   RequestBody,
-} from '../protocol/request.js'
-import { CONTAINER, TTL_MS_MAX } from '../protocol/retention.js'
-import { CREATE_FLAGS } from './jute/opcodes.js'
-import type { CreateRequest, CreateTtlRequest, WriteOperation } from './jute/operations.js'
-import type { WireAcl } from './jute/records.js'
-import type { ReplyBody } from './jute/replies.js'
-import type { RequestOf } from './jute/requests.js'
-import type { OperationResult as WireResult } from './jute/results.js'
+} from '../core/protocol/request.js'
+import { CONTAINER, TTL_MS_MAX } from '../core/protocol/retention.js'
+import { CREATE_FLAGS } from '../shell/jute/opcodes.js'
+import type { CreateRequest, CreateTtlRequest, WriteOperation } from '../shell/jute/operations.js'
+import type { WireAcl } from '../shell/jute/records.js'
+import type { ReplyBody } from '../shell/jute/replies.js'
+import type { RequestOf } from '../shell/jute/requests.js'
+import type { OperationResult as WireResult } from '../shell/jute/results.js'
 import type { Answer } from './reads.js'
 
 export type WriteRequest = RequestOf<

@@ -1,51 +1,61 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/recipes`: recipes built on sessions. */
-export { Lock } from './lock.js'
-export { SimpleLock } from './simple-lock.js'
-export { ReadWriteLock } from './read-write-lock.js'
-export type { WriteHandle } from './read-write-lock.js'
-export { Locks } from './locks.js'
-export type { GrantedLock, LockInfo, LocksSnapshot } from './locks.js'
-export type { LockMode, LockRequestOptions } from './locks-request.js'
-export { Semaphore } from './semaphore.js'
-export type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
-export { LeaderElection } from './leader-election.js'
-export type { CampaignOptions, Leader, Leadership, ObserveOptions } from './leader-election.js'
-export { schedule } from './schedule.js'
-export type { MissedRuns, ScheduledJob, ScheduledRun, ScheduleOptions } from './schedule.js'
-export { shards } from './shards.js'
-export type { ShardJob, ShardRun, ShardsOptions } from './shards.js'
-export { singleton } from './singleton.js'
-export type { SingletonJob, SingletonOptions, SingletonRun } from './singleton.js'
-export { Barrier } from './barrier.js'
-export type { BarrierCloseOptions } from './barrier.js'
-export { Cache } from './cache.js'
-export type { CacheChange, CacheEntry, CacheEvents, CacheOptions } from './cache.js'
-export { Config } from './config.js'
-export type { ConfigEvents, ConfigOptions, SetOptions, Validate } from './config.js'
-export { ConfigSet } from './config-set.js'
-export type { ConfigSetEvents, ConfigSetOptions } from './config-set.js'
-export type { ConfigValues } from './config-copy.js'
-export { Counter } from './counter.js'
-export { DoubleBarrier } from './double-barrier.js'
-export type { DoubleBarrierOptions } from './double-barrier.js'
-export { GroupMembership } from './group-membership.js'
-export type { GroupEvents, GroupOptions, JoinGroupOptions, Member } from './group-membership.js'
-export type { Membership } from './membership.js'
-export { PersistentEphemeral } from './persistent-ephemeral.js'
+export { Lock } from './locks/lock.js'
+export { SimpleLock } from './locks/simple-lock.js'
+export { ReadWriteLock } from './locks/read-write-lock.js'
+export type { WriteHandle } from './locks/read-write-lock.js'
+export { Locks } from './locks/locks.js'
+export type { GrantedLock, LockInfo, LocksSnapshot } from './locks/locks.js'
+export type { LockMode, LockRequestOptions } from './locks/locks-request.js'
+export { Semaphore } from './locks/semaphore.js'
+export type { AcquireOptions, Lockable, LockHandle } from './locks/lock-handle.js'
+export { LeaderElection } from './locks/leader-election.js'
+export type {
+  CampaignOptions,
+  Leader,
+  Leadership,
+  ObserveOptions,
+} from './locks/leader-election.js'
+export { schedule } from './jobs/schedule.js'
+export type { MissedRuns, ScheduledJob, ScheduledRun, ScheduleOptions } from './jobs/schedule.js'
+export { shards } from './jobs/shards.js'
+export type { ShardJob, ShardRun, ShardsOptions } from './jobs/shards.js'
+export { singleton } from './jobs/singleton.js'
+export type { SingletonJob, SingletonOptions, SingletonRun } from './jobs/singleton.js'
+export { Barrier } from './groups/barrier.js'
+export type { BarrierCloseOptions } from './groups/barrier.js'
+export { Cache } from './state/cache.js'
+export type { CacheChange, CacheEntry, CacheEvents, CacheOptions } from './state/cache.js'
+export { Config } from './state/config.js'
+export type { ConfigEvents, ConfigOptions, SetOptions, Validate } from './state/config.js'
+export { ConfigSet } from './state/config-set.js'
+export type { ConfigSetEvents, ConfigSetOptions } from './state/config-set.js'
+export type { ConfigValues } from './state/config-copy.js'
+export { Counter } from './state/counter.js'
+export { DoubleBarrier } from './groups/double-barrier.js'
+export type { DoubleBarrierOptions } from './groups/double-barrier.js'
+export { GroupMembership } from './groups/group-membership.js'
+export type {
+  GroupEvents,
+  GroupOptions,
+  JoinGroupOptions,
+  Member,
+} from './groups/group-membership.js'
+export type { Membership } from './groups/membership.js'
+export { PersistentEphemeral } from './groups/persistent-ephemeral.js'
 export type {
   PersistentEphemeralEvents,
   PersistentEphemeralOptions,
-} from './persistent-ephemeral.js'
-export { Queue } from './queue.js'
-export type { ConsumeOptions, PutOptions, QueueOptions } from './queue.js'
-export type { Consumer } from './queue-consumption.js'
-export type { DeadLetter } from './dead-letter.js'
-export type { QueueItem, RequeueOptions } from './queue-item.js'
-export { RateLimiter } from './rate-limiter.js'
-export type { RateLimiterOptions } from './rate-limiter.js'
-export type { Consumption } from './key-points.js'
-export { Store } from './store.js'
+} from './groups/persistent-ephemeral.js'
+export { Queue } from './queue/queue.js'
+export type { ConsumeOptions, PutOptions, QueueOptions } from './queue/queue.js'
+export type { Consumer } from './queue/queue-consumption.js'
+export type { DeadLetter } from './queue/dead-letter.js'
+export type { QueueItem, RequeueOptions } from './queue/queue-item.js'
+export { RateLimiter } from './limits/rate-limiter.js'
+export type { RateLimiterOptions } from './limits/rate-limiter.js'
+export type { Consumption } from './sharing/key-points.js'
+export { Store } from './sharing/store.js'
 export type {
   StoreChange,
   StoreDeleteOptions,
@@ -54,8 +64,8 @@ export type {
   StoreOptions,
   StoreSetOptions,
   StoreWriteOptions,
-} from './store.js'
-export { Rendezvous } from './rendezvous.js'
-export type { Meeting, Offer, OfferOptions } from './rendezvous.js'
-export { Topic } from './topic.js'
-export type { SubscribeOptions, Subscription } from './topic-subscription.js'
+} from './sharing/store.js'
+export { Rendezvous } from './groups/rendezvous.js'
+export type { Meeting, Offer, OfferOptions } from './groups/rendezvous.js'
+export { Topic } from './sharing/topic.js'
+export type { SubscribeOptions, Subscription } from './sharing/topic-subscription.js'

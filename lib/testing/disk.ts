@@ -4,15 +4,15 @@
  * finished. Damage is found when the disk is opened. Then an empty database with another id replaces the damaged one,
  * as in real storage.
  */
-import { assert, unreachable } from '../base/assert.js'
-import type { Random } from '../base/random.js'
-import type { Zxid } from '../protocol/zxid.js'
-import { counterOf, epochOf } from '../protocol/zxid.js'
-import type { Write } from '../replica/effect.js'
-import type { Recovered } from '../replica/load.js'
-import type { SnapshotTail, ZnodeRecord } from '../tree/record.js'
-import type { Txn } from '../tree/txn.js'
-import type { Entry, Meta } from '../zab/entry.js'
+import { assert, unreachable } from '../core/base/assert.js'
+import type { Random } from '../core/base/random.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import { counterOf, epochOf } from '../core/protocol/zxid.js'
+import type { Write } from '../core/replica/effect.js'
+import type { Recovered } from '../core/replica/load.js'
+import type { SnapshotTail, ZnodeRecord } from '../core/tree/record.js'
+import type { Txn } from '../core/tree/txn.js'
+import type { Entry, Meta } from '../core/zab/entry.js'
 
 interface Snapshot {
   readonly number: number

@@ -1,5 +1,5 @@
 /** The options of `ensemble` and of its methods, and their checks. */
-import type { ReplicaBounds } from '../replica/options.js'
+import type { ReplicaBounds } from '../core/replica/options.js'
 import { randomInt } from 'node:crypto'
 import {
   badArguments,
@@ -8,8 +8,8 @@ import {
   checkOptions,
   checkSignal,
   describe,
-} from '../session/arguments.js'
-import { SESSION_TIMEOUT_MS_DEFAULT } from '../session/lease.js'
+} from '../app/api/arguments.js'
+import { SESSION_TIMEOUT_MS_DEFAULT } from '../app/api/lease.js'
 
 export interface EnsembleOptions {
   /** Number of voters. Default: 3. */

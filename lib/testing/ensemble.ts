@@ -2,14 +2,14 @@
  * An ensemble in memory, for tests of applications: the real replicas, Views and sessions, on simulated machines, disks
  * and networks. Tests can cause faults. Nothing here opens a file, a socket or a thread.
  */
-import { reasonOf } from '../base/kind.js'
-import { DEFAULT_BOUNDS } from '../replica/options.js'
-import { badArguments, describe } from '../session/arguments.js'
-import { Session } from '../session/session.js'
-import { DEFAULT_TIMING } from '../zab/options.js'
+import { reasonOf } from '../core/base/kind.js'
+import { DEFAULT_BOUNDS } from '../core/replica/options.js'
+import { badArguments, describe } from '../app/api/arguments.js'
+import { Session } from '../app/session/session.js'
+import { DEFAULT_TIMING } from '../core/zab/options.js'
 import { Disk } from './disk.js'
 import { checkEnsembleOptions, checkMs } from './ensemble-options.js'
-import { performance, wallMs } from '../time/real-time.js'
+import { performance, wallMs } from '../shell/time/real-time.js'
 import { checkReplicaJoinOptions, checkUntilOptions } from './ensemble-options.js'
 import type { CheckedEnsemble, EnsembleOptions } from './ensemble-options.js'
 import type { ReplicaJoinOptions, UntilOptions } from './ensemble-options.js'

@@ -2,16 +2,16 @@
  * The application's handle of a replica in an ensemble for tests. Each start of the replica has a new one. It does the
  * same as `open-replica-handle.ts`, but with a simulated process instead of a thread.
  */
-import { ZooKeeperError } from '../protocol/zookeeper-error.js'
-import type { Zxid } from '../protocol/zxid.js'
-import type { ReplicaStatus, ViewOutput } from '../replica/view-message.js'
-import type { ReplicaEvents, ReplicaHandle, SessionOptions, Status } from '../session/handle.js'
-import { bindView } from '../session/remote-sessions.js'
-import { ReplicaReports } from '../session/replica-reports.js'
-import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
-import type { Session } from '../session/session.js'
-import { metricsOf } from '../session/status.js'
-import type { View } from '../session/view.js'
+import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import type { ReplicaStatus, ViewOutput } from '../core/replica/view-message.js'
+import type { ReplicaEvents, ReplicaHandle, SessionOptions, Status } from '../app/session/handle.js'
+import { bindView } from '../app/view/gateway-sessions.js'
+import { ReplicaReports } from '../app/join/replica-reports.js'
+import { CLOSE_TIMEOUT_MS } from '../app/session/session-chain.js'
+import type { Session } from '../app/session/session.js'
+import { metricsOf } from '../app/view/status.js'
+import type { View } from '../app/view/view.js'
 import type { Process } from './process.js'
 import type { ViewHost, ViewOwner } from './view-host.js'
 

@@ -1,8 +1,8 @@
 /** A simulated machine: the disk and the clocks of one replica id, and their faults. It remains when a process ends. */
-import type { Random } from '../base/random.js'
-import type { Message } from '../replica/message.js'
-import type { Txn } from '../tree/txn.js'
-import type { History } from '../zab/history.js'
+import type { Random } from '../core/base/random.js'
+import type { Message } from '../core/replica/message.js'
+import type { Txn } from '../core/tree/txn.js'
+import type { History } from '../core/zab/history.js'
 import type { Disk } from './disk.js'
 import type { Process } from './process.js'
 

@@ -1,13 +1,13 @@
 /**
- * Simulated links between processes, with latency. A message may overtake other messages where replica/lane.ts allows
+ * Simulated links between processes, with latency. A message may overtake other messages where core/replica/lane.ts allows
  * it. When a link breaks, each direction loses some of its last messages. The link is then dialled again, perhaps
  * before the other end has noticed the break. A blocked direction holds its messages back until it is unblocked.
  */
-import type { Random } from '../base/random.js'
-import type { Member } from '../protocol/member.js'
-import { laneOf } from '../replica/lane.js'
-import type { Message } from '../replica/message.js'
-import { decodeMessages, encodeMessages } from '../wire/message.js'
+import type { Random } from '../core/base/random.js'
+import type { Member } from '../core/protocol/member.js'
+import { laneOf } from '../core/replica/lane.js'
+import type { Message } from '../core/replica/message.js'
+import { decodeMessages, encodeMessages } from '../shell/wire/message.js'
 import { NetworkFaults } from './network-faults.js'
 import type { Scheduler } from './scheduler.js'
 

@@ -1,6 +1,6 @@
 /** Runs the simulated events in real time, with Node's timers, until the ensemble is closed. */
-import { clearTimeout, setTimeout } from '../time/real-time.js'
-import type { Timer } from '../time/real-time.js'
+import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
+import type { Timer } from '../shell/time/real-time.js'
 import { EVENTS_PER_TURN, Waits } from './flow.js'
 import type { Flow, FlowOptions } from './flow.js'
 

@@ -2,8 +2,8 @@
  * Runs events one at a time, in the order of their times. Also provides the current time, which is virtual or comes
  * from a given clock. The caller decides when to run the next event.
  */
-import { assert } from '../base/assert.js'
-import { Heap } from '../base/heap.js'
+import { assert } from '../core/base/assert.js'
+import { Heap } from '../core/base/heap.js'
 
 /** Copied when this module is loaded, so that fake timers of a test do not replace it. */
 const nextTick: (callback: () => void) => void = process.nextTick.bind(process)

@@ -3,14 +3,14 @@
  * can also be kept as text, one line per event, in ZooKeeper's terms: time, process@epoch and role, from→to, and the
  * event.
  */
-import { formatZxid } from '../protocol/zxid.js'
-import type { Request } from '../protocol/request.js'
-import type { Write } from '../replica/effect.js'
-import type { Input } from '../replica/input.js'
-import type { Message, SessionReport } from '../replica/message.js'
-import type { ViewInput, ViewOutput } from '../replica/view-message.js'
-import type { Txn } from '../tree/txn.js'
-import type { Entry } from '../zab/entry.js'
+import { formatZxid } from '../core/protocol/zxid.js'
+import type { Request } from '../core/protocol/request.js'
+import type { Write } from '../core/replica/effect.js'
+import type { Input } from '../core/replica/input.js'
+import type { Message, SessionReport } from '../core/replica/message.js'
+import type { ViewInput, ViewOutput } from '../core/replica/view-message.js'
+import type { Txn } from '../core/tree/txn.js'
+import type { Entry } from '../core/zab/entry.js'
 
 export class Trace {
   readonly lines: string[] = []

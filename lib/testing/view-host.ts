@@ -1,15 +1,15 @@
 /** A simulated thread of the application: a View, its connection to the replica's thread, and its clock. */
-import type { Random } from '../base/random.js'
-import type { Zxid } from '../protocol/zxid.js'
-import type { ReplicaStatus, ViewInput, ViewOutput } from '../replica/view-message.js'
-import type { Clock, TimerHandle, ViewPort } from '../session/port.js'
-import { View } from '../session/view.js'
+import type { Random } from '../core/base/random.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import type { ReplicaStatus, ViewInput, ViewOutput } from '../core/replica/view-message.js'
+import type { Clock, TimerHandle, ViewPort } from '../app/session/port.js'
+import { View } from '../app/view/view.js'
 import {
   decodeViewInputs,
   decodeViewOutputs,
   encodeViewInputs,
   encodeViewOutputs,
-} from '../wire/port.js'
+} from '../shell/wire/port.js'
 import type { Process } from './process.js'
 import { Actor } from './actor.js'
 import type { TimerOrder } from './actor.js'

@@ -5,7 +5,7 @@
  * Simulated events run in batches, during which Node runs only microtasks and `nextTick` callbacks, no real timers or
  * I/O. So code that awaits only the simulation sees the same order of events in each run.
  */
-import { setImmediate } from '../time/real-time.js'
+import { setImmediate } from '../shell/time/real-time.js'
 import { EVENTS_PER_TURN, Waits } from './flow.js'
 import type { Flow, FlowOptions } from './flow.js'
 

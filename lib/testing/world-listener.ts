@@ -2,15 +2,15 @@
  * Observes a simulated world. Examples are the simulator's checkers and its workload. A method is called for each
  * event, at the moment when it happens. It must not change the world.
  */
-import type { Zxid } from '../protocol/zxid.js'
-import type { Random } from '../base/random.js'
-import type { Effect } from '../replica/effect.js'
-import type { Input } from '../replica/input.js'
-import type { ViewInput } from '../replica/view-message.js'
-import type { SnapshotTail } from '../tree/record.js'
-import type { Tree } from '../tree/tree.js'
-import type { Txn } from '../tree/txn.js'
-import type { Entry } from '../zab/entry.js'
+import type { Zxid } from '../core/protocol/zxid.js'
+import type { Random } from '../core/base/random.js'
+import type { Effect } from '../core/replica/effect.js'
+import type { Input } from '../core/replica/input.js'
+import type { ViewInput } from '../core/replica/view-message.js'
+import type { SnapshotTail } from '../core/tree/record.js'
+import type { Tree } from '../core/tree/tree.js'
+import type { Txn } from '../core/tree/txn.js'
+import type { Entry } from '../core/zab/entry.js'
 import type { Process } from './process.js'
 import type { ViewHost } from './view-host.js'
 

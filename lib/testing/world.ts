@@ -3,10 +3,10 @@
  * View. All share one time. All random choices come from one seed, so two worlds with the same seed run in the same
  * way.
  */
-import { Random } from '../base/random.js'
-import type { ProcessIdentity } from '../protocol/member.js'
-import type { ReplicaBounds } from '../replica/options.js'
-import type { ZabTiming } from '../zab/options.js'
+import { Random } from '../core/base/random.js'
+import type { ProcessIdentity } from '../core/protocol/member.js'
+import type { ReplicaBounds } from '../core/replica/options.js'
+import type { ZabTiming } from '../core/zab/options.js'
 import { Disk } from './disk.js'
 import { Machine } from './machine.js'
 import { Network } from './network.js'

@@ -3,9 +3,9 @@
  * In a crash, a random prefix of the queue reaches the disk. After a failed write nothing more is written, until the
  * disk is loaded again. disk.ts has the contents of the disk.
  */
-import { assert } from '../base/assert.js'
-import type { Random } from '../base/random.js'
-import type { Write } from '../replica/effect.js'
+import { assert } from '../core/base/assert.js'
+import type { Random } from '../core/base/random.js'
+import type { Write } from '../core/replica/effect.js'
 import type { Machine } from './machine.js'
 import type { World } from './world.js'
 

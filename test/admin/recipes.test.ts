@@ -1,10 +1,10 @@
 // The holders and waiting contenders that the console shows, compared with the handles of the recipes.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { Smallest } from '../../lib/admin/smallest.js'
+import { Smallest } from '../../lib/admin/console/smallest.js'
 import { admin } from '../../lib/admin/index.js'
-import type { RecipeReport, RecipesReport } from '../../lib/admin/recipe-report.js'
-import { inSlices } from '../../lib/admin/recipe-report.js'
+import type { RecipeReport, RecipesReport } from '../../lib/admin/console/recipe-report.js'
+import { inSlices } from '../../lib/admin/console/recipe-report.js'
 import type { Session } from '../../lib/index.js'
 import {
   Barrier,

@@ -1,6 +1,6 @@
 // Assertions: a false condition throws an InvariantError with its message.
 import test from 'ava'
-import { assert, InvariantError, unreachable } from '../../lib/base/assert.js'
+import { assert, InvariantError, unreachable } from '../../lib/core/base/assert.js'
 
 test('a true condition passes, and narrows the type', (t) => {
   const length = (value: string | undefined): number => {

@@ -1,6 +1,6 @@
 // `explain`: the words for an error of the application.
 import test from 'ava'
-import { explain } from '../../lib/base/explanation.js'
+import { explain } from '../../lib/core/base/explanation.js'
 
 const coded = (message: string, code: unknown): Error => Object.assign(new Error(message), { code })
 

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { Fifo } from '../../lib/base/fifo.js'
-import { Random } from '../../lib/base/random.js'
+import { Fifo } from '../../lib/core/base/fifo.js'
+import { Random } from '../../lib/core/base/random.js'
 
 test('a queue behaves like an array with push and shift, while it grows and empties', (t) => {
   const random = new Random(1)

@@ -1,7 +1,7 @@
 // The heap is compared with a simple model: an array that is kept sorted by a stable sort.
 import test from 'ava'
-import { Heap } from '../../lib/base/heap.js'
-import { Random } from '../../lib/base/random.js'
+import { Heap } from '../../lib/core/base/heap.js'
+import { Random } from '../../lib/core/base/random.js'
 
 interface Event {
   readonly at: number

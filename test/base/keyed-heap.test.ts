@@ -1,6 +1,6 @@
 import test from 'ava'
-import { KeyedHeap } from '../../lib/base/keyed-heap.js'
-import { Random } from '../../lib/base/random.js'
+import { KeyedHeap } from '../../lib/core/base/keyed-heap.js'
+import { Random } from '../../lib/core/base/random.js'
 
 test('the key with the lowest rank comes first, after any moves and removals', (t) => {
   const random = new Random(1)

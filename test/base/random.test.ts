@@ -1,8 +1,8 @@
 // Seeded random numbers: the same seed gives the same numbers, and other seeds and names give
 // others.
 import test from 'ava'
-import { InvariantError } from '../../lib/base/assert.js'
-import { Random } from '../../lib/base/random.js'
+import { InvariantError } from '../../lib/core/base/assert.js'
+import { Random } from '../../lib/core/base/random.js'
 
 function draw(random: Random, count: number): number[] {
   return Array.from({ length: count }, () => random.uint32())

@@ -1,6 +1,6 @@
 // `SortedSet`: the smallest value comes first, and any value can be deleted.
 import test from 'ava'
-import { SortedSet } from '../../lib/base/sorted-set.js'
+import { SortedSet } from '../../lib/core/base/sorted-set.js'
 
 test('each value comes once and in order, also after most were deleted', (t) => {
   const set = new SortedSet<number>((left, right) => left - right)

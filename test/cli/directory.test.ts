@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test from 'ava'
 import { acl, join as joinEnsemble } from '../../lib/index.js'
 import { serve } from '../../lib/gateway/index.js'
-import { digestIdentity } from '../../lib/session/auth.js'
+import { digestIdentity } from '../../lib/app/api/auth.js'
 import { temporaryDirectory } from '../system/support.js'
 import { jsonOf, vivarium } from './support.js'
 

@@ -13,9 +13,9 @@ import {
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { DatabaseInspection } from '../../lib/host/inspect.js'
-import { joinWith } from '../../lib/session/join.js'
-import type { Session } from '../../lib/session/session.js'
+import type { DatabaseInspection } from '../../lib/app/tools/inspect.js'
+import { joinWith } from '../../lib/app/join/join.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { temporaryDirectory } from '../system/support.js'
 import { jsonOf, serve, serving, startServer, vivarium } from './support.js'
 

@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { LockLease, later, msUntil } from '../../lib/cli/lock-lease.js'
+import { LockLease, later, msUntil } from '../../lib/cli/lock/lock-lease.js'
 import { serve } from '../../lib/gateway/index.js'
 import type { Gateway } from '../../lib/gateway/index.js'
 import { join } from '../../lib/index.js'

@@ -1,7 +1,7 @@
 // Java's login configuration, in which ZooKeeper's servers have their passwords.
 import test from 'ava'
 import { Failure } from '../../lib/cli/failure.js'
-import { parseLoginFile } from '../../lib/cli/login-file.js'
+import { parseLoginFile } from '../../lib/cli/serve/login-file.js'
 
 const MODULE = 'org.apache.zookeeper.server.auth.DigestLoginModule'
 

@@ -1,10 +1,10 @@
 // The parsers of zoo.cfg and of login files return what was written, and refuse everything else with a short message.
 import test, { type ExecutionContext } from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { Failure } from '../../lib/cli/failure.js'
-import { parseLoginFile } from '../../lib/cli/login-file.js'
-import { parseProperties } from '../../lib/cli/properties.js'
-import { parseZooCfg } from '../../lib/cli/zoo-cfg.js'
+import { parseLoginFile } from '../../lib/cli/serve/login-file.js'
+import { parseProperties } from '../../lib/cli/serve/properties.js'
+import { parseZooCfg } from '../../lib/cli/serve/zoo-cfg.js'
 import { IS_THOROUGH } from '../thorough.js'
 
 const ROUNDS = IS_THOROUGH ? 50_000 : 2000

@@ -1,7 +1,7 @@
 // How a command finds a server, how long it tries, and what it does when the server is lost.
 import test from 'ava'
-import { ReconnectingClient } from '../../lib/cli/reconnecting-client.js'
-import { openRemote } from '../../lib/cli/remote.js'
+import { ReconnectingClient } from '../../lib/cli/source/reconnecting-client.js'
+import { openRemote } from '../../lib/cli/source/server.js'
 import { FakeSessions } from '../gateway/fake-sessions.js'
 import { gatewayOver, until } from '../gateway/support.js'
 

@@ -7,7 +7,7 @@ import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { CAN_LIMIT_FILE_SIZE, limitFileSize } from '../system/file-size-limit.js'
 import { Child, eventually, freePorts, temporaryDirectory } from '../system/support.js'
-import { planFromZooCfg } from '../../lib/cli/serve-plan.js'
+import { planFromZooCfg } from '../../lib/cli/serve/serve-plan.js'
 import { COMMAND, PATIENT, ask, jsonOf, serve, serving, startServer, vivarium } from './support.js'
 import type { Server } from './support.js'
 

@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events'
 import { mock } from 'node:test'
 import test from 'ava'
 import { Output } from '../../lib/cli/output.js'
-import { top } from '../../lib/cli/top.js'
+import { top } from '../../lib/cli/commands/top.js'
 import { join } from '../../lib/index.js'
 import { temporaryDirectory } from '../system/support.js'
 

@@ -1,8 +1,8 @@
 // The file for `vivarium import`, in the forms in which people save it, and in wrong ones.
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { Failure } from '../../lib/cli/failure.js'
-import { parseTree, sequenceAfter } from '../../lib/cli/tree-lines.js'
+import { parseTree, sequenceAfter } from '../../lib/cli/moving/tree-lines.js'
 import { mutated } from '../mutation.js'
 import { IS_THOROUGH } from '../thorough.js'
 

@@ -1,11 +1,11 @@
 // ZooKeeper's configuration file: Java's property syntax, the lines of servers, and the checks.
 import test from 'ava'
 import { Failure } from '../../lib/cli/failure.js'
-import { parseProperties } from '../../lib/cli/properties.js'
-import { parseServerLine } from '../../lib/cli/server-line.js'
-import type { ServerLine } from '../../lib/cli/server-line.js'
-import { parseZooCfg } from '../../lib/cli/zoo-cfg.js'
-import type { ZooCfg } from '../../lib/cli/zoo-cfg.js'
+import { parseProperties } from '../../lib/cli/serve/properties.js'
+import { parseServerLine } from '../../lib/cli/serve/server-line.js'
+import type { ServerLine } from '../../lib/cli/serve/server-line.js'
+import { parseZooCfg } from '../../lib/cli/serve/zoo-cfg.js'
+import type { ZooCfg } from '../../lib/cli/serve/zoo-cfg.js'
 
 const PROPERTIES: readonly (readonly [string, string, readonly (readonly [string, string])[]])[] = [
   ['an equals sign', 'a=b', [['a', 'b']]],

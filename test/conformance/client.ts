@@ -1,5 +1,5 @@
 /** The session interface for the rows of the table. It is implemented in process and through the gateway. */
-import type { Acl } from '../../lib/protocol/acl.js'
+import type { Acl } from '../../lib/core/protocol/acl.js'
 
 export interface CreateFlags {
   readonly ephemeral?: boolean

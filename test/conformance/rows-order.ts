@@ -3,8 +3,8 @@
  *
  * @see org.apache.zookeeper.server.PrepRequestProcessor
  */
-import type { Acl } from '../../lib/protocol/acl.js'
-import { PERMS } from '../../lib/protocol/acl.js'
+import type { Acl } from '../../lib/core/protocol/acl.js'
+import { PERMS } from '../../lib/core/protocol/acl.js'
 import { code } from './row.js'
 import type { Row } from './row.js'
 

@@ -1,6 +1,6 @@
 /** Stats, sequence numbers, versions and permissions. */
 import { createHash } from 'node:crypto'
-import { PERMS } from '../../lib/protocol/acl.js'
+import { PERMS } from '../../lib/core/protocol/acl.js'
 import type { Stat } from './client.js'
 import { code } from './row.js'
 import type { Row } from './row.js'

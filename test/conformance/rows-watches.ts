@@ -1,5 +1,5 @@
 /** The changes that fire each kind of watch, and the resulting events. */
-import { PERMS } from '../../lib/protocol/acl.js'
+import { PERMS } from '../../lib/core/protocol/acl.js'
 import { code } from './row.js'
 import type { Row, Scene } from './row.js'
 

@@ -1,20 +1,20 @@
 /** Implements the table's client with ZooKeeper's client protocol. */
-import { connect } from '../../lib/cli/client.js'
-import type { ZooKeeperClient } from '../../lib/cli/client.js'
+import { connect } from '../../lib/cli/source/connection.js'
+import type { ZooKeeperClient } from '../../lib/cli/source/connection.js'
 import { serve } from '../../lib/gateway/index.js'
 import {
   ADD_WATCH_MODE,
   CREATE_FLAGS,
   WATCHER_TYPE,
   errorName,
-} from '../../lib/gateway/jute/opcodes.js'
+} from '../../lib/shell/jute/opcodes.js'
 import type {
   CreateRequest as JuteCreate,
   CreateTtlRequest,
   WriteOperation,
-} from '../../lib/gateway/jute/operations.js'
-import type { WireStat } from '../../lib/gateway/jute/records.js'
-import type { OperationResult } from '../../lib/gateway/jute/results.js'
+} from '../../lib/shell/jute/operations.js'
+import type { WireStat } from '../../lib/shell/jute/records.js'
+import type { OperationResult } from '../../lib/shell/jute/results.js'
 import { OPEN_ACL } from '../../lib/index.js'
 import type { Acl } from '../../lib/index.js'
 import type { Ensemble } from '../../lib/testing/index.js'

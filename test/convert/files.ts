@@ -1,13 +1,13 @@
 /** Writes snapshots and logs in the formats of Apache ZooKeeper, for states that a real server makes only by chance. */
-import { adler32 } from '../../lib/convert/adler.js'
-import { CONTAINER_OWNER, ZooKeeperTree } from '../../lib/convert/zookeeper-tree.js'
-import type { Change, LoggedTxn, ZooKeeperZnode } from '../../lib/convert/zookeeper-tree.js'
-import type { Long } from '../../lib/gateway/jute/long.js'
-import { OPCODE } from '../../lib/gateway/jute/opcodes.js'
-import { writeAcl, writeStrings } from '../../lib/gateway/jute/records.js'
-import { JuteWriter } from '../../lib/gateway/jute/writer.js'
-import { OPEN_ACL } from '../../lib/protocol/acl.js'
-import type { Acl } from '../../lib/protocol/acl.js'
+import { adler32 } from '../../lib/app/convert/adler.js'
+import { CONTAINER_OWNER, ZooKeeperTree } from '../../lib/app/convert/zookeeper-tree.js'
+import type { Change, LoggedTxn, ZooKeeperZnode } from '../../lib/app/convert/zookeeper-tree.js'
+import type { Long } from '../../lib/shell/jute/long.js'
+import { OPCODE } from '../../lib/shell/jute/opcodes.js'
+import { writeAcl, writeStrings } from '../../lib/shell/jute/records.js'
+import { JuteWriter } from '../../lib/shell/jute/writer.js'
+import { OPEN_ACL } from '../../lib/core/protocol/acl.js'
+import type { Acl } from '../../lib/core/protocol/acl.js'
 
 /** A session of the server with the id 200. */
 export const SESSION: Long = BigInt.asIntN(64, 0xc8_12_34_56_78_9a_00_01n)

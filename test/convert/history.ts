@@ -1,14 +1,14 @@
 /** A random history of ZooKeeper, with a snapshot that is written while txns go on. */
-import type { Random } from '../../lib/base/random.js'
-import { CONTAINER_OWNER } from '../../lib/convert/zookeeper-tree.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { CONTAINER_OWNER } from '../../lib/app/convert/zookeeper-tree.js'
 import type {
   Change,
   LoggedTxn,
   ZooKeeperTree,
   ZooKeeperZnode,
-} from '../../lib/convert/zookeeper-tree.js'
-import { OPEN_ACL } from '../../lib/protocol/acl.js'
-import { joinPath, parentOf } from '../../lib/protocol/path.js'
+} from '../../lib/app/convert/zookeeper-tree.js'
+import { OPEN_ACL } from '../../lib/core/protocol/acl.js'
+import { joinPath, parentOf } from '../../lib/core/protocol/path.js'
 import { SESSION, creation, emptyTree, snapshotOf, txnOf } from './files.js'
 
 export class History {

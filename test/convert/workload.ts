@@ -1,11 +1,11 @@
 /** Fills a server with znodes of all kinds by requests of all kinds, and reads its whole tree. */
-import { Random } from '../../lib/base/random.js'
-import { ClientError, connect } from '../../lib/cli/client.js'
-import type { Askable, ZooKeeperClient } from '../../lib/cli/client.js'
-import { CREATE_FLAGS } from '../../lib/gateway/jute/opcodes.js'
-import type { WireAcl, WireStat } from '../../lib/gateway/jute/records.js'
-import { OPEN_ACL } from '../../lib/protocol/acl.js'
-import { joinPath } from '../../lib/protocol/path.js'
+import { Random } from '../../lib/core/base/random.js'
+import { ClientError, connect } from '../../lib/cli/source/connection.js'
+import type { Askable, ZooKeeperClient } from '../../lib/cli/source/connection.js'
+import { CREATE_FLAGS } from '../../lib/shell/jute/opcodes.js'
+import type { WireAcl, WireStat } from '../../lib/shell/jute/records.js'
+import { OPEN_ACL } from '../../lib/core/protocol/acl.js'
+import { joinPath } from '../../lib/core/protocol/path.js'
 
 const AT_ONCE = 50
 const YEAR_MS = 365 * 86_400_000

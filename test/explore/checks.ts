@@ -3,11 +3,11 @@
  * integrity, total order, primary order, leader log completeness and committed log durability. Also, epochs never
  * decrease, and messages claim only durable state.
  */
-import { epochOf, formatZxid } from '../../lib/protocol/zxid.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import { compareHistories, majorityOf } from '../../lib/zab/election.js'
-import type { Entry, VoterChange } from '../../lib/zab/entry.js'
-import { isVoterChange } from '../../lib/zab/registry-log.js'
+import { epochOf, formatZxid } from '../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import { compareHistories, majorityOf } from '../../lib/core/zab/election.js'
+import type { Entry, VoterChange } from '../../lib/core/zab/entry.js'
+import { isVoterChange } from '../../lib/core/zab/registry-log.js'
 import type { Carried, Image, Output } from './machine.js'
 import { IMAGE, MEMBERS, NO_IMAGE, at } from './row.js'
 import type { Row, WorldOptions } from './row.js'

@@ -1,5 +1,5 @@
 /** The tables that the rows of an ensemble refer to, and functions that read a row. */
-import type { Entry } from '../../lib/zab/entry.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import { keyOf } from './action.js'
 import type { Action } from './action.js'
 import { Checks } from './checks.js'

@@ -1,6 +1,6 @@
 /** Explores a few small spaces completely, and checks that a bug would be found there. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { IS_THOROUGH } from '../thorough.js'
 import { NO_LIMITS, explore } from './explore.js'
 import { openLibrary } from './library.js'

@@ -1,6 +1,6 @@
 /** Disks that members start with. */
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import { VOTER_IDS, incarnationKeyOf } from './machine.js'
 import type { Image } from './machine.js'
 

@@ -6,13 +6,13 @@ import { cpSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
-import type * as ReplicaModule from '../../lib/replica/replica.js'
-import type * as VoterChangeModule from '../../lib/replica/voter-change.js'
-import type * as FollowingModule from '../../lib/zab/following.js'
-import type * as HistoryModule from '../../lib/zab/history.js'
-import type * as JournalModule from '../../lib/zab/journal.js'
-import type * as LeadingModule from '../../lib/zab/leading.js'
-import type * as MemberModule from '../../lib/zab/member.js'
+import type * as ReplicaModule from '../../lib/core/replica/replica.js'
+import type * as VoterChangeModule from '../../lib/core/replica/leader/voter-change.js'
+import type * as FollowingModule from '../../lib/core/zab/following.js'
+import type * as HistoryModule from '../../lib/core/zab/history.js'
+import type * as JournalModule from '../../lib/core/zab/journal.js'
+import type * as LeadingModule from '../../lib/core/zab/leading.js'
+import type * as MemberModule from '../../lib/core/zab/member.js'
 
 type Modules = typeof FollowingModule &
   typeof HistoryModule &
@@ -29,7 +29,7 @@ export type Library = Pick<
 
 /** A change of the text that the compiler wrote. */
 export interface Change {
-  /** Below `lib`, e.g. `zab/member.js`. */
+  /** Below `lib`, e.g. `core/zab/member.js`. */
   readonly file: string
   /** Each edit has a text that occurs once in the file, and its replacement. */
   readonly edits: readonly (readonly [from: string, to: string])[]

@@ -1,10 +1,10 @@
 /** A member as the explorer drives it. It takes one input at a time, and returns its outputs as plain data. */
-import type { Member } from '../../lib/protocol/member.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { Write } from '../../lib/replica/effect.js'
-import type { Entry, Meta } from '../../lib/zab/entry.js'
-import type { ZabWrite } from '../../lib/zab/journal.js'
-import type { ZabCounter } from '../../lib/zab/member.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { Write } from '../../lib/core/replica/effect.js'
+import type { Entry, Meta } from '../../lib/core/zab/entry.js'
+import type { ZabWrite } from '../../lib/core/zab/journal.js'
+import type { ZabCounter } from '../../lib/core/zab/member.js'
 import { MEMBERS } from './row.js'
 
 /** A message on a link. Each kind of machine defines its own messages. */

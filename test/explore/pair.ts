@@ -2,7 +2,7 @@
  * The links between two members, each FIFO in both directions. A broken link still delivers a prefix of its messages
  * until the receiver notices the break. If the space allows it, the next link may be up before that.
  */
-import type { Member } from '../../lib/protocol/member.js'
+import type { Member } from '../../lib/core/protocol/member.js'
 import type { Carried } from './machine.js'
 import { MEMBERS } from './row.js'
 import { Table } from './table.js'

@@ -17,7 +17,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a learner acknowledges NEWLEADER before its history and its epoch are on its disk',
     changes: [
       {
-        file: 'zab/following.js',
+        file: 'core/zab/following.js',
         edits: [
           [
             "if (!journal.isDurable(ticket))\n            return;\n        this.#phase = { kind: 'acked' };",
@@ -38,7 +38,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a wiped database has a vote at once',
     changes: [
       {
-        file: 'zab/member.js',
+        file: 'core/zab/member.js',
         edits: [
           [
             'if (!voter || !this.voterIds.includes(member.replicaId))\n            return false;\n        return this.history.registry.matches(member.replicaId, member);',
@@ -55,7 +55,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'one ack less than a majority decides',
     changes: [
       {
-        file: 'zab/learners.js',
+        file: 'core/zab/learners.js',
         edits: [
           [
             'return reachedByQuorum(positions, majorityOf(this.#zab.voterIds.length));',
@@ -72,7 +72,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a leader counts its own proposals before they are on its disk',
     changes: [
       {
-        file: 'zab/broadcast.js',
+        file: 'core/zab/broadcast.js',
         edits: [
           [
             'this.#learners.reachedByQuorum(history.durableZxid, ackedBy',
@@ -89,7 +89,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a leader is established before it has adopted its own epoch durably',
     changes: [
       {
-        file: 'zab/leading.js',
+        file: 'core/zab/leading.js',
         edits: [
           [
             'if (!journal.isDurable(ticket))\n            return;\n        if (!this.#learners.isQuorum((learner) => learner.isSynchronized',
@@ -104,7 +104,7 @@ export const PLANTED: readonly Planted[] = [
   {
     name: 'forget-trunc',
     bug: 'a learner ignores TRUNC',
-    changes: [{ file: 'zab/following.js', edits: [['history.truncate(from);', ';']] }],
+    changes: [{ file: 'core/zab/following.js', edits: [['history.truncate(from);', ';']] }],
     space: 'synchronization',
     budget: { elections: 1 },
   },
@@ -113,7 +113,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'the shared point of two logs is taken from their last zxids alone',
     changes: [
       {
-        file: 'zab/synchronization.js',
+        file: 'core/zab/synchronization.js',
         edits: [
           [
             '        if (leaderEnd !== undefined)\n            return Math.min(leaderEnd, learnerEnd);',
@@ -130,7 +130,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a leader goes on although a learner has a more recent history',
     changes: [
       {
-        file: 'zab/leading.js',
+        file: 'core/zab/leading.js',
         edits: [['if (isNewer && this.#learners.counts(learner))', 'if (false)']],
       },
     ],
@@ -142,7 +142,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a leader prepares a request again which it has seen',
     changes: [
       {
-        file: 'tree/prepare.js',
+        file: 'core/tree/leader/prepare.js',
         edits: [['request.cxid <= lastCxid', 'request.cxid < lastCxid']],
       },
     ],
@@ -154,7 +154,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'when a leader is established, a replica forgets requests that the session table does not answer',
     changes: [
       {
-        file: 'replica/pending-requests.js',
+        file: 'core/replica/pending-requests.js',
         edits: [['this.#settle(session, known.lastCxid);', 'this.#settle(session, Infinity);']],
       },
     ],
@@ -166,7 +166,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a member whose log is wrong stands for election',
     changes: [
       {
-        file: 'zab/looking.js',
+        file: 'core/zab/looking.js',
         edits: [['if (this.#zab.history.needsSnapshot)\n            return false;', '']],
       },
     ],
@@ -179,7 +179,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'elections compare only the last zxids and ignore currentEpoch, which makes a change of the voters unsafe',
     changes: [
       {
-        file: 'zab/election.js',
+        file: 'core/zab/election.js',
         edits: [
           [
             'if (a.currentEpoch !== b.currentEpoch)\n        return a.currentEpoch - b.currentEpoch;\n    return a.lastZxid',
@@ -196,7 +196,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'the voters change again before the last change is decided',
     changes: [
       {
-        file: 'replica/voter-change.js',
+        file: 'core/replica/leader/voter-change.js',
         edits: [['if (history.registry.isChangedAfter(history.committed))', 'if (false)']],
       },
     ],
@@ -208,7 +208,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a voter is added before its database has a vote',
     changes: [
       {
-        file: 'replica/voter-change.js',
+        file: 'core/replica/leader/voter-change.js',
         edits: [['newcomer !== undefined && !this.#leading.hasVote(newcomer)', 'false']],
       },
     ],
@@ -220,7 +220,7 @@ export const PLANTED: readonly Planted[] = [
     bug: 'a leader proposes its own removal',
     changes: [
       {
-        file: 'replica/voter-change.js',
+        file: 'core/replica/leader/voter-change.js',
         edits: [['if (!ids.includes(this.#zab.options.id))', 'if (ids.length === 0)']],
       },
     ],

@@ -1,5 +1,5 @@
 /** The options of an explored ensemble, and the layout of its state as a row of numbers. */
-import type { Entry } from '../../lib/zab/entry.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import type { MachineKind } from './machine.js'
 
 /** The remaining numbers of faults and client requests. */

@@ -1,6 +1,6 @@
 /** The state spaces: their initial states and their allowed actions. */
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Txn } from '../../lib/tree/txn.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
 import { emptyImage, logOf, memberImage } from './images.js'
 import type { Library } from './library.js'
 import { VOTER_IDS } from './machine.js'

@@ -4,7 +4,7 @@
  *
  * Members cannot be copied. To reach a state, a new member gets the inputs that first led to it.
  */
-import type { Random } from '../../lib/base/random.js'
+import type { Random } from '../../lib/core/base/random.js'
 import type { Facts, Image, Machine, MachineInput, MachineKind, Output } from './machine.js'
 import { Memo, Table } from './table.js'
 

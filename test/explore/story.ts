@@ -1,5 +1,5 @@
 /** Describes events in words, for the trace of a violation. */
-import { formatZxid } from '../../lib/protocol/zxid.js'
+import { formatZxid } from '../../lib/core/protocol/zxid.js'
 import type { Facts } from './machine.js'
 import type { Action } from './action.js'
 import { memberAt } from './pair.js'

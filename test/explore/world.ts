@@ -5,8 +5,8 @@
  * faults. A lost link is dialled again at once, and a dead member restarts at once. This omits no behaviour, because
  * their first messages may take any time.
  */
-import { PROTOCOL_VERSION } from '../../lib/protocol/member.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import { PROTOCOL_VERSION } from '../../lib/core/protocol/member.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import type { Action } from './action.js'
 import { incarnationKeyOf } from './machine.js'
 import type { Carried, Facts, Image, MachineInput } from './machine.js'

@@ -1,7 +1,7 @@
 /** A TCP proxy between two members. While enabled, it flips random bits. */
 import { connect, createServer } from 'node:net'
 import type { Server, Socket } from 'node:net'
-import type { Random } from '../../lib/base/random.js'
+import type { Random } from '../../lib/core/base/random.js'
 
 /** One in this many chunks gets a flipped bit. */
 const CHUNKS_PER_FLIP = 60

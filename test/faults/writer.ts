@@ -7,9 +7,9 @@
  */
 import { openSync, writeSync } from 'node:fs'
 import { Worker, isMainThread, parentPort } from 'node:worker_threads'
-import { join } from '../../lib/session/join.js'
-import type { JoinOptions } from '../../lib/session/join-options.js'
-import type { Session } from '../../lib/session/session.js'
+import { join } from '../../lib/app/join/join.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
+import type { Session } from '../../lib/app/session/session.js'
 
 /** A command to the program. */
 export type Order =

@@ -1,9 +1,9 @@
 // The identities of a client: its address from the start, and others that it proves.
 import test from 'ava'
 import { createHash } from 'node:crypto'
-import { IDENTITIES_MAX } from '../../lib/base/limits.js'
+import { IDENTITIES_MAX } from '../../lib/core/base/limits.js'
 import { FakeSessions } from './fake-sessions.js'
-import type { WireAcl } from '../../lib/gateway/jute/records.js'
+import type { WireAcl } from '../../lib/shell/jute/records.js'
 import type { RawClient } from './raw-client.js'
 import { client, gatewayOver, served, until } from './support.js'
 

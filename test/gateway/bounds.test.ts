@@ -1,9 +1,9 @@
 // The limits for a client: malformed input, too much input, missing input, and output that the client does not take.
 import test from 'ava'
-import * as limits from '../../lib/base/limits.js'
+import * as limits from '../../lib/core/base/limits.js'
 import * as bounds from '../../lib/gateway/bounds.js'
 import { checkOptions } from '../../lib/gateway/options.js'
-import { TTL_MS_MAX } from '../../lib/protocol/retention.js'
+import { TTL_MS_MAX } from '../../lib/core/protocol/retention.js'
 import { FakeSessions } from './fake-sessions.js'
 import { RawClient } from './raw-client.js'
 import { client, gatewayOver, stranger, until } from './support.js'

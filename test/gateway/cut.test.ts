@@ -2,8 +2,8 @@
 // gets all others.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { decodeNotification, decodeReplyHeader } from '../../lib/gateway/jute/replies.js'
-import { ADD_WATCH_MODE, XID } from '../../lib/gateway/jute/opcodes.js'
+import { decodeNotification, decodeReplyHeader } from '../../lib/shell/jute/replies.js'
+import { ADD_WATCH_MODE, XID } from '../../lib/shell/jute/opcodes.js'
 import { OPEN } from './raw-client.js'
 import type { RawClient } from './raw-client.js'
 import { client, servedThree } from './support.js'

@@ -1,9 +1,9 @@
 /** Encodes single frames of ZooKeeper's client protocol. */
-import { writeReply } from '../../lib/gateway/jute/replies.js'
-import type { ReplyBody, ReplyHeader } from '../../lib/gateway/jute/replies.js'
-import { writeRequest } from '../../lib/gateway/jute/requests.js'
-import type { ClientRequest } from '../../lib/gateway/jute/requests.js'
-import { JuteWriter } from '../../lib/gateway/jute/writer.js'
+import { writeReply } from '../../lib/shell/jute/replies.js'
+import type { ReplyBody, ReplyHeader } from '../../lib/shell/jute/replies.js'
+import { writeRequest } from '../../lib/shell/jute/requests.js'
+import type { ClientRequest } from '../../lib/shell/jute/requests.js'
+import { JuteWriter } from '../../lib/shell/jute/writer.js'
 
 /** Returns one frame with its length. */
 export function encodeReply(header: ReplyHeader, body?: ReplyBody): Uint8Array {

@@ -1,9 +1,13 @@
 // Sessions without a replica, for gateways. Writes wait until the test settles them. Reads show an empty tree.
-import type { Outcome, RequestBody } from '../../lib/protocol/request.js'
-import type { WatchKind } from '../../lib/protocol/watch-event.js'
-import { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import type { Status } from '../../lib/session/handle.js'
-import type { RemoteClient, RemoteSession, RemoteSessions } from '../../lib/session/remote.js'
+import type { Outcome, RequestBody } from '../../lib/core/protocol/request.js'
+import type { WatchKind } from '../../lib/core/protocol/watch-event.js'
+import { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import type { Status } from '../../lib/app/session/handle.js'
+import type {
+  RemoteClient,
+  RemoteSession,
+  RemoteSessions,
+} from '../../lib/app/view/gateway-port.js'
 
 interface Write {
   readonly body: RequestBody

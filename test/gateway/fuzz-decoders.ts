@@ -2,22 +2,18 @@
  * Decodes random bytes. The result must be a JuteError, or a record that is the same after encoding and decoding it
  * again. No sockets or gateway are used.
  */
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import {
   decodeConnectRequest,
   decodeConnectResponse,
   encodeConnectRequest,
   encodeConnectResponse,
-} from '../../lib/gateway/jute/connect.js'
-import { FrameCutter } from '../../lib/gateway/jute/frames.js'
-import { JuteError } from '../../lib/gateway/jute/jute-error.js'
-import {
-  decodeNotification,
-  decodeReply,
-  writeNotification,
-} from '../../lib/gateway/jute/replies.js'
-import { decodeRequest } from '../../lib/gateway/jute/requests.js'
-import { JuteWriter } from '../../lib/gateway/jute/writer.js'
+} from '../../lib/shell/jute/connect.js'
+import { FrameCutter } from '../../lib/shell/jute/frames.js'
+import { JuteError } from '../../lib/shell/jute/jute-error.js'
+import { decodeNotification, decodeReply, writeNotification } from '../../lib/shell/jute/replies.js'
+import { decodeRequest } from '../../lib/shell/jute/requests.js'
+import { JuteWriter } from '../../lib/shell/jute/writer.js'
 import { encodeReply, encodeRequest } from './encode.js'
 import {
   bytesOf,

@@ -1,8 +1,8 @@
 /** Random frames that a faulty or hostile client may send, and their expected effects on the connection. */
-import type { Random } from '../../lib/base/random.js'
-import { JuteError } from '../../lib/gateway/jute/jute-error.js'
-import { XID } from '../../lib/gateway/jute/opcodes.js'
-import { decodeRequest } from '../../lib/gateway/jute/requests.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { JuteError } from '../../lib/shell/jute/jute-error.js'
+import { XID } from '../../lib/shell/jute/opcodes.js'
+import { decodeRequest } from '../../lib/shell/jute/requests.js'
 import { bytesOf, CONNECT_REQUESTS, REQUESTS, UNKNOWN_REQUESTS } from './jute-samples.js'
 import { framed, mutated, randomBytes } from './mutations.js'
 

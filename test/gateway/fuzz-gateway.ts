@@ -2,13 +2,13 @@
  * Runs a real gateway over a real replica with many hostile connections. One correct client must not be affected. At
  * the end, the memory, the connections and the sessions must be as at the beginning.
  */
-import { Random } from '../../lib/base/random.js'
-import { connect } from '../../lib/cli/client.js'
-import type { ZooKeeperClient } from '../../lib/cli/client.js'
+import { Random } from '../../lib/core/base/random.js'
+import { connect } from '../../lib/cli/source/connection.js'
+import type { ZooKeeperClient } from '../../lib/cli/source/connection.js'
 import type { Gateway } from '../../lib/gateway/index.js'
 import { serve } from '../../lib/gateway/index.js'
-import { remoteSessions } from '../../lib/session/remote-sessions.js'
-import type { Session } from '../../lib/session/session.js'
+import { remoteSessions } from '../../lib/app/view/gateway-sessions.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { visit } from './fuzz-visit.js'
 import type { Loot } from './fuzz-visit.js'
 

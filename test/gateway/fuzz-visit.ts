@@ -5,10 +5,10 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
-import type { Random } from '../../lib/base/random.js'
-import { decodeConnectResponse, encodeConnectRequest } from '../../lib/gateway/jute/connect.js'
-import type { ConnectResponse } from '../../lib/gateway/jute/connect.js'
-import { FrameCutter } from '../../lib/gateway/jute/frames.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { decodeConnectResponse, encodeConnectRequest } from '../../lib/shell/jute/connect.js'
+import type { ConnectResponse } from '../../lib/shell/jute/connect.js'
+import { FrameCutter } from '../../lib/shell/jute/frames.js'
 import { encodeRequest } from './encode.js'
 import {
   answeredFrame,

@@ -1,6 +1,6 @@
 // The first frame of a connection: which clients are accepted, which session they get, and how others are refused.
 import test from 'ava'
-import { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
+import { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
 import { FakeSessions } from './fake-sessions.js'
 import { OPEN, RawClient } from './raw-client.js'
 import { client, gatewayOver, served, stranger, until } from './support.js'

@@ -1,9 +1,9 @@
 /** The client with servers that break the protocol. Only its connection ends, with a reason. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { ClientError, connect } from '../../lib/cli/client.js'
-import type { ConnectOptions, ZooKeeperClient } from '../../lib/cli/client.js'
-import { reconnect } from '../../lib/cli/reconnect.js'
+import { ClientError, connect } from '../../lib/cli/source/connection.js'
+import type { ConnectOptions, ZooKeeperClient } from '../../lib/cli/source/connection.js'
+import { reconnect } from '../../lib/cli/source/reconnect.js'
 import { encodeReply } from './encode.js'
 import { scriptedServer } from './scripted-server.js'
 

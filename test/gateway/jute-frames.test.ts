@@ -1,7 +1,7 @@
 /** Frames are read correctly wherever the stream is cut, and memory depends on the received bytes. */
 import test from 'ava'
-import { FRAME_BYTES_MAX_DEFAULT, FrameCutter } from '../../lib/gateway/jute/frames.js'
-import { JuteError } from '../../lib/gateway/jute/jute-error.js'
+import { FRAME_BYTES_MAX_DEFAULT, FrameCutter } from '../../lib/shell/jute/frames.js'
+import { JuteError } from '../../lib/shell/jute/jute-error.js'
 
 function framed(text: string): Buffer {
   const body = Buffer.from(text, 'latin1')

@@ -3,10 +3,10 @@
  * zookeeper.jute and not by the encoder. The tests compare the decoder and the encoder with them, and the fuzzer
  * changes them.
  */
-import type { ConnectRequest, ConnectResponse } from '../../lib/gateway/jute/connect.js'
-import type { WireStat } from '../../lib/gateway/jute/records.js'
-import type { Notification, ReplyBody, ReplyHeader } from '../../lib/gateway/jute/replies.js'
-import type { ClientRequest, RequestKind } from '../../lib/gateway/jute/requests.js'
+import type { ConnectRequest, ConnectResponse } from '../../lib/shell/jute/connect.js'
+import type { WireStat } from '../../lib/shell/jute/records.js'
+import type { Notification, ReplyBody, ReplyHeader } from '../../lib/shell/jute/replies.js'
+import type { ClientRequest, RequestKind } from '../../lib/shell/jute/requests.js'
 
 export interface RequestSample {
   readonly xid: number

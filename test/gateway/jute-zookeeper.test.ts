@@ -4,11 +4,11 @@
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { ClientError, connect } from '../../lib/cli/client.js'
-import type { ConnectOptions, ZooKeeperClient } from '../../lib/cli/client.js'
-import { reconnect } from '../../lib/cli/reconnect.js'
-import type { WireAcl } from '../../lib/gateway/jute/records.js'
-import type { Notification } from '../../lib/gateway/jute/replies.js'
+import { ClientError, connect } from '../../lib/cli/source/connection.js'
+import type { ConnectOptions, ZooKeeperClient } from '../../lib/cli/source/connection.js'
+import { reconnect } from '../../lib/cli/source/reconnect.js'
+import type { WireAcl } from '../../lib/shell/jute/records.js'
+import type { Notification } from '../../lib/shell/jute/replies.js'
 import { startZooKeeper, zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import type { Server } from '../interop/apache-zookeeper.js'
 

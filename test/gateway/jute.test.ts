@@ -4,26 +4,26 @@
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { ERRNO } from '../../lib/protocol/error-code.js'
+import { ERRNO } from '../../lib/core/protocol/error-code.js'
 import {
   decodeConnectRequest,
   decodeConnectResponse,
   encodeConnectRequest,
   encodeConnectResponse,
-} from '../../lib/gateway/jute/connect.js'
-import { JuteError } from '../../lib/gateway/jute/jute-error.js'
-import type { JuteErrorCode } from '../../lib/gateway/jute/jute-error.js'
-import { hexOfLong } from '../../lib/gateway/jute/long.js'
-import { errorName, OPCODE, opcodeName, WIRE_ERROR } from '../../lib/gateway/jute/opcodes.js'
-import { JuteReader } from '../../lib/gateway/jute/reader.js'
+} from '../../lib/shell/jute/connect.js'
+import { JuteError } from '../../lib/shell/jute/jute-error.js'
+import type { JuteErrorCode } from '../../lib/shell/jute/jute-error.js'
+import { hexOfLong } from '../../lib/shell/jute/long.js'
+import { errorName, OPCODE, opcodeName, WIRE_ERROR } from '../../lib/shell/jute/opcodes.js'
+import { JuteReader } from '../../lib/shell/jute/reader.js'
 import {
   decodeNotification,
   decodeReply,
   decodeReplyHeader,
   writeNotification,
-} from '../../lib/gateway/jute/replies.js'
-import { decodeRequest } from '../../lib/gateway/jute/requests.js'
-import { JuteWriter } from '../../lib/gateway/jute/writer.js'
+} from '../../lib/shell/jute/replies.js'
+import { decodeRequest } from '../../lib/shell/jute/requests.js'
+import { JuteWriter } from '../../lib/shell/jute/writer.js'
 import { encodeReply, encodeRequest } from './encode.js'
 import {
   bytesOf,

@@ -1,5 +1,5 @@
 /** Random damage to frames. The seed decides it. */
-import type { Random } from '../../lib/base/random.js'
+import type { Random } from '../../lib/core/base/random.js'
 
 /** Numbers with which errors in lengths, counts, versions and xids are likely. */
 const EDGES = [0, 1, -1, -2, -4, -8, 2 ** 31 - 1, -(2 ** 31), 0xf_ffff, 0x10_0000, 255, 65_536]

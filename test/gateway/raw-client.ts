@@ -2,18 +2,14 @@
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { connect as connectTls, type ConnectionOptions } from 'node:tls'
-import { decodeConnectResponse, encodeConnectRequest } from '../../lib/gateway/jute/connect.js'
-import type { ConnectRequest, ConnectResponse } from '../../lib/gateway/jute/connect.js'
-import { FrameCutter } from '../../lib/gateway/jute/frames.js'
-import { XID } from '../../lib/gateway/jute/opcodes.js'
-import {
-  decodeNotification,
-  decodeReply,
-  decodeReplyHeader,
-} from '../../lib/gateway/jute/replies.js'
-import type { WireAcl } from '../../lib/gateway/jute/records.js'
-import type { Reply } from '../../lib/gateway/jute/replies.js'
-import type { ClientRequest, RequestKind } from '../../lib/gateway/jute/requests.js'
+import { decodeConnectResponse, encodeConnectRequest } from '../../lib/shell/jute/connect.js'
+import type { ConnectRequest, ConnectResponse } from '../../lib/shell/jute/connect.js'
+import { FrameCutter } from '../../lib/shell/jute/frames.js'
+import { XID } from '../../lib/shell/jute/opcodes.js'
+import { decodeNotification, decodeReply, decodeReplyHeader } from '../../lib/shell/jute/replies.js'
+import type { WireAcl } from '../../lib/shell/jute/records.js'
+import type { Reply } from '../../lib/shell/jute/replies.js'
+import type { ClientRequest, RequestKind } from '../../lib/shell/jute/requests.js'
 import { encodeRequest } from './encode.js'
 
 export const OPEN: WireAcl[] = [{ perms: 31, scheme: 'world', id: 'anyone' }]

@@ -2,7 +2,7 @@
 import test from 'ava'
 import { FRAME_BYTES_LIMIT } from '../../lib/gateway/bounds.js'
 import { serve } from '../../lib/gateway/index.js'
-import type { ClientRequest } from '../../lib/gateway/jute/requests.js'
+import type { ClientRequest } from '../../lib/shell/jute/requests.js'
 import { FakeSessions } from './fake-sessions.js'
 import { OPEN } from './raw-client.js'
 import { client, gatewayOver, served, servedThree } from './support.js'

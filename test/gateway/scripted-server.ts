@@ -2,11 +2,11 @@
 import type { ExecutionContext } from 'ava'
 import { createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
-import type { ConnectOptions } from '../../lib/cli/client.js'
-import { encodeConnectResponse } from '../../lib/gateway/jute/connect.js'
-import { FrameCutter } from '../../lib/gateway/jute/frames.js'
-import { decodeRequest } from '../../lib/gateway/jute/requests.js'
-import type { RequestFrame } from '../../lib/gateway/jute/requests.js'
+import type { ConnectOptions } from '../../lib/cli/source/connection.js'
+import { encodeConnectResponse } from '../../lib/shell/jute/connect.js'
+import { FrameCutter } from '../../lib/shell/jute/frames.js'
+import { decodeRequest } from '../../lib/shell/jute/requests.js'
+import type { RequestFrame } from '../../lib/shell/jute/requests.js'
 
 /** Returns a connect response with a session and that timeout in ms. */
 export function welcome(timeoutMs: number): Uint8Array {

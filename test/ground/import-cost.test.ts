@@ -28,8 +28,8 @@ const lib = rootPath('dist/lib')
 
 test('importing and using vivarium loads nothing of gateway, command line, recipes, cluster or testing', (t) => {
   const files = loadedWith(resolve(lib, 'index.js'), true)
-  t.true(files.includes('session/join.js'))
-  t.true(files.includes('host/replica-thread.js'))
+  t.true(files.includes('app/join/join.js'))
+  t.true(files.includes('shell/thread/replica-thread.js'))
   t.deepEqual(
     files.filter((file) => /^(gateway|cli|recipes|cluster|testing)\//.test(file)),
     [],

@@ -66,7 +66,7 @@ test('every path that the documentation names exists', (t) => {
 
 test('a path that does not exist is found, in backticks and in links', (t) => {
   const text =
-    'See `lib/base/heap.ts`, `lib/gone.ts`, [here](gone.md#a), [there](https://a.b/c), `lib/`.'
+    'See `lib/core/base/heap.ts`, `lib/gone.ts`, [here](gone.md#a), [there](https://a.b/c), `lib/`.'
   t.deepEqual(missingPaths('docs/page.md', text), ['lib/gone.ts', 'docs/gone.md'])
 })
 

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { adoptionDelayMs as delayOf } from '../../lib/host/adoption-delay.js'
-import type { AdoptionConditions } from '../../lib/host/adoption-delay.js'
+import { adoptionDelayMs as delayOf } from '../../lib/shell/thread/adoption-delay.js'
+import type { AdoptionConditions } from '../../lib/shell/thread/adoption-delay.js'
 
 function delayMs(conditions: Omit<AdoptionConditions, 'isAwaited'>): number {
   return delayOf({ isAwaited: true, ...conditions })

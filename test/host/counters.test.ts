@@ -1,6 +1,6 @@
 /** The host's own counters and times, with a transport that the test controls. */
 import test from 'ava'
-import type { Member } from '../../lib/protocol/member.js'
+import type { Member } from '../../lib/core/protocol/member.js'
 import { Scene, VIEW } from './scene.js'
 
 test('transactions are reported only while there is a subscriber', async (t) => {

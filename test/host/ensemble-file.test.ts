@@ -19,9 +19,9 @@ import {
   recordSize,
   sizeOf,
   unshare,
-} from '../../lib/host/ensemble-file.js'
-import { SharedSlots } from '../../lib/host/slots.js'
-import { SlotLock } from '../../lib/storage/slot-lock.js'
+} from '../../lib/shell/directory/ensemble-file.js'
+import { SharedSlots } from '../../lib/shell/directory/slots.js'
+import { SlotLock } from '../../lib/shell/storage/slot-lock.js'
 
 function directory(t: ExecutionContext, name = 'data'): string {
   const base = mkdtempSync(join(tmpdir(), 'vivarium-agree-'))

@@ -8,7 +8,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { join } from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
-import type { ElectionMessage, FsyncMessage } from '../../lib/session/replica-traces.js'
+import type { ElectionMessage, FsyncMessage } from '../../lib/app/view/replica-traces.js'
 
 const PATIENCE_MS = 20_000
 

@@ -1,7 +1,7 @@
 /** A member that was away during changes finds the voters again. */
 import test from 'ava'
-import { KnownVoters, misaddressOf, voterAddressesOf } from '../../lib/host/known-voters.js'
-import type { Member } from '../../lib/protocol/member.js'
+import { KnownVoters, misaddressOf, voterAddressesOf } from '../../lib/shell/host/known-voters.js'
+import type { Member } from '../../lib/core/protocol/member.js'
 
 function peer(replicaId: number, voterAddresses: Member['voterAddresses']): Member {
   return { replicaId, voterAddresses } as Member

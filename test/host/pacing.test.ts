@@ -1,11 +1,11 @@
 /** During a burst of writes, a leader delays only messages on which no request depends. */
 import { setImmediate as turn } from 'node:timers/promises'
 import test from 'ava'
-import { BURST_GAP_MS, BURST_PROPOSALS, PACE_MS, Pacing } from '../../lib/host/pacing.js'
-import { PeerBatch } from '../../lib/host/peer-batch.js'
-import type { Run } from '../../lib/host/peer-batch.js'
-import type { Message } from '../../lib/replica/message.js'
-import { decodeMessages, encodeMessages } from '../../lib/wire/message.js'
+import { BURST_GAP_MS, BURST_PROPOSALS, PACE_MS, Pacing } from '../../lib/shell/host/pacing.js'
+import { PeerBatch } from '../../lib/shell/host/peer-batch.js'
+import type { Run } from '../../lib/shell/host/peer-batch.js'
+import type { Message } from '../../lib/core/replica/message.js'
+import { decodeMessages, encodeMessages } from '../../lib/shell/wire/message.js'
 import { setData } from '../storage/support.js'
 import { Scene, VIEW } from './scene.js'
 

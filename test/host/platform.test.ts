@@ -1,5 +1,5 @@
 import test from 'ava'
-import { checkPlatform } from '../../lib/host/thread.js'
+import { checkPlatform } from '../../lib/shell/thread/thread.js'
 
 test('an unsupported platform is refused with the reason', (t) => {
   const shared = { kind: 'shared' } as const

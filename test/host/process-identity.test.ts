@@ -5,8 +5,8 @@ import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { ProcessIdentity } from '../../lib/protocol/member.js'
-import { isGone, ownProcess } from '../../lib/host/process-identity.js'
+import type { ProcessIdentity } from '../../lib/core/protocol/member.js'
+import { isGone, ownProcess } from '../../lib/shell/directory/process-identity.js'
 
 const own = ownProcess()
 /** On other systems than Linux, no death is ever known. */

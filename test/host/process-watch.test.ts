@@ -2,14 +2,14 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import test from 'ava'
-import { ownProcess } from '../../lib/host/process-identity.js'
-import { ProcessWatch } from '../../lib/host/process-watch.js'
-import type { ProcessIdentity } from '../../lib/protocol/member.js'
+import { ownProcess } from '../../lib/shell/directory/process-identity.js'
+import { ProcessWatch } from '../../lib/shell/host/process-watch.js'
+import type { ProcessIdentity } from '../../lib/core/protocol/member.js'
 
 test('the death of a process is reported, and a living process is not', async (t) => {
   // A program that prints its identity and waits until it is killed.
   const program = `
-    import { ownProcess } from ${JSON.stringify(new URL('../../lib/host/process-identity.js', import.meta.url).href)}
+    import { ownProcess } from ${JSON.stringify(new URL('../../lib/shell/directory/process-identity.js', import.meta.url).href)}
     process.send(ownProcess())
     process.on('message', () => undefined)`
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], {

@@ -1,13 +1,13 @@
 /** A host with a transport that the test controls. */
 import type { ExecutionContext } from 'ava'
-import { Random } from '../../lib/base/random.js'
-import { Host } from '../../lib/host/host.js'
-import type { Member } from '../../lib/protocol/member.js'
-import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
-import type { FsyncTrace, ViewInput } from '../../lib/replica/view-message.js'
+import { Random } from '../../lib/core/base/random.js'
+import { Host } from '../../lib/shell/host/host.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import { DEFAULT_BOUNDS } from '../../lib/core/replica/options.js'
+import type { FsyncTrace, ViewInput } from '../../lib/core/replica/view-message.js'
 import { MemoryDisk, MemoryStorage } from '../storage/memory-storage.js'
-import type { Link, Transport, TransportEvents } from '../../lib/transport/transport.js'
-import { DEFAULT_TIMING } from '../../lib/zab/options.js'
+import type { Link, Transport, TransportEvents } from '../../lib/shell/transport/transport.js'
+import { DEFAULT_TIMING } from '../../lib/core/zab/options.js'
 
 export const VIEW = 0
 

@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { claimDirectory } from '../../lib/host/claim.js'
-import { SharedSlots } from '../../lib/host/slots.js'
+import { claimDirectory } from '../../lib/shell/directory/claim.js'
+import { SharedSlots } from '../../lib/shell/directory/slots.js'
 
 function directory(t: ExecutionContext): string {
   const base = mkdtempSync(join(tmpdir(), 'vivarium-directory-'))

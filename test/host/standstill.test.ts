@@ -2,10 +2,10 @@
 import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { ownProcess } from '../../lib/host/process-identity.js'
-import { PulseWatch } from '../../lib/host/pulse.js'
-import { eraseHolder, holderOf, recordHolder } from '../../lib/host/slot-holder.js'
-import { FLAG_PULSE, FLAGS } from '../../lib/host/thread-options.js'
+import { ownProcess } from '../../lib/shell/directory/process-identity.js'
+import { PulseWatch } from '../../lib/shell/thread/pulse.js'
+import { eraseHolder, holderOf, recordHolder } from '../../lib/shell/directory/slot-holder.js'
+import { FLAG_PULSE, FLAGS } from '../../lib/shell/thread/thread-options.js'
 import { temporaryDirectory } from '../system/support.js'
 
 const onLinux = ownProcess() === undefined ? test.skip : test

@@ -3,12 +3,12 @@
  * (limits.ts).
  */
 import test from 'ava'
-import { PRELOADED_BATCHES_MAX, VIEW_BATCHES_MAX } from '../../lib/base/limits.js'
-import { Random } from '../../lib/base/random.js'
-import { countBatch, makeBatchCounter } from '../../lib/host/thread-options.js'
-import { ViewSender } from '../../lib/host/view-sender.js'
-import type { ViewInput } from '../../lib/replica/view-message.js'
-import { decodeViewInputs } from '../../lib/wire/port.js'
+import { PRELOADED_BATCHES_MAX, VIEW_BATCHES_MAX } from '../../lib/core/base/limits.js'
+import { Random } from '../../lib/core/base/random.js'
+import { countBatch, makeBatchCounter } from '../../lib/shell/thread/thread-options.js'
+import { ViewSender } from '../../lib/shell/thread/view-sender.js'
+import type { ViewInput } from '../../lib/core/replica/view-message.js'
+import { decodeViewInputs } from '../../lib/shell/wire/port.js'
 import { status } from '../wire/arbitrary-message.js'
 
 const TRACE: ViewInput = { kind: 'trace', traces: [] }

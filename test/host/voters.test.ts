@@ -1,7 +1,7 @@
 /** The links of a host after the voters have changed. */
 import test from 'ava'
-import type { Member } from '../../lib/protocol/member.js'
-import { Admission } from '../../lib/host/admission.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import { Admission } from '../../lib/shell/host/admission.js'
 import { plain } from '../wire/plain.js'
 import { Scene, VIEW } from './scene.js'
 

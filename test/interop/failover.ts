@@ -2,10 +2,10 @@
  * Clients that must move: the process they are connected to is killed, and they go on elsewhere with their session,
  * their ephemerals and their watches. One is node-zookeeper-client, the other ours.
  */
-import { ClientError, connect } from '../../lib/cli/client.js'
-import type { ZooKeeperClient } from '../../lib/cli/client.js'
-import { reconnect } from '../../lib/cli/reconnect.js'
-import { hexOfLong } from '../../lib/gateway/jute/long.js'
+import { ClientError, connect } from '../../lib/cli/source/connection.js'
+import type { ZooKeeperClient } from '../../lib/cli/source/connection.js'
+import { reconnect } from '../../lib/cli/source/reconnect.js'
+import { hexOfLong } from '../../lib/shell/jute/long.js'
 import { fourLetterWord } from './apache-zookeeper.js'
 import { MODE, NodeClient } from './node-client.js'
 import type { VivariumEnsemble } from './vivarium.js'

@@ -2,7 +2,7 @@
  * Generates random scripts from a seed, with valid and invalid arguments. They use few paths, so that clients contend.
  * Cases with known differences are omitted (divergences.ts).
  */
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import type { AclEntry, Ask, CreateAsk, WatchLists } from './ask.js'
 import type { Client, Step } from './script.js'
 

@@ -1,6 +1,6 @@
 /** The messages between a member of the rounds and its parent process. */
-import type { Reconfiguration } from '../../lib/session/handle.js'
-import type { JoinOptions } from '../../lib/session/join-options.js'
+import type { Reconfiguration } from '../../lib/app/session/handle.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
 
 export interface MemberOptions {
   readonly number: number

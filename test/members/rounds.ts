@@ -5,8 +5,8 @@
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { join } from 'node:path'
-import { Random } from '../../lib/base/random.js'
-import type { Reconfiguration } from '../../lib/session/handle.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { Reconfiguration } from '../../lib/app/session/handle.js'
 import { eventually, pause, programPath } from '../system/support.js'
 import type { Answer, Counter, MemberOptions, Order, Progress, Told } from './message.js'
 

@@ -1,7 +1,7 @@
 // Error codes are part of the API, so the documentation must explain each.
 import test from 'ava'
 import { readFileSync } from 'node:fs'
-import { ERRNO } from '../../lib/protocol/error-code.js'
+import { ERRNO } from '../../lib/core/protocol/error-code.js'
 import { rootPath } from '../system/support.js'
 
 test('the page of the API lists every error code with its number', (t) => {

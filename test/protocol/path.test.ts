@@ -1,12 +1,12 @@
 import test from 'ava'
-import { PATH_BYTES_MAX } from '../../lib/base/limits.js'
+import { PATH_BYTES_MAX } from '../../lib/core/base/limits.js'
 import {
   joinPath,
   nameOf,
   parentOf,
   validatePath,
   validateSequentialPath,
-} from '../../lib/protocol/path.js'
+} from '../../lib/core/protocol/path.js'
 
 const VALID = [
   '/',

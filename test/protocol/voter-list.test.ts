@@ -5,7 +5,7 @@ import {
   encodeVoterList,
   parseServer,
   parseVoter,
-} from '../../lib/protocol/voter-list.js'
+} from '../../lib/core/protocol/voter-list.js'
 
 test('a list is read as it was written', (t) => {
   const voters = [

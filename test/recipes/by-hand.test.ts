@@ -9,7 +9,7 @@ import {
   Semaphore,
   SimpleLock,
 } from '../../lib/recipes/index.js'
-import { contendersOf } from '../../lib/recipes/contenders.js'
+import { contendersOf } from '../../lib/recipes/common/contenders.js'
 import { codeOf, namesIn, scene } from './support.js'
 
 test('a holder whose simple lock was deleted by hand never affects the next holder', async (t) => {

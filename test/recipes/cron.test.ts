@@ -1,6 +1,6 @@
 // Cron expressions: no time is lost or doubled when the clocks are changed.
 import test from 'ava'
-import { Cron } from '../../lib/recipes/cron.js'
+import { Cron } from '../../lib/recipes/jobs/cron.js'
 
 const HOUR = 3_600_000
 

@@ -1,8 +1,8 @@
 // Paths with keys in them: any string can be a key, and a key that is no longer used leaves nothing behind.
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { decodeName, encodeName } from '../../lib/index.js'
-import { validatePath } from '../../lib/protocol/path.js'
+import { validatePath } from '../../lib/core/protocol/path.js'
 import {
   Barrier,
   DoubleBarrier,

@@ -1,6 +1,6 @@
 // `Queue` in a service: bursts, an object per request, expiries and the drain.
 import test from 'ava'
-import { REQUESTS_PER_SESSION_MAX } from '../../lib/base/limits.js'
+import { REQUESTS_PER_SESSION_MAX } from '../../lib/core/base/limits.js'
 import { Queue } from '../../lib/recipes/index.js'
 import { ensemble } from '../../lib/testing/index.js'
 import { codeOf, namesIn, scene, watchesOf } from './support.js'

@@ -3,8 +3,8 @@
  */
 import { existsSync, statSync, truncateSync } from 'node:fs'
 import { join as joinPath } from 'node:path'
-import { markIncomplete } from '../../lib/host/ensemble-file.js'
-import type * as Inspection from '../../lib/host/inspect.js'
+import { markIncomplete } from '../../lib/shell/directory/ensemble-file.js'
+import type * as Inspection from '../../lib/app/tools/inspect.js'
 import { join } from '../../lib/index.js'
 import type * as Vivarium from '../../lib/index.js'
 import { temporaryDirectory } from '../system/support.js'
@@ -16,7 +16,7 @@ import { FIRST, LAST, RELEASED, test } from './test.js'
 
 /** Everything in the files of a replica that does not run, as a build reads it. */
 async function stateIn(dir: string, id: number, { library }: Build): Promise<unknown> {
-  const { recoverState } = (await import(`${library}host/inspect.js`)) as typeof Inspection
+  const { recoverState } = (await import(`${library}app/tools/inspect.js`)) as typeof Inspection
   const { digest, lastZxid, znodes } = (await recoverState(dir, id)).tree
   const shown = Array.from(znodes, ([path, { stat, data, acl }]) => ({ path, stat, data, acl }))
   return { digest, lastZxid, znodes: shown }

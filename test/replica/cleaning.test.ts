@@ -1,9 +1,9 @@
 /** Containers and znodes with a time to live: the leader deletes them in batches. */
 import test from 'ava'
-import { CLEANED_MAX } from '../../lib/base/limits.js'
-import { CONTAINER } from '../../lib/protocol/retention.js'
-import type { CreateOperation, Operation, SessionId } from '../../lib/protocol/request.js'
-import type { ReplicaBounds } from '../../lib/replica/options.js'
+import { CLEANED_MAX } from '../../lib/core/base/limits.js'
+import { CONTAINER } from '../../lib/core/protocol/retention.js'
+import type { CreateOperation, Operation, SessionId } from '../../lib/core/protocol/request.js'
+import type { ReplicaBounds } from '../../lib/core/replica/options.js'
 import { Cluster } from './cluster.js'
 import type { Node } from './cluster.js'
 

@@ -2,19 +2,19 @@
  * A few replicas in one process, for tests of one sequence of events. Links lose nothing, disks take no time, and time
  * passes only when no message is waiting. Tests with faults and random events use the simulator (test/sim).
  */
-import { Random } from '../../lib/base/random.js'
-import type { Request, SessionId, RequestBody } from '../../lib/protocol/request.js'
-import { PROTOCOL_VERSION } from '../../lib/protocol/member.js'
-import type { Effect } from '../../lib/replica/effect.js'
-import type { Input } from '../../lib/replica/input.js'
-import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
-import type { ReplicaBounds, ReplicaOptions } from '../../lib/replica/options.js'
-import { Replica } from '../../lib/replica/replica.js'
-import type { ViewInput, ViewOutput } from '../../lib/replica/view-message.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { Request, SessionId, RequestBody } from '../../lib/core/protocol/request.js'
+import { PROTOCOL_VERSION } from '../../lib/core/protocol/member.js'
+import type { Effect } from '../../lib/core/replica/effect.js'
+import type { Input } from '../../lib/core/replica/input.js'
+import { DEFAULT_BOUNDS } from '../../lib/core/replica/options.js'
+import type { ReplicaBounds, ReplicaOptions } from '../../lib/core/replica/options.js'
+import { Replica } from '../../lib/core/replica/replica.js'
+import type { ViewInput, ViewOutput } from '../../lib/core/replica/view-message.js'
 import { Disk } from '../../lib/testing/disk.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
-import { DEFAULT_TIMING } from '../../lib/zab/options.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
+import { DEFAULT_TIMING } from '../../lib/core/zab/options.js'
 
 /** Wall clock minus monotonic clock, ms. */
 export const WALL = 1_700_000_000_000

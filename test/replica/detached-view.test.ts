@@ -1,6 +1,6 @@
 /** If a View ends while its replica continues, its sessions end at once, and no others. */
 import test from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
 import { Cluster } from './cluster.js'
 import type { Node } from './cluster.js'
 

@@ -1,10 +1,10 @@
 /** Views that load the state from the disk of their replica while it does so too. */
 import test from 'ava'
-import { DATA_BYTES_MAX, REPLACED_BYTES_MAX } from '../../lib/base/limits.js'
-import { Random } from '../../lib/base/random.js'
-import { loadTree } from '../../lib/replica/load.js'
-import type { ViewInput } from '../../lib/replica/view-message.js'
-import { LocalState } from '../../lib/session/local-state.js'
+import { DATA_BYTES_MAX, REPLACED_BYTES_MAX } from '../../lib/core/base/limits.js'
+import { Random } from '../../lib/core/base/random.js'
+import { loadTree } from '../../lib/core/replica/load.js'
+import type { ViewInput } from '../../lib/core/replica/view-message.js'
+import { LocalState } from '../../lib/app/session/local-state.js'
 import { Disk } from '../../lib/testing/disk.js'
 import { Story } from './story.js'
 

@@ -3,7 +3,7 @@
  * View may go back to an older state.
  */
 import test from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
 import { Cluster } from './cluster.js'
 
 function create(path: string): RequestBody {

@@ -1,7 +1,7 @@
 /** Pings, and the heartbeats of sessions with the shortest timeout. */
 import test from 'ava'
-import type { SessionId } from '../../lib/protocol/request.js'
-import { Lease, SESSION_TIMEOUT_MS_MIN, heartbeatIntervalMs } from '../../lib/session/lease.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import { Lease, SESSION_TIMEOUT_MS_MIN, heartbeatIntervalMs } from '../../lib/app/api/lease.js'
 import { Cluster } from './cluster.js'
 
 /** The owner of a session at a member of the last release, which sends the newest heartbeat with each pong. */

@@ -1,6 +1,6 @@
 /** A database whose vote was given to another one, and that then comes back. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { Disk } from '../../lib/testing/disk.js'
 import { Cluster } from './cluster.js'
 

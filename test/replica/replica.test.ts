@@ -1,6 +1,6 @@
 /** Replicas in simple situations, without faults and random events. */
 import test from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
 import { Cluster } from './cluster.js'
 import type { Node } from './cluster.js'
 

@@ -1,9 +1,9 @@
 /** The first epoch of an ensemble that was restored or recovered. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../../lib/protocol/zxid.js'
-import { firstEpoch } from '../../lib/replica/first-epoch.js'
-import type { Predecessors } from '../../lib/replica/first-epoch.js'
+import { Random } from '../../lib/core/base/random.js'
+import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../../lib/core/protocol/zxid.js'
+import { firstEpoch } from '../../lib/core/replica/first-epoch.js'
+import type { Predecessors } from '../../lib/core/replica/first-epoch.js'
 
 const MINUTE = 60_000
 const DAY = 24 * 60 * MINUTE

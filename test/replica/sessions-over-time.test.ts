@@ -2,7 +2,7 @@
  * Sessions during crashes, pauses and wrong clocks: none ends too early or too late, and its ephemerals end with it.
  */
 import test from 'ava'
-import type { Session } from '../../lib/session/session.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { Story } from './story.js'
 
 const TIMEOUT = 4000

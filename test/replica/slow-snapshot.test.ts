@@ -3,8 +3,8 @@
  * members are up to date.
  */
 import test from 'ava'
-import type { Session } from '../../lib/session/session.js'
-import { DEFAULT_TIMING } from '../../lib/zab/options.js'
+import type { Session } from '../../lib/app/session/session.js'
+import { DEFAULT_TIMING } from '../../lib/core/zab/options.js'
 import { SYSTEM_ZNODES } from '../model/system.js'
 import { Story } from './story.js'
 import type { StoryOptions } from './story.js'

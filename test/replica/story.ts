@@ -7,12 +7,12 @@ import type { Process } from '../../lib/testing/process.js'
 import { Trace } from '../../lib/testing/trace.js'
 import { World } from '../../lib/testing/world.js'
 import type { WorldOptions } from '../../lib/testing/world.js'
-import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
-import type { ReplicaBounds } from '../../lib/replica/options.js'
-import type { ReplicaHandle } from '../../lib/session/handle.js'
-import type { Session } from '../../lib/session/session.js'
-import type { Tree } from '../../lib/tree/tree.js'
-import { DEFAULT_TIMING } from '../../lib/zab/options.js'
+import { DEFAULT_BOUNDS } from '../../lib/core/replica/options.js'
+import type { ReplicaBounds } from '../../lib/core/replica/options.js'
+import type { ReplicaHandle } from '../../lib/app/session/handle.js'
+import type { Session } from '../../lib/app/session/session.js'
+import type { Tree } from '../../lib/core/tree/tree.js'
+import { DEFAULT_TIMING } from '../../lib/core/zab/options.js'
 
 export interface StoryOptions extends Partial<Omit<WorldOptions, 'bounds' | 'seed'>> {
   readonly bounds?: Partial<ReplicaBounds>

@@ -1,17 +1,17 @@
 /** Traces: the durations of events in a replica. A View gets them on request. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
-import type { ReplicaBounds } from '../../lib/replica/options.js'
-import { Traces } from '../../lib/replica/traces.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import { DEFAULT_BOUNDS } from '../../lib/core/replica/options.js'
+import type { ReplicaBounds } from '../../lib/core/replica/options.js'
+import { Traces } from '../../lib/core/replica/traces.js'
 import type {
   ElectionTrace,
   SnapshotTrace,
   Trace,
   TraceKind,
-} from '../../lib/replica/view-message.js'
-import { Views } from '../../lib/replica/views.js'
+} from '../../lib/core/replica/view-message.js'
+import { Views } from '../../lib/core/replica/views.js'
 import { Disk } from '../../lib/testing/disk.js'
 import { Cluster, WALL } from './cluster.js'
 import type { Node } from './cluster.js'

@@ -1,9 +1,9 @@
 /** The rules for changes of the voters (docs/architecture.md), each as a sequence of events. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { refusalOf } from '../../lib/protocol/change-refusal.js'
-import type { ListedVoter } from '../../lib/protocol/voter-list.js'
-import { CONFIG_PATH, decodeVoterList } from '../../lib/protocol/voter-list.js'
+import { refusalOf } from '../../lib/core/protocol/change-refusal.js'
+import type { ListedVoter } from '../../lib/core/protocol/voter-list.js'
+import { CONFIG_PATH, decodeVoterList } from '../../lib/core/protocol/voter-list.js'
 import { Cluster } from './cluster.js'
 
 const SUPER = [{ scheme: 'super', id: '' }]

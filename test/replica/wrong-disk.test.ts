@@ -3,9 +3,9 @@
  * View sees it before.
  */
 import test from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
 import { garbled } from '../sim/garbled.js'
-import type { ZnodeRecord } from '../../lib/tree/record.js'
+import type { ZnodeRecord } from '../../lib/core/tree/record.js'
 import { Cluster } from './cluster.js'
 import type { Node } from './cluster.js'
 

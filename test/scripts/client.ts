@@ -1,12 +1,17 @@
 /** The client at one member of a script: its sessions, their requests, and the outcomes that the View has received. */
-import { refusalOf } from '../../lib/protocol/change-refusal.js'
-import type { Request, RequestBody, SessionId, SessionOrigin } from '../../lib/protocol/request.js'
-import type { ViewInput } from '../../lib/replica/view-message.js'
-import type { SnapshotTail } from '../../lib/tree/record.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
-import { formatZxid } from '../../lib/protocol/zxid.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
+import { refusalOf } from '../../lib/core/protocol/change-refusal.js'
+import type {
+  Request,
+  RequestBody,
+  SessionId,
+  SessionOrigin,
+} from '../../lib/core/protocol/request.js'
+import type { ViewInput } from '../../lib/core/replica/view-message.js'
+import type { SnapshotTail } from '../../lib/core/tree/record.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
+import { formatZxid } from '../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
 
 /** The one View of each member. */
 export const VIEW = 1

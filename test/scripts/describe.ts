@@ -1,14 +1,14 @@
 /** Formats messages, txns and writes for the trace, one line each. Random values are omitted. */
-import { unreachable } from '../../lib/base/assert.js'
-import { formatZxid } from '../../lib/protocol/zxid.js'
-import type { Write } from '../../lib/replica/effect.js'
-import type { Request } from '../../lib/protocol/request.js'
-import type { Message } from '../../lib/replica/message.js'
-import type { ZnodeRecord } from '../../lib/tree/record.js'
-import type { OperationTxn, Txn } from '../../lib/tree/txn.js'
-import type { Entry, Meta } from '../../lib/zab/entry.js'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import type { AckEpochMessage, NotificationMessage } from '../../lib/zab/message.js'
+import { unreachable } from '../../lib/core/base/assert.js'
+import { formatZxid } from '../../lib/core/protocol/zxid.js'
+import type { Write } from '../../lib/core/replica/effect.js'
+import type { Request } from '../../lib/core/protocol/request.js'
+import type { Message } from '../../lib/core/replica/message.js'
+import type { ZnodeRecord } from '../../lib/core/tree/record.js'
+import type { OperationTxn, Txn } from '../../lib/core/tree/txn.js'
+import type { Entry, Meta } from '../../lib/core/zab/entry.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import type { AckEpochMessage, NotificationMessage } from '../../lib/core/zab/message.js'
 
 /** Up to this many entries are printed. Longer lists are only counted. */
 const ENTRIES_SHOWN = 3

@@ -2,10 +2,10 @@
  * `expect …` states the guarantee of a script, independent of its trace. If an expectation does not hold, the script
  * fails and its trace is not rewritten. `expect not …` negates it.
  */
-import { formatZxid } from '../../lib/protocol/zxid.js'
-import type { LoadedReplica } from '../../lib/replica/loaded-replica.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import { formatZxid } from '../../lib/core/protocol/zxid.js'
+import type { LoadedReplica } from '../../lib/core/replica/loaded-replica.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import type { Written } from './client.js'
 import type { Ensemble } from './ensemble.js'
 import type { Words } from './words.js'

@@ -1,8 +1,8 @@
 /** Forges messages that no replica would send. Scripts check that they are refused. */
-import type { LoadedReplica } from '../../lib/replica/loaded-replica.js'
-import type { Message } from '../../lib/replica/message.js'
-import { Tree } from '../../lib/tree/tree.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
+import type { LoadedReplica } from '../../lib/core/replica/loaded-replica.js'
+import type { Message } from '../../lib/core/replica/message.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
 import type { Words } from './words.js'
 
 /** @param loaded  The sender. Some messages take their content from it. */

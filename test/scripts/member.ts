@@ -1,11 +1,11 @@
 /** One member of a script's ensemble: a disk whose writes end when the script says so, and the process on it, if it runs. */
-import type { Random } from '../../lib/base/random.js'
-import type { Write } from '../../lib/replica/effect.js'
-import type { Ticket } from '../../lib/replica/input.js'
-import type { Replica } from '../../lib/replica/replica.js'
+import type { Random } from '../../lib/core/base/random.js'
+import type { Write } from '../../lib/core/replica/effect.js'
+import type { Ticket } from '../../lib/core/replica/input.js'
+import type { Replica } from '../../lib/core/replica/replica.js'
 import { Disk } from '../../lib/testing/disk.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { Meta } from '../../lib/zab/entry.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { Meta } from '../../lib/core/zab/entry.js'
 import type { Client } from './client.js'
 
 /** A transaction on its way to the disk. */

@@ -3,13 +3,13 @@
  * on the disks of a majority; a member acknowledges only what its disk holds; an epoch has at most one established
  * leader.
  */
-import { formatZxid } from '../../lib/protocol/zxid.js'
-import type { Epoch, Zxid } from '../../lib/protocol/zxid.js'
-import type { LoadedReplica } from '../../lib/replica/loaded-replica.js'
-import type { Message } from '../../lib/replica/message.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import { majorityOf } from '../../lib/zab/election.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import { formatZxid } from '../../lib/core/protocol/zxid.js'
+import type { Epoch, Zxid } from '../../lib/core/protocol/zxid.js'
+import type { LoadedReplica } from '../../lib/core/replica/loaded-replica.js'
+import type { Message } from '../../lib/core/replica/message.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import { majorityOf } from '../../lib/core/zab/election.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import { describeEntry } from './describe.js'
 import type { Member } from './member.js'
 

@@ -14,7 +14,7 @@ export interface Planted {
 const ANYBODY_JUDGES: Mutant = {
   name: 'anybody-judges',
   bug: 'a leader loads its disk again because observers or former voters say that its state is wrong',
-  file: 'replica/leader-state.js',
+  file: 'core/replica/leader/leader-state.js',
   edits: [['there = voterIds.filter(', 'there = [...this.#divergent.keys()].filter(']],
 }
 
@@ -24,7 +24,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'follower-commits-before-fsync',
       bug: 'a follower obeys COMMITIFDURABLE before its fsync',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [['Math.min(this.#decidedIfDurable, durableZxid)', 'this.#decidedIfDurable']],
     },
   ],
@@ -33,7 +33,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'commit-if-durable-before-fsync',
       bug: 'a leader counts its own log for COMMITIFDURABLE before its fsync',
-      file: 'zab/broadcast.js',
+      file: 'core/zab/broadcast.js',
       edits: [['history.durableZxid, (each)', 'history.lastZxid, (each)']],
     },
   ],
@@ -42,7 +42,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'no-commit-after-commit-if-durable',
       bug: 'a leader never sends COMMIT after COMMITIFDURABLE',
-      file: 'zab/broadcast.js',
+      file: 'core/zab/broadcast.js',
       edits: [[' && zxid <= learner.acked', '']],
     },
   ],
@@ -51,7 +51,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'follower-commits-voter-change',
       bug: 'a leader sends COMMITIFDURABLE for a change of the voters',
-      file: 'zab/broadcast.js',
+      file: 'core/zab/broadcast.js',
       edits: [['history.registry.changedAt > history.committed', 'false']],
     },
   ],
@@ -60,7 +60,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'newleader-acked-at-once',
       bug: 'a learner acknowledges NEWLEADER before its fsync',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           "        if (!journal.isDurable(ticket))\n            return;\n        this.#phase = { kind: 'acked' };",
@@ -82,7 +82,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'epoch-before-history',
       bug: 'a learner adopts the epoch when it promises it',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           'history.setMeta({ acceptedEpoch: epoch })',
@@ -96,7 +96,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'promise-before-persist',
       bug: 'a learner promises an epoch before that is on its disk',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           "if (!this.#zab.journal.isDurable(ticket))\n            return;\n        this.#phase = { kind: 'epochAcked' };\n        this.#sendAckEpoch(true);",
@@ -114,7 +114,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'epoch-told-before-persist',
       bug: 'a leader announces its epoch before its own promise is on its disk',
-      file: 'zab/leading.js',
+      file: 'core/zab/leading.js',
       edits: [
         [
           "if (this.#phase.kind === 'discovery' && !this.#zab.journal.isDurable(this.#phase.ticket))\n            return;\n",
@@ -132,7 +132,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'uptodate-of-the-beginning',
       bug: 'UPTODATE commits only the initial history of the epoch, like the paper’s COMMIT-LD',
-      file: 'zab/leading.js',
+      file: 'core/zab/leading.js',
       edits: [
         [
           'learner.commitSent = Math.min(this.#zab.history.committed, learner.sent);',
@@ -146,7 +146,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'proposals-to-followers-only',
       bug: 'only followers get proposals, so a learner misses those during its synchronization',
-      file: 'zab/learners.js',
+      file: 'core/zab/learners.js',
       edits: [
         [
           "return this.phase === 'newLeaderSent' || this.isSynchronized;",
@@ -154,7 +154,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'zab/leading.js',
+        file: 'core/zab/leading.js',
         edits: [
           [
             "        learner.phase = 'serving';\n",
@@ -169,7 +169,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'gaps-taken',
       bug: 'a learner logs proposals without checking their zxids',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           "            if (!follows(last, zxid))\n                return this.#abandon('the proposals skip a zxid');\n",
@@ -177,7 +177,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'zab/history.js',
+        file: 'core/zab/history.js',
         edits: [["assert(follows(last, entry.zxid), 'the log must not skip a zxid');", '']],
       },
     },
@@ -187,7 +187,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'decided-when-elected',
       bug: 'a leader commits its whole log as soon as a quorum has promised the epoch',
-      file: 'zab/leading.js',
+      file: 'core/zab/leading.js',
       edits: [
         [
           'const newLeader = history.setMeta({ currentEpoch: this.#epoch });',
@@ -201,7 +201,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'log-loaded-into-state',
       bug: 'a replica starts with its whole log applied, decided or not (as ZooKeeper does)',
-      file: 'zab/leading.js',
+      file: 'core/zab/leading.js',
       edits: [
         [
           '        this.#zab.tellOthers(undefined);\n        for (const [number, info]',
@@ -215,7 +215,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'decided-cut',
       bug: 'a learner truncates decided txns if a leader requests it',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           "        if (from < history.committed)\n            return this.#abandon('the DIFF would truncate decided txns');\n",
@@ -227,7 +227,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'zab/history.js',
+        file: 'core/zab/history.js',
         edits: [["assert(after >= this.#committed, 'a decided txn must not be truncated');", '']],
       },
     },
@@ -237,7 +237,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'snapshot-complete-at-its-end',
       bug: 'a learner installs a snapshot at its last slice, before it has the log and the epoch',
-      file: 'replica/snapshot-receiver.js',
+      file: 'core/replica/snapshots/snapshot-receiver.js',
       edits: [
         [
           '        this.#tail = tail;\n        return true;',
@@ -251,7 +251,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'slices-are-no-progress',
       bug: 'the time limit of a synchronization counts from its start, despite progress',
-      file: 'zab/leading.js',
+      file: 'core/zab/leading.js',
       edits: [['            this.#progressAt = this.#zab.now;', '            return;']],
     },
   ],
@@ -260,7 +260,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'old-copies-vote',
       bug: 'a database that was put back from a copy keeps its vote',
-      file: 'zab/registry-log.js',
+      file: 'core/zab/registry-log.js',
       edits: [
         [
           'if (incarnation > newest.incarnation)\n        return false;',
@@ -274,7 +274,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'counter-runs-over',
       bug: 'a leader goes on when the counter of its epoch is used up',
-      file: 'zab/leading.js',
+      file: 'core/zab/leading.js',
       edits: [
         [
           'return epochOf(next) === this.#epoch && counterOf(next) <= this.#zab.options.counterMax;',
@@ -288,7 +288,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'rumours-count',
       bug: 'a member becomes a candidate by the vote of another, without its own',
-      file: 'zab/looking.js',
+      file: 'core/zab/looking.js',
       edits: [
         [
           'if (vote.leader !== id || id === this.#zab.options.id || !isEligible)',
@@ -296,7 +296,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'zab/election.js',
+        file: 'core/zab/election.js',
         edits: [
           ['    if (!supporters.includes(vote.leader))\n        return false;\n', ''],
           [' && voting.includes(vote.leader)', ''],
@@ -309,7 +309,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'silence-is-no-sign',
       bug: 'a follower waits for its leader for ever',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           'return heardAt + (this.isServing ? silenceMs : initMs);',
@@ -323,7 +323,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'deposed-leader-followed',
       bug: 'an observer follows a leader with an older epoch than its last leader',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [['epoch < currentEpoch', 'epoch < 0']],
     },
   ],
@@ -332,7 +332,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'observers-promise',
       bug: 'the accepted epochs of observers influence the new epoch',
-      file: 'zab/learners.js',
+      file: 'core/zab/learners.js',
       edits: [['this.all().filter((learner) => this.isBound(learner))', 'this.all()']],
     },
   ],
@@ -341,7 +341,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'promises-outlive-removal',
       bug: 'a removed voter waits for a leader with a newer epoch than it has promised',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [['return !isRemoved || ', 'return true || ']],
     },
   ],
@@ -350,7 +350,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'vote-after-removal',
       bug: 'a leader restores the vote of a voter that was just removed',
-      file: 'replica/proposer.js',
+      file: 'core/replica/leader/proposer.js',
       edits: [['vote && !isRemoved', 'vote']],
     },
   ],
@@ -361,7 +361,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'expiry-during-attach',
       bug: 'a session expires while its attachment waits for a quorum',
-      file: 'replica/proposer.js',
+      file: 'core/replica/leader/proposer.js',
       edits: [
         ['this.#leases.touch(now, request.attach.session);', ';'],
         ['this.#overlay.attachedOf(session) === attached', 'true'],
@@ -373,7 +373,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'own-first-list',
       bug: 'a new database takes the list of voters from its own options',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [['this.#withFirstVoters(message.registry)', 'message.registry']],
     },
   ],
@@ -382,7 +382,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'endless-hand-over',
       bug: 'a leader hands over before its epoch has decided a txn',
-      file: 'replica/voter-change.js',
+      file: 'core/replica/leader/voter-change.js',
       edits: [['if (isNewEpoch)', 'if (false)']],
     },
   ],
@@ -391,7 +391,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'observers-lead',
       bug: 'a looking voter follows a self-declared leader that is in no list of voters',
-      file: 'zab/looking.js',
+      file: 'core/zab/looking.js',
       edits: [['if (!this.#isElector(sender, message))\n            return;\n', '']],
     },
   ],
@@ -400,7 +400,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'adopted-keeps-sessions',
       bug: 'a replica that another process hosts keeps the sessions of its own process alive',
-      file: 'replica/proposer.js',
+      file: 'core/replica/leader/proposer.js',
       edits: [
         [
           'if (!isKnown && known?.incarnation',
@@ -408,7 +408,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'tree/prepare.js',
+        file: 'core/tree/leader/prepare.js',
         edits: [['predecessorSessions(overlay, member).map(', '[].map(']],
       },
     },
@@ -418,7 +418,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'replay-from-the-end',
       bug: 'a replica replays the log from the end of a fuzzy snapshot instead of its start',
-      file: 'replica/load.js',
+      file: 'core/replica/load.js',
       edits: [
         ['between(entries, tail.start, tail.end)', 'between(entries, tail.end - 1, tail.end)'],
       ],
@@ -429,7 +429,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'log-trimmed-under-a-snapshot',
       bug: 'a leader trims the log during a snapshot transfer',
-      file: 'replica/snapshots.js',
+      file: 'core/replica/snapshots/snapshots.js',
       edits: [['this.#pinnedBySenders()', 'Infinity']],
     },
   ],
@@ -438,7 +438,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'earlier-pings-confirm',
       bug: 'a leader confirms a heartbeat with the answers to an earlier ping',
-      file: 'replica/leases.js',
+      file: 'core/replica/leader/leases.js',
       edits: [['ping: pings + 1', 'ping: pings']],
     },
   ],
@@ -447,7 +447,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'own-pause-counts',
       bug: 'a leader counts its own pause towards the session timeouts',
-      file: 'replica/leases.js',
+      file: 'core/replica/leader/leases.js',
       edits: [['lease.since += delayMs;', 'lease.since += 0 * delayMs;']],
     },
   ],
@@ -456,7 +456,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'old-sessions-stay',
       bug: 'a restart does not end the sessions of the previous incarnation',
-      file: 'replica/proposer.js',
+      file: 'core/replica/leader/proposer.js',
       edits: [
         [
           'this.#closeAllOf(member.replicaId, known.incarnation.incarnationKey);',
@@ -464,7 +464,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'tree/prepare.js',
+        file: 'core/tree/leader/prepare.js',
         edits: [['predecessorSessions(overlay, member).map(', '[].map(']],
       },
     },
@@ -474,7 +474,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'digests-not-compared',
       bug: 'a replica does not look at the digest in a txn',
-      file: 'tree/tree.js',
+      file: 'core/tree/tree.js',
       edits: [['if (this.digest !== txn.digest)', 'if (false)']],
     },
   ],
@@ -483,7 +483,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'majority-forms',
       bug: 'a majority of empty voters forms a cluster',
-      file: 'zab/learners.js',
+      file: 'core/zab/learners.js',
       edits: [
         [
           'return empty.size === voterIds.length;',
@@ -491,7 +491,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
         ],
       ],
       also: {
-        file: 'zab/election.js',
+        file: 'core/zab/election.js',
         edits: [
           [
             'supporters.length === voterIds.length &&',
@@ -506,7 +506,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'everybody-stands',
       bug: 'a voter that reaches no majority stands for election',
-      file: 'zab/looking.js',
+      file: 'core/zab/looking.js',
       edits: [
         [
           'return this.#hasBallot() && this.#reachable().length >= majorityOf(voterIds.length);',
@@ -520,10 +520,10 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'any-snapshot-taken',
       bug: 'a learner accepts a snapshot that is older than its decided txns',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [['if (end < this.#zab.history.committed)', 'if (false)']],
       also: {
-        file: 'zab/history.js',
+        file: 'core/zab/history.js',
         edits: [
           ["assert(committed >= this.#committed, 'a snapshot must contain all decided txns');", ''],
         ],
@@ -535,7 +535,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'diff-written-as-it-comes',
       bug: 'a learner writes the entries of a DIFF at once, and the epoch later',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [
         [
           'return this.#collect(phase.entries, phase.from, entries);',
@@ -557,7 +557,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'reload-ends-the-owner',
       bug: 'a replica that applies an attachment again drops the later requests of its View',
-      file: 'replica/pending-requests.js',
+      file: 'core/replica/pending-requests.js',
       edits: [['this.#ended(body.session, zxid)', 'this.#ended(body.session, Infinity)']],
     },
   ],
@@ -566,7 +566,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'wrong-log-goes-on',
       bug: 'a replica does not ask for a snapshot when its log is wrong',
-      file: 'zab/following.js',
+      file: 'core/zab/following.js',
       edits: [['needsSnapshot: history.needsSnapshot,', 'needsSnapshot: false,']],
     },
   ],
@@ -575,12 +575,12 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'wrong-log-ends-earlier',
       bug: 'a member with a wrong log reports an empty log instead of its last acknowledged zxid',
-      file: 'zab/looking.js',
+      file: 'core/zab/looking.js',
       edits: [
         ['zxid: history.lastZxid };', 'zxid: history.needsSnapshot ? 0 : history.lastZxid };'],
       ],
       also: {
-        file: 'zab/following.js',
+        file: 'core/zab/following.js',
         edits: [
           [
             'lastZxid: history.lastZxid,\n            voter: history.isVoter,\n            empty',
@@ -595,7 +595,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'outvoted-by-and-by',
       bug: 'a leader adds up reports of divergence at different zxids',
-      file: 'replica/leader-state.js',
+      file: 'core/replica/leader/leader-state.js',
       edits: [['this.#divergent.get(id) === zxid', 'this.#divergent.has(id)']],
     },
   ],
@@ -604,7 +604,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'log-not-tried-out',
       bug: 'a leader sends its log without checking it',
-      file: 'replica/loaded-replica.js',
+      file: 'core/replica/loaded-replica.js',
       edits: [['return verifyUnappliedLog(this.#tree, this.history);', 'return;']],
     },
   ],
@@ -613,7 +613,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'attachment-asked-once',
       bug: 'a replica resends session creations to a new leader, but not attach requests',
-      file: 'replica/pending-requests.js',
+      file: 'core/replica/pending-requests.js',
       edits: [
         [
           'return [...this.#creations.values(), ',
@@ -627,7 +627,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'leads-unchecked',
       bug: 'a replica leads without a check of its state in memory',
-      file: 'replica/leader-state.js',
+      file: 'core/replica/leader/leader-state.js',
       edits: [['checkDigest(tree, this.#zab.history);', '']],
     },
   ],
@@ -636,7 +636,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
     {
       name: 'changes-unproved',
       bug: 'a leader changes a znode that is corrupted in memory',
-      file: 'tree/overlay.js',
+      file: 'core/tree/leader/overlay.js',
       edits: [['committed.prove(path, this.tree.lastZxid);', '']],
     },
   ],
@@ -646,7 +646,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       // A leader whose epoch is in no log can then change the voters, as in the bug of Raft's single-server changes.
       name: 'adopted-epochs-ignored',
       bug: 'a leader is followed by members that have adopted a newer epoch, if their logs are no longer than its own',
-      file: 'zab/election.js',
+      file: 'core/zab/election.js',
       edits: [
         [
           'if (a.currentEpoch !== b.currentEpoch)\n        return a.currentEpoch - b.currentEpoch;\n    return a.lastZxid',

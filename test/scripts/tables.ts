@@ -1,5 +1,5 @@
 /** Commands that only print: the members' states, a log, and the messages in flight. */
-import { formatZxid } from '../../lib/protocol/zxid.js'
+import { formatZxid } from '../../lib/core/protocol/zxid.js'
 import { describeEntry, describeMessage, describeWrites } from './describe.js'
 import type { Ensemble } from './ensemble.js'
 import type { Member } from './member.js'

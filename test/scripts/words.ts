@@ -1,6 +1,6 @@
 /** The words of one command, taken one after another. */
-import { formatZxid, makeZxid } from '../../lib/protocol/zxid.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
+import { formatZxid, makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
 
 export class Words {
   readonly #words: string[]

@@ -1,9 +1,9 @@
 /** Identities of a session and ACLs of znodes. Every request and read is checked against them. */
 import test from 'ava'
-import { PERMS } from '../../lib/protocol/acl.js'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import { acl } from '../../lib/session/acl.js'
-import { authenticate, digestIdentity } from '../../lib/session/auth.js'
+import { PERMS } from '../../lib/core/protocol/acl.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import { acl } from '../../lib/app/api/acl.js'
+import { authenticate, digestIdentity } from '../../lib/app/api/auth.js'
 import { openScene, turn } from './fake-replica.js'
 
 const NO_AUTH = { code: 'NO_AUTH' }

@@ -1,8 +1,8 @@
 /** For wrong arguments, every method throws or rejects with a TypeError with a code, and sends nothing. */
 import test from 'ava'
-import { acl } from '../../lib/session/acl.js'
-import { op } from '../../lib/session/op.js'
-import type { Session } from '../../lib/session/session.js'
+import { acl } from '../../lib/app/api/acl.js'
+import { op } from '../../lib/app/api/op.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { openScene, turn } from './fake-replica.js'
 
 /** The methods without their types, which would refuse these calls. */

@@ -1,7 +1,7 @@
 /** A View that has missed changes or gets some of them twice. Each change fires one event. */
 import test from 'ava'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
-import type { ViewInput } from '../../lib/replica/view-message.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
+import type { ViewInput } from '../../lib/core/replica/view-message.js'
 import { openScene, turn } from './fake-replica.js'
 import type { FakeReplica } from './fake-replica.js'
 

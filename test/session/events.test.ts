@@ -1,12 +1,12 @@
 /** The events of a replica: `leader`, `quorum` and `divergence` fire only when their value changes. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { ReplicaStatus } from '../../lib/replica/view-message.js'
-import type { ReplicaHandle } from '../../lib/session/handle.js'
-import { ReplicaReports } from '../../lib/session/replica-reports.js'
+import type { ReplicaStatus } from '../../lib/core/replica/view-message.js'
+import type { ReplicaHandle } from '../../lib/app/session/handle.js'
+import { ReplicaReports } from '../../lib/app/join/replica-reports.js'
 import { ensemble } from '../../lib/testing/index.js'
 import type { Ensemble } from '../../lib/testing/index.js'
-import { View } from '../../lib/session/view.js'
+import { View } from '../../lib/app/view/view.js'
 import { FakeReplica } from './fake-replica.js'
 import { VirtualClock } from './virtual-clock.js'
 

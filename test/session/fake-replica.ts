@@ -3,24 +3,24 @@
  * prepares and commits the requests. The test decides when requests are committed, when their txns arrive, and whether
  * there is a leader.
  */
-import { View } from '../../lib/session/view.js'
-import type { ViewOptions } from '../../lib/session/view.js'
-import type { ReplicaHandle, SessionOptions } from '../../lib/session/handle.js'
-import type { ViewPort } from '../../lib/session/port.js'
-import type { Session } from '../../lib/session/session.js'
-import type { Request, SessionId } from '../../lib/protocol/request.js'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { ReplicaStatus, ViewInput, ViewOutput } from '../../lib/replica/view-message.js'
-import { Overlay } from '../../lib/tree/overlay.js'
+import { View } from '../../lib/app/view/view.js'
+import type { ViewOptions } from '../../lib/app/view/view.js'
+import type { ReplicaHandle, SessionOptions } from '../../lib/app/session/handle.js'
+import type { ViewPort } from '../../lib/app/session/port.js'
+import type { Session } from '../../lib/app/session/session.js'
+import type { Request, SessionId } from '../../lib/core/protocol/request.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { ReplicaStatus, ViewInput, ViewOutput } from '../../lib/core/replica/view-message.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
 import {
   isDuplicate,
   prepare,
   prepareCloseSession,
   prepareCreateSession,
-} from '../../lib/tree/prepare.js'
-import { Tree } from '../../lib/tree/tree.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+} from '../../lib/core/tree/leader/prepare.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import { VirtualClock } from './virtual-clock.js'
 
 export const INCARNATION_KEY = 77

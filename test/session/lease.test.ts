@@ -1,6 +1,6 @@
 /** The arithmetic of leases. */
 import test from 'ava'
-import { HeartbeatLog, Lease, heartbeatIntervalMs, leaseMarginMs } from '../../lib/session/lease.js'
+import { HeartbeatLog, Lease, heartbeatIntervalMs, leaseMarginMs } from '../../lib/app/api/lease.js'
 
 test('the margin is a tenth of the timeout within 50 … 1000 ms, at least a fiftieth and at most half', (t) => {
   t.is(leaseMarginMs(100), 50)

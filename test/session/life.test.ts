@@ -1,7 +1,7 @@
 /** A session's life: lease and state by the local clock, expiry, failure, closing. */
 import test from 'ava'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import type { Session } from '../../lib/session/session.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { openScene, scene, turn } from './fake-replica.js'
 
 const TIMEOUT = 10_000

@@ -1,10 +1,10 @@
 /** Namespaces: a session object for a part of the tree, with relative paths. */
 import test from 'ava'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import { acl } from '../../lib/session/acl.js'
-import { op } from '../../lib/session/op.js'
-import type { Session } from '../../lib/session/session.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import { acl } from '../../lib/app/api/acl.js'
+import { op } from '../../lib/app/api/op.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { openScene } from './fake-replica.js'
 import type { OpenScene } from './fake-replica.js'
 

@@ -1,6 +1,6 @@
 /** The session after an expired one. All callers get the same one, and it is closed together with the first. */
 import test from 'ava'
-import type { Session } from '../../lib/session/session.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { openScene, turn } from './fake-replica.js'
 import type { OpenScene } from './fake-replica.js'
 

@@ -1,6 +1,6 @@
 /** Several sessions with mixed requests. Each session is answered in its own order, and only for its own requests. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { openScene, turn } from './fake-replica.js'
 
 // ZOOKEEPER-1863: reads and writes of sessions overtook each other in the commit processor.

@@ -1,6 +1,6 @@
 /** Reads: the state that they show, the form of their results, and when they are refused. */
 import test from 'ava'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
 import { openScene, turn } from './fake-replica.js'
 
 test('an asynchronous read waits for the session’s earlier writes and sees exactly their state', async (t) => {

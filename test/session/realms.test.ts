@@ -2,7 +2,7 @@
 import { createRequire } from 'node:module'
 import { runInNewContext } from 'node:vm'
 import test from 'ava'
-import { codeOf, isBytes, isError, reasonOf } from '../../lib/base/kind.js'
+import { codeOf, isBytes, isError, reasonOf } from '../../lib/core/base/kind.js'
 import { Session, ZooKeeperError } from '../../lib/index.js'
 import { Lock } from '../../lib/recipes/index.js'
 import { ensemble } from '../../lib/testing/index.js'

@@ -2,12 +2,12 @@
 // them with their ephemerals. The tests run whole ensembles of the real code under virtual time.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { Outcome, RequestBody } from '../../lib/protocol/request.js'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
+import type { Outcome, RequestBody } from '../../lib/core/protocol/request.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
 import type { Ensemble } from '../../lib/testing/index.js'
-import { remoteSessions } from '../../lib/session/remote-sessions.js'
-import type { RemoteClient, RemoteEnd, RemoteSession } from '../../lib/session/remote.js'
-import type { Session } from '../../lib/session/session.js'
+import { remoteSessions } from '../../lib/app/view/gateway-sessions.js'
+import type { RemoteClient, RemoteEnd, RemoteSession } from '../../lib/app/view/gateway-port.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { codeOf, world } from '../testing/support.js'
 
 const TIMEOUT_MS = 4000

@@ -1,7 +1,7 @@
 /** Removing watches: by path, by listener, by type; and the events about it. */
 import test from 'ava'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
 import { openScene } from './fake-replica.js'
 
 function recorder(): { readonly heard: string[]; readonly listener: (event: WatchEvent) => void } {

@@ -1,6 +1,6 @@
 /** A session with the option `resume` goes on in the next one. A patient session waits for room. */
 import test from 'ava'
-import { REQUESTS_PER_SESSION_MAX } from '../../lib/base/limits.js'
+import { REQUESTS_PER_SESSION_MAX } from '../../lib/core/base/limits.js'
 import { acl } from '../../lib/index.js'
 import { openScene, turn } from './fake-replica.js'
 

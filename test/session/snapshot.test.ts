@@ -1,6 +1,6 @@
 /** A View that catches up by a snapshot, or whose state differs from the leader's. */
 import test from 'ava'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
 import { openScene, scene, turn } from './fake-replica.js'
 
 const NOTHING = { data: undefined, ephemeral: false, sequential: false } as const

@@ -1,8 +1,8 @@
 /** Methods that send several requests: creating with ancestors, and deleting and counting a subtree. */
 import test from 'ava'
-import type { CreateOperation, RequestBody } from '../../lib/protocol/request.js'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import { acl } from '../../lib/session/acl.js'
+import type { CreateOperation, RequestBody } from '../../lib/core/protocol/request.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import { acl } from '../../lib/app/api/acl.js'
 import { openScene, turn } from './fake-replica.js'
 
 function created(path: string): CreateOperation {

@@ -1,9 +1,9 @@
 /** Messages of the replica's thread that arrive before this thread has loaded the code of its View. */
 import test from 'ava'
-import type { ViewChannel } from '../../lib/host/view-channel.js'
-import { OpenReplica } from '../../lib/session/open-replica-handle.js'
-import { ThreadPort } from '../../lib/session/thread-port.js'
-import { encodeViewInputs } from '../../lib/wire/port.js'
+import type { ViewChannel } from '../../lib/shell/thread/view-channel.js'
+import { OpenReplica } from '../../lib/app/join/replica-handle.js'
+import { ThreadPort } from '../../lib/app/join/thread-port.js'
+import { encodeViewInputs } from '../../lib/shell/wire/port.js'
 
 test('a View that comes late gets every earlier batch, in order', (t) => {
   const port = new ThreadPort()

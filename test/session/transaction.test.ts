@@ -1,8 +1,8 @@
 /** Transactions, and several reads at one moment. */
 import test from 'ava'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import { acl } from '../../lib/session/acl.js'
-import { op } from '../../lib/session/op.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import { acl } from '../../lib/app/api/acl.js'
+import { op } from '../../lib/app/api/op.js'
 import { openScene, turn } from './fake-replica.js'
 
 test('a transaction is a multi: one zxid, results in the order of the calls', async (t) => {

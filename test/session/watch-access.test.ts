@@ -3,9 +3,9 @@
  * watch.
  */
 import test from 'ava'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
-import { acl } from '../../lib/session/acl.js'
-import type { Session } from '../../lib/session/session.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
+import { acl } from '../../lib/app/api/acl.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { openScene } from './fake-replica.js'
 import type { OpenScene } from './fake-replica.js'
 

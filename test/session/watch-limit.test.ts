@@ -1,8 +1,8 @@
 /** The watches of a thread cannot fill its heap. */
 import test from 'ava'
-import { WATCH_BYTES_MIN } from '../../lib/base/limits.js'
+import { WATCH_BYTES_MIN } from '../../lib/core/base/limits.js'
 import { Cache } from '../../lib/recipes/index.js'
-import { remoteSessions, viewOf } from '../../lib/session/remote-sessions.js'
+import { remoteSessions, viewOf } from '../../lib/app/view/gateway-sessions.js'
 import { world } from '../testing/support.js'
 import { openScene } from './fake-replica.js'
 

@@ -2,8 +2,8 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import test from 'ava'
-import { acl } from '../../lib/session/acl.js'
-import type { Session } from '../../lib/session/session.js'
+import { acl } from '../../lib/app/api/acl.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { openScene, turn } from './fake-replica.js'
 
 setFlagsFromString('--expose-gc')

@@ -1,7 +1,7 @@
 /** Watches of a session: registration, order, and listeners that throw. */
 import test from 'ava'
-import type { WatchEvent } from '../../lib/protocol/watch-event.js'
-import { op } from '../../lib/session/op.js'
+import type { WatchEvent } from '../../lib/core/protocol/watch-event.js'
+import { op } from '../../lib/app/api/op.js'
 import { openScene, turn } from './fake-replica.js'
 
 const NOTHING = { data: undefined, ephemeral: false, sequential: false } as const

@@ -1,8 +1,8 @@
 /** A session's writes: when they settle, with which result, and the effect of a signal. */
 import { getEventListeners } from 'node:events'
 import test from 'ava'
-import { op } from '../../lib/session/op.js'
-import type { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
+import { op } from '../../lib/app/api/op.js'
+import type { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
 import { openScene, scene, turn } from './fake-replica.js'
 
 test('create resolves with the path, setData with the stat, and delete with undefined, as in ZooKeeper', async (t) => {

@@ -2,10 +2,10 @@
  * Finds the request that a txn answers. Each View counts the requests of a session from 1. The txn names the session
  * and the cxid. The View is the one that owns the session when the txn is decided.
  */
-import type { SessionId } from '../../lib/protocol/request.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 
 export class Attachments {
   readonly #attached = new Map<SessionId, Zxid>()

@@ -2,7 +2,7 @@
  * The last phase of a run: the ensemble is healed, idle and caught up, and must stay so. First there are no requests
  * for a while. Then each View makes some writes in sequence. Each write must succeed and cost only a few messages.
  */
-import type { Session } from '../../lib/session/session.js'
+import type { Session } from '../../lib/app/session/session.js'
 import type { Experiment } from './experiment.js'
 import type { Calm } from './inside.js'
 import { unrestOf } from './standings.js'

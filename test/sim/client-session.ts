@@ -1,8 +1,8 @@
 /** Types that the parts of the workload share: the application of one View, and one of its sessions. */
-import type { Identity } from '../../lib/protocol/acl.js'
-import type { Random } from '../../lib/base/random.js'
-import { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import type { Session, Data } from '../../lib/session/session.js'
+import type { Identity } from '../../lib/core/protocol/acl.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import type { Session, Data } from '../../lib/app/session/session.js'
 import type { ViewHost } from '../../lib/testing/view-host.js'
 import type { Experiment } from './experiment.js'
 import type { Settled } from './observation.js'

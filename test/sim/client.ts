@@ -2,12 +2,12 @@
  * The application of one View: several sessions that come and go, each with pipelined random requests, reads, and
  * watches that are set again when they fire. It reports everything that it does and is told.
  */
-import type { Random } from '../../lib/base/random.js'
-import { NO_AUTH } from '../../lib/protocol/acl.js'
-import type { Identity } from '../../lib/protocol/acl.js'
-import type { SessionId } from '../../lib/protocol/request.js'
-import type { ReplicaHandle } from '../../lib/session/handle.js'
-import type { Session } from '../../lib/session/session.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { NO_AUTH } from '../../lib/core/protocol/acl.js'
+import type { Identity } from '../../lib/core/protocol/acl.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import type { ReplicaHandle } from '../../lib/app/session/handle.js'
+import type { Session } from '../../lib/app/session/session.js'
 import type { ViewHost } from '../../lib/testing/view-host.js'
 import { Reads, canRead } from './client-reads.js'
 import { ABORTED, isOver } from './client-session.js'

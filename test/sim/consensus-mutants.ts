@@ -5,7 +5,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'commit-out-of-order',
     bug: 'txns that are decided together are applied newest first',
-    file: 'zab/member.js',
+    file: 'core/zab/member.js',
     edits: [
       [
         'const entries = this.history.commit(zxid);',
@@ -16,13 +16,13 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'tree-kept-after-snap',
     bug: 'a replica keeps its old tree after it receives a snapshot',
-    file: 'replica/loaded-replica.js',
+    file: 'core/replica/loaded-replica.js',
     edits: [['        this.#tree = tree;', '']],
   },
   {
     name: 'trunc-keeps-tickets',
     bug: 'after TRUNC a learner still counts the truncated entries as durable',
-    file: 'zab/history.js',
+    file: 'core/zab/history.js',
     edits: [
       [
         '        this.#durable = Math.min(this.#durable, after);\n        for (const pending of this.#pending)\n            pending.last = Math.min(pending.last, after);\n    }\n    /** Replaces',
@@ -38,10 +38,10 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
     name: 'leases-by-wall-clock',
     needs: ['wallJump'],
     bug: 'sessions expire by another clock than the leader’s monotonic one',
-    file: 'replica/leader-state.js',
+    file: 'core/replica/leader/leader-state.js',
     edits: [['new Proposer(now.mono, ', 'new Proposer(now.wall, ']],
     also: {
-      file: 'replica/loaded-replica.js',
+      file: 'core/replica/loaded-replica.js',
       edits: [
         ['?.applied(now.mono, ', '?.applied(now.wall, '],
         ['proposer.report(now.mono, ', 'proposer.report(now.wall, '],
@@ -56,7 +56,7 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
   {
     name: 'heartbeats-not-counted',
     bug: 'a leader confirms heartbeats without restarting the session’s timeout',
-    file: 'replica/leases.js',
+    file: 'core/replica/leader/leases.js',
     edits: [
       [
         'lease.since = Math.max(lease.since, now);\n        this.#reports.push',

@@ -2,10 +2,10 @@
  * The reference history of a run: every txn in the order in which it was first applied, and the resulting sessions and
  * znodes. It shares no code with the library's tree. The model checks the results of requests.
  */
-import type { SessionId } from '../../lib/protocol/request.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { OperationTxn, Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { OperationTxn, Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import { Attachments, requestKey } from './attachments.js'
 
 export class Decided {

@@ -2,8 +2,8 @@
 import type { Disk } from '../../lib/testing/disk.js'
 import type { Machine } from '../../lib/testing/machine.js'
 import type { World } from '../../lib/testing/world.js'
-import type { VoterChange } from '../../lib/zab/entry.js'
-import { compareHistories, majorityOf } from '../../lib/zab/election.js'
+import type { VoterChange } from '../../lib/core/zab/entry.js'
+import { compareHistories, majorityOf } from '../../lib/core/zab/election.js'
 
 /** The newest list on that disk. */
 export function listOn(disk: Disk, { firstVoterIds }: World): readonly number[] {

@@ -6,7 +6,7 @@ export const FAULT_MUTANTS: readonly Mutant[] = [
     name: 'old-copy-votes',
     needs: ['oldCopy'],
     bug: 'a database that was restored from an old copy keeps its vote',
-    file: 'zab/registry-log.js',
+    file: 'core/zab/registry-log.js',
     edits: [
       ['return !isOldCopy(row, incarnation);', 'return true;'],
       [
@@ -40,7 +40,7 @@ export const FAULT_MUTANTS: readonly Mutant[] = [
     name: 'nobody-is-missing',
     needs: ['loseMajority'],
     bug: 'a member does not report that it waits for a majority that has lost its data',
-    file: 'zab/looking.js',
+    file: 'core/zab/looking.js',
     edits: [
       [
         '...voteless.map((id) => `replica ${id} (its data is lost: it has no vote until a leader refills it)`),',
@@ -51,7 +51,7 @@ export const FAULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'wrong-log-leads',
     bug: 'a member that needs a snapshot because its log is wrong stands for election',
-    file: 'zab/looking.js',
+    file: 'core/zab/looking.js',
     edits: [['if (this.#zab.history.needsSnapshot)\n            return false;', '']],
     needs: ['garbleTxn'],
   },

@@ -1,6 +1,6 @@
 /** The txn with one flipped bit in its data, as if no checksum had noticed. An entry without data is not changed. */
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 
 export function garbled(entry: Entry<Txn>): Entry<Txn> {
   // The txn of a stored log has getters, which `...` would not copy.

@@ -1,10 +1,10 @@
 /** The identities of the workload's sessions, and the ACLs and retentions of its znodes. */
 import { createHash } from 'node:crypto'
-import type { Random } from '../../lib/base/random.js'
-import { OPEN_ACL, PERMS } from '../../lib/protocol/acl.js'
-import type { Acl, Identity } from '../../lib/protocol/acl.js'
-import { CONTAINER } from '../../lib/protocol/retention.js'
-import type { Retention } from '../../lib/protocol/retention.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { OPEN_ACL, PERMS } from '../../lib/core/protocol/acl.js'
+import type { Acl, Identity } from '../../lib/core/protocol/acl.js'
+import { CONTAINER } from '../../lib/core/protocol/retention.js'
+import type { Retention } from '../../lib/core/protocol/retention.js'
 import type { WorkloadOptions } from './options.js'
 
 /** An identity and its credentials. */

@@ -2,11 +2,11 @@
  * Observations of the inside of replicas: their logs, states, promises and disks. They are plain data, like those in
  * observation.ts. inspector.ts makes them.
  */
-import type { SessionId } from '../../lib/protocol/request.js'
-import type { Epoch, Zxid } from '../../lib/protocol/zxid.js'
-import type { ZnodeRecord } from '../../lib/tree/record.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import type { Epoch, Zxid } from '../../lib/core/protocol/zxid.js'
+import type { ZnodeRecord } from '../../lib/core/tree/record.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 
 /** A replica writes these entries to its disk. The first one to do so has proposed them. */
 export interface Appended {

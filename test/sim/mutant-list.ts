@@ -26,7 +26,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ack-before-persist',
     bug: 'a follower acknowledges entries before they are on its disk',
-    file: 'zab/following.js',
+    file: 'core/zab/following.js',
     edits: [
       [
         'const zxid = history.durableZxid;\n        const voter',
@@ -37,7 +37,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ack-newleader-early',
     bug: 'a learner acknowledges NEWLEADER before its history and its epoch are on its disk',
-    file: 'zab/following.js',
+    file: 'core/zab/following.js',
     edits: [
       [
         "if (!journal.isDurable(ticket))\n            return;\n        this.#phase = { kind: 'acked' };",
@@ -49,7 +49,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ack-own-before-persist',
     bug: 'a leader counts its own proposals before they are on its disk',
-    file: 'zab/broadcast.js',
+    file: 'core/zab/broadcast.js',
     edits: [
       [
         'this.#learners.reachedByQuorum(history.durableZxid, ackedBy',
@@ -60,7 +60,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'minority-commits',
     bug: 'one ack less than a majority decides',
-    file: 'zab/learners.js',
+    file: 'core/zab/learners.js',
     edits: [
       [
         'return reachedByQuorum(positions, majorityOf(this.#zab.voterIds.length));',
@@ -71,7 +71,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'apply-before-commit',
     bug: 'a follower applies proposals before they are committed',
-    file: 'zab/following.js',
+    file: 'core/zab/following.js',
     edits: [
       [
         '        this.#zab.history.append(entries);\n',
@@ -82,13 +82,13 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'forget-trunc',
     bug: 'a learner ignores TRUNC',
-    file: 'zab/following.js',
+    file: 'core/zab/following.js',
     edits: [['history.truncate(from);', ';']],
   },
   {
     name: 'shared-point-by-zxid',
     bug: 'the shared point of two logs is taken from their last zxids alone',
-    file: 'zab/synchronization.js',
+    file: 'core/zab/synchronization.js',
     edits: [
       [
         '        if (leaderEnd !== undefined)\n            return Math.min(leaderEnd, learnerEnd);',
@@ -99,10 +99,10 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'lead-with-old-history',
     bug: 'elections go by id alone, and a leader goes on when a learner has a more recent history',
-    file: 'zab/leading.js',
+    file: 'core/zab/leading.js',
     edits: [['if (isNewer && this.#learners.counts(learner))', 'if (false)']],
     also: {
-      file: 'zab/election.js',
+      file: 'core/zab/election.js',
       edits: [
         [
           '    if (a.zxid !== b.zxid)\n        return a.zxid - b.zxid;\n    return a.leader',
@@ -114,7 +114,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'old-link-kept',
     bug: 'a leader serves a member’s new link and goes on counting its old one',
-    file: 'zab/leading.js',
+    file: 'core/zab/leading.js',
     edits: [
       [
         '            if (learner.id === link.member.replicaId)\n                this.#drop(learner.link.link);',
@@ -126,7 +126,7 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'voteless-counts',
     needs: ['wipe'],
     bug: 'a wiped database has a vote at once',
-    file: 'zab/member.js',
+    file: 'core/zab/member.js',
     edits: [
       [
         'if (!voter || !this.voterIds.includes(member.replicaId))\n            return false;\n        return this.history.registry.matches(member.replicaId, member);',
@@ -137,13 +137,13 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'settled-too-much',
     bug: 'when a leader is established, a replica forgets requests that the session table does not answer',
-    file: 'replica/pending-requests.js',
+    file: 'core/replica/pending-requests.js',
     edits: [['this.#settle(session, known.lastCxid);', 'this.#settle(session, Infinity);']],
   },
   {
     name: 'resubmit-before-uptodate',
     bug: 'a replica sends its requests again when it is synchronized, not when the leader is established',
-    file: 'zab/following.js',
+    file: 'core/zab/following.js',
     edits: [
       [
         '            voter: history.isVoter,\n        });\n    }\n    #onUpToDate',
@@ -158,7 +158,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-resubmission',
     bug: 'a replica sends only new requests to a new leader',
-    file: 'replica/pending-requests.js',
+    file: 'core/replica/pending-requests.js',
     edits: [
       [
         '        this.#fresh = [];\n        return [...this.#creations.values(), ...requests.flat()];',
@@ -169,19 +169,19 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'resubmission-out-of-order',
     bug: 'a replica sends its requests again in another order',
-    file: 'replica/pending-requests.js',
+    file: 'core/replica/pending-requests.js',
     edits: [['...requests.flat()]', '...requests.flat().toReversed()]']],
   },
   {
     name: 'duplicates-prepared',
     bug: 'a leader prepares a request again which it has seen',
-    file: 'tree/prepare.js',
+    file: 'core/tree/leader/prepare.js',
     edits: [['request.cxid <= lastCxid', 'request.cxid < lastCxid']],
   },
   {
     name: 'outcomes-not-kept',
     bug: 'the session table forgets an outcome before its View has settled it',
-    file: 'tree/session-state.js',
+    file: 'core/tree/session-state.js',
     edits: [
       [
         '        if (settled <= this.settled)\n            return;',
@@ -193,14 +193,14 @@ export const MUTANTS: readonly Mutant[] = [
     name: 'lease-from-confirmation',
     needs: ['pauseProcess'],
     bug: 'a lease counts from the moment at which its confirmation arrives',
-    file: 'session/heartbeats.js',
+    file: 'app/view/heartbeats.js',
     edits: [['core.confirm(sent);', 'core.confirm(this.now());']],
   },
   {
     name: 'half-a-timeout',
     needs: ['pauseReplica'],
     bug: 'a new leader gives the sessions that it finds half of their timeout',
-    file: 'replica/proposer.js',
+    file: 'core/replica/leader/proposer.js',
     edits: [
       ['this.#open(now, id, timeoutMs);\n', 'this.#open(now - timeoutMs / 2, id, timeoutMs);\n'],
     ],
@@ -208,10 +208,10 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'ephemerals-stay',
     bug: 'closeSession misses ephemerals that are proposed but not yet decided',
-    file: 'tree/overlay.js',
+    file: 'core/tree/leader/overlay.js',
     edits: [['if (!listed.has(path) && this.get(path)?.owner === id)', 'if (false)']],
     also: {
-      file: 'tree/tree.js',
+      file: 'core/tree/tree.js',
       edits: [
         [
           "assert(session.ephemerals.size === 0, 'the ephemerals of a session must be deleted before it ends');",
@@ -223,7 +223,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'watch-after-settling',
     bug: 'watches fire after the request is settled',
-    file: 'session/view.js',
+    file: 'app/view/view.js',
     edits: [
       [
         'this.localState.fire(applied.changes, entry.zxid);\n        this.#sessions.onTxn(entry, applied);',
@@ -234,7 +234,7 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'watch-stays',
     bug: 'a one-shot watch is not taken out of the table',
-    file: 'tree/watches.js',
+    file: 'core/tree/watches.js',
     edits: [
       [
         '            if ((modes & ONE_SHOT) !== 0)\n                this.#clear(table, path, watcher, ONE_SHOT);',
@@ -245,13 +245,13 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'no-difference',
     bug: 'a View that is caught up by a snapshot fires no watches',
-    file: 'session/local-state.js',
+    file: 'app/session/local-state.js',
     edits: [['return difference(before, next, this.watches, next.lastZxid);', 'return [];']],
   },
   {
     name: 'read-before-write',
     bug: 'an asynchronous read does not wait for the session’s writes',
-    file: 'session/session-core.js',
+    file: 'app/session/session-core.js',
     edits: [
       [
         'if (this.#queue.length > 0)\n            return this.#wait(evaluate, signal, owner, trace);',
@@ -262,19 +262,19 @@ export const MUTANTS: readonly Mutant[] = [
   {
     name: 'sequence-from-count',
     bug: 'sequence numbers are taken from the number of existing children',
-    file: 'tree/prepare-operation.js',
+    file: 'core/tree/leader/prepare-operation.js',
     edits: [['sequence(parent.created)', 'sequence(parent.numChildren)']],
   },
   {
     name: 'half-a-multi',
     bug: 'a failed multi leaves its partial changes in the overlay',
-    file: 'tree/prepare.js',
+    file: 'core/tree/leader/prepare.js',
     edits: [['overlay.rollbackToSavepoint();', 'overlay.commitStage();']],
   },
   {
     name: 'snapshot-without-sessions',
     bug: 'a snapshot omits the outcomes that its sessions have not confirmed',
-    file: 'tree/session-state.js',
+    file: 'core/tree/session-state.js',
     edits: [['outcomes: this.outcomes,', 'outcomes: [],']],
   },
   ...CONSENSUS_MUTANTS,

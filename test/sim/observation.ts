@@ -2,13 +2,13 @@
  * The observations that checkers get. They are plain data, so that a checker's test can spell out a history. Zxids
  * order them. `number` identifies a session or a request of the workload within the run.
  */
-import type { Identity } from '../../lib/protocol/acl.js'
-import type { OperationResult, RequestBody, SessionId } from '../../lib/protocol/request.js'
-import type { Stat } from '../../lib/protocol/stat.js'
-import type { WatchEvent, WatchKind } from '../../lib/protocol/watch-event.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import type { Identity } from '../../lib/core/protocol/acl.js'
+import type { OperationResult, RequestBody, SessionId } from '../../lib/core/protocol/request.js'
+import type { Stat } from '../../lib/core/protocol/stat.js'
+import type { WatchEvent, WatchKind } from '../../lib/core/protocol/watch-event.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import type { InsideObservation } from './inside.js'
 
 /** The result of a read of one znode. */

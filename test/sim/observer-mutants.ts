@@ -5,7 +5,7 @@ export const OBSERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'observers-count',
     bug: 'every acknowledgement counts, from a voter or not',
-    file: 'zab/learners.js',
+    file: 'core/zab/learners.js',
     edits: [
       [
         'return this.#zab.counts(learner.link.member, learner.voter);',
@@ -16,10 +16,10 @@ export const OBSERVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'observers-told-early',
     bug: 'an observer is synchronized like a voter, with undecided txns',
-    file: 'zab/learners.js',
+    file: 'core/zab/learners.js',
     edits: [['(isEstablished || this.isConfigured(learner))', 'learner.id > 0']],
     also: {
-      file: 'zab/synchronization.js',
+      file: 'core/zab/synchronization.js',
       edits: [
         ['isVoter ? history.lastZxid : Math.max(after, history.committed)', 'history.lastZxid'],
       ],

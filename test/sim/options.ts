@@ -1,8 +1,8 @@
 /** The options of one run. All are drawn from the seed. Each kind of fault is on or off (swarm testing). */
-import { CLEANER_INTERVAL_MS } from '../../lib/base/limits.js'
-import { Random } from '../../lib/base/random.js'
-import type { ReplicaBounds } from '../../lib/replica/options.js'
-import { COUNTER_MAX } from '../../lib/protocol/zxid.js'
+import { CLEANER_INTERVAL_MS } from '../../lib/core/base/limits.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { ReplicaBounds } from '../../lib/core/replica/options.js'
+import { COUNTER_MAX } from '../../lib/core/protocol/zxid.js'
 import type { WorldOptions } from '../../lib/testing/world.js'
 import { drawFaults } from './faults/kinds.js'
 import type { FaultRates } from './faults/kinds.js'
@@ -97,7 +97,7 @@ export interface SimOptions extends WorldOptions {
 }
 
 /**
- * The maximum drift of monotonic clocks. A lease is a tenth shorter than the session timeout (lib/session/lease.ts), so
+ * The maximum drift of monotonic clocks. A lease is a tenth shorter than the session timeout (lib/app/api/lease.ts), so
  * a leader's clock may run 1 / 0.9 times as fast as an owner's: (1 + d) / (1 - d) < 1.11 as long as d < 0.052.
  */
 const DRIFTS = [0, 0.001, 0.05]

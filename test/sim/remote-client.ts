@@ -3,13 +3,13 @@
  * requests in flight, to the same View, or to two at once. Sometimes it falls silent, and its session may expire. Its
  * requests are drawn like those of the Views.
  */
-import type { Random } from '../../lib/base/random.js'
-import { PASSWORD_BYTES } from '../../lib/base/limits.js'
-import type { SessionId } from '../../lib/protocol/request.js'
-import { ZooKeeperError } from '../../lib/protocol/zookeeper-error.js'
-import type { ReplicaHandle } from '../../lib/session/handle.js'
-import { RemoteCore } from '../../lib/session/remote-core.js'
-import { bindView, remoteSessions } from '../../lib/session/remote-sessions.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { PASSWORD_BYTES } from '../../lib/core/base/limits.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import { ZooKeeperError } from '../../lib/core/protocol/zookeeper-error.js'
+import type { ReplicaHandle } from '../../lib/app/session/handle.js'
+import { RemoteCore } from '../../lib/app/view/gateway-session.js'
+import { bindView, remoteSessions } from '../../lib/app/view/gateway-sessions.js'
 import type { ViewHost } from '../../lib/testing/view-host.js'
 import type { Client } from './client.js'
 import type { Experiment } from './experiment.js'

@@ -5,13 +5,13 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   {
     name: 'stale-attach-succeeds',
     bug: 'an attach request succeeds although its known attachment is not the newest',
-    file: 'tree/prepare.js',
+    file: 'core/tree/leader/prepare.js',
     edits: [['overlay.attachedOf(attach.session) !== attach.from || ', '']],
   },
   {
     name: 'no-fence',
     bug: 'a leader accepts requests from a View whose session has moved',
-    file: 'tree/prepare.js',
+    file: 'core/tree/leader/prepare.js',
     edits: [
       [
         'lastCxid === undefined || overlay.attachedOf(session) !== attached',
@@ -22,50 +22,50 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   {
     name: 'outcomes-stay-proposed',
     bug: 'a leader keeps the outcomes of a session when it is attached',
-    file: 'tree/overlay-session.js',
+    file: 'core/tree/leader/overlay-session.js',
     edits: [['        this.#outcomesDigest = 0;\n        this.#proposed.clear();\n', '']],
   },
   {
     name: 'count-goes-on',
     bug: 'the session table keeps the cxid of the former View after an attachment',
-    file: 'tree/session-state.js',
+    file: 'core/tree/session-state.js',
     edits: [['        this.lastCxid = 0;\n        this.settled = 0;\n', '']],
     also: {
-      file: 'tree/overlay-session.js',
+      file: 'core/tree/leader/overlay-session.js',
       edits: [['        this.#lastCxid = 0;\n        this.#settled = 0;\n', '']],
     },
   },
   {
     name: 'remote-dies-with-its-process',
     bug: 'a remote session ends with the process of its View',
-    file: 'replica/proposer.js',
+    file: 'core/replica/leader/proposer.js',
     edits: [['!isRemote && origin.replica === replica', 'origin.replica === replica']],
     needs: ['crash'],
   },
   {
     name: 'attached-unheard',
     bug: 'attaching a session does not restart its timeout',
-    file: 'replica/proposer.js',
+    file: 'core/replica/leader/proposer.js',
     edits: [
       ['this.#leases.touch(now, request.attach.session);', ';'],
       ['this.#leases.touch(now, body.session);', ';'],
     ],
     // Otherwise the View would send a heartbeat at once, which mostly arrives in time.
     also: {
-      file: 'session/remote-core.js',
+      file: 'app/view/gateway-session.js',
       edits: [['\n    #touched = true;', '\n    #touched = false;']],
     },
   },
   {
     name: 'moved-unnoticed',
     bug: 'a View that is caught up by a snapshot keeps a session that was attached elsewhere',
-    file: 'session/view-sessions.js',
+    file: 'app/view/session-table.js',
     edits: [["core.end('moved', MOVED, refusalError(MOVED));\n            }", '}']],
   },
   {
     name: 'moved-untold',
     bug: 'a View silently drops a session that was attached elsewhere',
-    file: 'session/view-sessions.js',
+    file: 'app/view/session-table.js',
     edits: [
       [
         "this.own.get(session)?.end('moved', MOVED, refusalError(MOVED));",
@@ -76,19 +76,19 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   {
     name: 'remote-read-early',
     bug: 'a remote client’s read does not wait for its requests',
-    file: 'session/remote-core.js',
+    file: 'app/view/gateway-session.js',
     edits: [['if (this.#queue.length === 0)', 'if (this.#queue.length >= 0)']],
   },
   {
     name: 'permission-of-the-parent',
     bug: 'creating a child needs the write permission on its parent',
-    file: 'tree/prepare-operation.js',
+    file: 'core/tree/leader/prepare-operation.js',
     edits: [['parent.acl, PERMS.CREATE', 'parent.acl, PERMS.WRITE']],
   },
   {
     name: 'acl-by-version',
     bug: 'setAcl checks the version of the data instead of that of the ACL',
-    file: 'tree/prepare-operation.js',
+    file: 'core/tree/leader/prepare-operation.js',
     edits: [
       [
         'isVersion(operation.version, znode.aversion)',
@@ -99,13 +99,13 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   {
     name: 'told-to-everybody',
     bug: 'a session gets events of a znode that it may not read',
-    file: 'session/session-watches.js',
+    file: 'app/session/session-watches.js',
     edits: [['mayRead = readers === undefined || mayDo(', 'mayRead = readers !== null || mayDo(']],
   },
   {
     name: 'lives-since-birth',
     bug: 'a time to live counts from the creation, not from the last write',
-    file: 'tree/expired.js',
+    file: 'core/tree/leader/expired.js',
     edits: [
       ['wall - znode.mtime', 'wall - znode.ctime'],
       ['znode.mtime + retention', 'znode.ctime + retention'],
@@ -114,7 +114,7 @@ export const REMOTE_MUTANTS: readonly Mutant[] = [
   {
     name: 'quota-without-itself',
     bug: 'a quota on znodes lets one more in than it should',
-    file: 'tree/quotas.js',
+    file: 'core/tree/quotas.js',
     edits: [['quota.count + count > countHardLimit', 'quota.count > countHardLimit']],
   },
 ]

@@ -5,13 +5,13 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'promise-twice',
     bug: 'a learner reports a repeated promise of an epoch as a new one',
-    file: 'zab/following.js',
+    file: 'core/zab/following.js',
     edits: [['return this.#sendAckEpoch(false);', 'return this.#sendAckEpoch(true);']],
   },
   {
     name: 'epoch-told-early',
     bug: 'a leader announces its epoch before its own promise is on its disk',
-    file: 'zab/leading.js',
+    file: 'core/zab/leading.js',
     edits: [
       [
         '        if (!journal.isDurable(ticket))\n            return;\n        for (const learner of this.#learners.all())',
@@ -26,7 +26,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'vote-before-durable',
     bug: 'a database says that it has its vote before that is on its disk',
-    file: 'zab/history.js',
+    file: 'core/zab/history.js',
     edits: [
       [
         'return this.#meta.voter && this.#journal.isDurable(this.#voterTicket);',
@@ -37,7 +37,7 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'window-forgotten',
     bug: 'a leader sends its learners everything at once, without waiting for acks',
-    file: 'zab/broadcast.js',
+    file: 'core/zab/broadcast.js',
     edits: [
       [
         'if (history.bytesBetween(floor, learner.sent) >= options.windowBytes)',
@@ -48,31 +48,31 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'outstanding-forgotten',
     bug: 'a leader proposes everything at once, however much is undecided',
-    file: 'replica/proposer.js',
+    file: 'core/replica/leader/proposer.js',
     edits: [['isFull ? 0 : this.#outstandingMax - this.#outstanding()', 'isFull ? 0 : Infinity']],
   },
   {
     name: 'large-overtaken',
     bug: 'a session’s small request may overtake its large one on the way to the leader',
-    file: 'replica/forward.js',
+    file: 'core/replica/forward.js',
     edits: [['!this.#large.has(session) && size < this.#largeBytes', 'size < this.#largeBytes']],
   },
   {
     name: 'credit-forgotten',
     bug: 'a View is fed everything at once, without regard to its credit',
-    file: 'replica/view-feed.js',
+    file: 'core/replica/view-feed.js',
     edits: [['return this.#inFlightBytes < this.#bounds.viewCreditBytes;', 'return true;']],
   },
   {
     name: 'commit-storm',
     bug: 'a leader sends COMMIT in every step, even without new decisions',
-    file: 'zab/broadcast.js',
+    file: 'core/zab/broadcast.js',
     edits: [['if (zxid <= learner.commitSent)', 'if (zxid === 0)']],
   },
   {
     name: 'ping-storm',
     bug: 'a leader pings four times in a tick',
-    file: 'zab/leading.js',
+    file: 'core/zab/leading.js',
     edits: [
       [
         'this.#pingAt = Math.min(now + quietTickMs(options.timing), silentAt);',
@@ -83,13 +83,13 @@ export const REPLICA_MUTANTS: readonly Mutant[] = [
   {
     name: 'snapshot-start-late',
     bug: 'a snapshot records its end as its start',
-    file: 'replica/snapshot-taker.js',
+    file: 'core/replica/snapshots/snapshot-taker.js',
     edits: [['const tail = tree.tail(start);', 'const tail = tree.tail(tree.lastZxid);']],
   },
   {
     name: 'heartbeats-unheard',
     bug: 'a leader expires sessions despite timely heartbeats',
-    file: 'replica/proposer.js',
+    file: 'core/replica/leader/proposer.js',
     edits: [
       [
         'this.#leases.report(now, session, heartbeat, source, this.#leading.pings);',

@@ -1,7 +1,7 @@
 /** Draws the requests of remote clients, and the requests of all clients that set quotas. */
-import type { Random } from '../../lib/base/random.js'
-import type { Operation, RequestBody } from '../../lib/protocol/request.js'
-import { CONTAINER } from '../../lib/protocol/retention.js'
+import type { Random } from '../../lib/core/base/random.js'
+import type { Operation, RequestBody } from '../../lib/core/protocol/request.js'
+import { CONTAINER } from '../../lib/core/protocol/retention.js'
 import type { Experiment } from './experiment.js'
 import { drawAcl, drawRetention } from './identities.js'
 

@@ -5,25 +5,25 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'cversion-of-creations',
     bug: 'a stat’s cversion does not count deleted children',
-    file: 'tree/znode.js',
+    file: 'core/tree/znode.js',
     edits: [['cversion: 2 * this.created - this.numChildren,', 'cversion: this.created,']],
   },
   {
     name: 'owner-not-shown',
     bug: 'a stat does not show the owner of an ephemeral',
-    file: 'tree/znode.js',
+    file: 'core/tree/znode.js',
     edits: [['ephemeralOwner: this.owner,', 'ephemeralOwner: 0,']],
   },
   {
     name: 'children-ever',
     bug: 'a stat’s numChildren counts children that are gone',
-    file: 'tree/znode.js',
+    file: 'core/tree/znode.js',
     edits: [['numChildren: this.numChildren,', 'numChildren: this.created,']],
   },
   {
     name: 'ctime-of-change',
     bug: 'setting the data changes ctime',
-    file: 'tree/znode.js',
+    file: 'core/tree/znode.js',
     edits: [
       [
         'ctime: this.ctime,\n            mtime: this.mtime,\n            version',
@@ -34,7 +34,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'pzxid-of-creations',
     bug: 'deleting a child does not update the parent’s pzxid',
-    file: 'tree/apply.js',
+    file: 'core/tree/apply.js',
     edits: [
       [
         'parent.childrenChanged(parent.created, zxid);',
@@ -45,7 +45,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'empty-before-version',
     bug: 'a delete looks for children before it compares versions',
-    file: 'tree/prepare-operation.js',
+    file: 'core/tree/leader/prepare-operation.js',
     edits: [
       [
         "    if (!isVersion(operation.version, znode.version))\n        return 'BAD_VERSION';\n    if (znode.numChildren > 0)\n        return 'NOT_EMPTY';\n    return { kind: 'delete', path };",
@@ -56,13 +56,13 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'multi-index-off',
     bug: 'a failed multi reports its error one operation too early',
-    file: 'session/outcome.js',
+    file: 'app/api/outcome.js',
     edits: [['    if (at < index)\n', '    if (at < index - 1)\n']],
   },
   {
     name: 'youngest-child-left-out',
     bug: 'a list of children omits the newest child',
-    file: 'session/permitted-reads.js',
+    file: 'app/session/permitted-reads.js',
     edits: [
       [
         '[...znode.childNames], stat',
@@ -73,7 +73,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'exists-watches-what-exists',
     bug: 'an exists that finds nothing leaves no watch',
-    file: 'session/read.js',
+    file: 'app/session/read.js',
     edits: [
       [
         'const stat = statOf(namespace.core.localState.tree, at, auth, shown);\n    if (options?.watch !== undefined)',
@@ -84,7 +84,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'child-event-for-data',
     bug: 'setting the data of a child fires the child watches of its parent',
-    file: 'tree/watches.js',
+    file: 'core/tree/watches.js',
     edits: [
       [
         "this.fireData('NodeDataChanged', change.path, zxid, change.acl, firings);\n",
@@ -95,7 +95,7 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'recursion-of-one-level',
     bug: 'a recursive watch fires only for its znode and the direct children',
-    file: 'tree/watches.js',
+    file: 'core/tree/watches.js',
     edits: [
       [
         'if (!this.#recursive.has(ancestor))\n                continue;',
@@ -106,13 +106,13 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'deletion-told-twice',
     bug: 'a watcher of a znode and of its children gets its deletion twice',
-    file: 'tree/watches.js',
+    file: 'core/tree/watches.js',
     edits: [['if (notified?.has(watcher) !== true)', 'if (notified !== null)']],
   },
   {
     name: 'child-watch-outlives',
     bug: 'a child watch does not fire when its znode is deleted',
-    file: 'tree/watches.js',
+    file: 'core/tree/watches.js',
     edits: [
       [
         'if (!this.#child.has(path))\n            return;\n        const notified',
@@ -123,13 +123,13 @@ export const RESULT_MUTANTS: readonly Mutant[] = [
   {
     name: 'one-shot-removed-only',
     bug: 'removing the watches of a path leaves the persistent ones',
-    file: 'session/session-watches.js',
+    file: 'app/session/session-watches.js',
     edits: [["type === 'any' ? KINDS : [type]", "type === 'any' ? ['data', 'child'] : [type]"]],
   },
   {
     name: 'reborn-unnoticed',
     bug: 'after a snapshot, a deleted and recreated znode is reported as changed',
-    file: 'tree/difference.js',
+    file: 'core/tree/difference.js',
     edits: [[' && old.czxid === now.czxid;', ';']],
   },
 ]

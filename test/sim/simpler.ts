@@ -1,5 +1,5 @@
 /** Steps that simplify a run, the most effective first. A step may leave the options unchanged. */
-import { DEFAULT_BOUNDS } from '../../lib/replica/options.js'
+import { DEFAULT_BOUNDS } from '../../lib/core/replica/options.js'
 import { FAULT_KINDS } from './faults/kinds.js'
 import type { FaultKind } from './faults/kinds.js'
 import type { Act, SimOptions, WorkloadOptions } from './options.js'

@@ -1,5 +1,5 @@
 /** Finds the members, Views and sessions that are not at rest at the end of a run. */
-import { CONTAINER } from '../../lib/protocol/retention.js'
+import { CONTAINER } from '../../lib/core/protocol/retention.js'
 import type { Process } from '../../lib/testing/process.js'
 import type { Client } from './client.js'
 import type { Experiment } from './experiment.js'

@@ -5,7 +5,7 @@ export const VOTER_MUTANTS: readonly Mutant[] = [
   {
     name: 'changes-overlap',
     bug: 'the voters change again before the last change is decided',
-    file: 'replica/voter-change.js',
+    file: 'core/replica/leader/voter-change.js',
     edits: [
       [
         "if (history.registry.isChangedAfter(history.committed))\n            return refusal('RECONFIG_IN_PROGRESS');",
@@ -17,7 +17,7 @@ export const VOTER_MUTANTS: readonly Mutant[] = [
   {
     name: 'newcomer-without-vote',
     bug: 'a voter is added before its database has a vote',
-    file: 'replica/voter-change.js',
+    file: 'core/replica/leader/voter-change.js',
     edits: [
       [
         'if (newcomer !== undefined && !this.#leading.hasVote(newcomer))\n            return this.#grant(newcomer);',
@@ -29,7 +29,7 @@ export const VOTER_MUTANTS: readonly Mutant[] = [
   {
     name: 'own-removal',
     bug: 'a leader proposes its own removal',
-    file: 'replica/voter-change.js',
+    file: 'core/replica/leader/voter-change.js',
     edits: [['if (!ids.includes(this.#zab.options.id))', 'if (ids.length === 0)']],
     needs: ['voterChanges'],
   },

@@ -2,10 +2,10 @@
  * The czxid, mzxid and owner of every znode at every zxid, and the open sessions, according to the decided txns. It
  * uses no code of the library. The model checks the data.
  */
-import type { SessionId } from '../../lib/protocol/request.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { CloseSessionTxn, OperationTxn, Txn } from '../../lib/tree/txn.js'
-import type { Entry } from '../../lib/zab/entry.js'
+import type { SessionId } from '../../lib/core/protocol/request.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { CloseSessionTxn, OperationTxn, Txn } from '../../lib/core/tree/txn.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
 import { SYSTEM_ZNODES } from '../model/system.js'
 import type { Checker, Observation } from './observation.js'
 

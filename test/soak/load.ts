@@ -1,6 +1,6 @@
 /** Sends requests at a steady rate, each over a new connection. It never repeats a request. */
 import { get } from 'node:http'
-import { codeOf } from '../../lib/base/kind.js'
+import { codeOf } from '../../lib/core/base/kind.js'
 import { nowMs } from './journal.js'
 import { ROUTES } from './routes.js'
 

@@ -2,8 +2,8 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { BackupWriter } from '../../lib/storage/backup-file.js'
-import { BackupEncoder } from '../../lib/storage/backup-format.js'
+import { BackupWriter } from '../../lib/shell/storage/backup-file.js'
+import { BackupEncoder } from '../../lib/shell/storage/backup-format.js'
 import { temporaryDirectory } from './support.js'
 
 const ABOUT = { kind: 'about', origin: { clusterId: 'c', voterIds: [1], time: 0 } } as const

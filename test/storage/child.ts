@@ -4,8 +4,8 @@
  */
 import { readFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
-import { StorageError } from '../../lib/storage/storage-error.js'
-import type { SqliteStorage } from '../../lib/storage/sqlite-storage.js'
+import { StorageError } from '../../lib/shell/storage/storage-error.js'
+import type { SqliteStorage } from '../../lib/shell/storage/sqlite-storage.js'
 import { append, sqliteIn, zxidsOf } from './support.js'
 
 const [what, directory = ''] = process.argv.slice(2)

@@ -1,9 +1,9 @@
 /** The requirements of every storage, in memory or on disk. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import { StorageError } from '../../lib/storage/storage-error.js'
-import type { Storage, StorageIdentity } from '../../lib/storage/storage.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import { StorageError } from '../../lib/shell/storage/storage-error.js'
+import type { Storage, StorageIdentity } from '../../lib/shell/storage/storage.js'
 import { plain } from '../wire/plain.js'
 import { IDENTITY, append, entriesOf, metaOf, tailOf, znodes, zxids, zxidsOf } from './support.js'
 

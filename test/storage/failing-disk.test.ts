@@ -14,9 +14,9 @@ import { fileURLToPath } from 'node:url'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import type Database from 'better-sqlite3'
-import { sqlite } from '../../lib/storage/sqlite.js'
-import { PAGE_BYTES } from '../../lib/storage/database-file.js'
-import { StorageError } from '../../lib/storage/storage-error.js'
+import { sqlite } from '../../lib/shell/storage/sqlite.js'
+import { PAGE_BYTES } from '../../lib/shell/storage/database-file.js'
+import { StorageError } from '../../lib/shell/storage/storage-error.js'
 import { append, copyFiles, sqliteIn, temporaryDirectory, zxids, zxidsOf } from './support.js'
 
 /** These tests run one after the other, because some replace the function with which a storage pauses. */

@@ -6,14 +6,14 @@
 import { closeSync, openSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { connect } from '../../lib/storage/sqlite.js'
-import { PAGE_BYTES } from '../../lib/storage/database-file.js'
-import { Random } from '../../lib/base/random.js'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Write } from '../../lib/replica/effect.js'
-import type { Recovered } from '../../lib/replica/load.js'
+import { connect } from '../../lib/shell/storage/sqlite.js'
+import { PAGE_BYTES } from '../../lib/shell/storage/database-file.js'
+import { Random } from '../../lib/core/base/random.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Write } from '../../lib/core/replica/effect.js'
+import type { Recovered } from '../../lib/core/replica/load.js'
 import { MemoryDisk, MemoryStorage } from './memory-storage.js'
-import type { Meta } from '../../lib/zab/entry.js'
+import type { Meta } from '../../lib/core/zab/entry.js'
 import {
   IDENTITY,
   append,

@@ -1,5 +1,5 @@
 /** The storage in memory fulfils the contract of storage. */
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { MemoryDisk, MemoryStorage } from './memory-storage.js'
 import { testConformance } from './conformance.js'
 import { IDENTITY } from './support.js'

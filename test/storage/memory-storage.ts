@@ -3,18 +3,18 @@
  *
  * The `MemoryDisk` survives; storages can be opened on it one after the other.
  */
-import { assert, unreachable } from '../../lib/base/assert.js'
-import { follows } from '../../lib/protocol/zxid.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { Write } from '../../lib/replica/effect.js'
-import type { Recovered } from '../../lib/replica/load.js'
-import type { SnapshotTail, ZnodeRecord } from '../../lib/tree/record.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import type { Entry, Meta } from '../../lib/zab/entry.js'
-import { checkIdentity, mintDatabaseId } from '../../lib/storage/identity.js'
-import { emptyMeta } from '../../lib/storage/meta-row.js'
-import { StorageError, storageErrorOf } from '../../lib/storage/storage-error.js'
-import type { Storage, StorageIdentity } from '../../lib/storage/storage.js'
+import { assert, unreachable } from '../../lib/core/base/assert.js'
+import { follows } from '../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { Write } from '../../lib/core/replica/effect.js'
+import type { Recovered } from '../../lib/core/replica/load.js'
+import type { SnapshotTail, ZnodeRecord } from '../../lib/core/tree/record.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import type { Entry, Meta } from '../../lib/core/zab/entry.js'
+import { checkIdentity, mintDatabaseId } from '../../lib/shell/storage/identity.js'
+import { emptyMeta } from '../../lib/shell/storage/meta-row.js'
+import { StorageError, storageErrorOf } from '../../lib/shell/storage/storage-error.js'
+import type { Storage, StorageIdentity } from '../../lib/shell/storage/storage.js'
 
 interface CompleteSnapshot {
   readonly number: number

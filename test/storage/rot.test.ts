@@ -2,13 +2,13 @@
 import { readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'ava'
-import { PAGE_BYTES } from '../../lib/storage/database-file.js'
-import { Random } from '../../lib/base/random.js'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Recovered } from '../../lib/replica/load.js'
-import { StorageError } from '../../lib/storage/storage-error.js'
-import { checkWal } from '../../lib/storage/wal-check.js'
-import type { ZnodeRecord } from '../../lib/tree/record.js'
+import { PAGE_BYTES } from '../../lib/shell/storage/database-file.js'
+import { Random } from '../../lib/core/base/random.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Recovered } from '../../lib/core/replica/load.js'
+import { StorageError } from '../../lib/shell/storage/storage-error.js'
+import { checkWal } from '../../lib/shell/storage/wal-check.js'
+import type { ZnodeRecord } from '../../lib/core/tree/record.js'
 import {
   append,
   copyFiles,

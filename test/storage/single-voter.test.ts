@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'no
 import { tmpdir } from 'node:os'
 import { join as joinPath } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { connect } from '../../lib/storage/sqlite.js'
+import { connect } from '../../lib/shell/storage/sqlite.js'
 import { join } from '../../lib/index.js'
 
 test('a damaged database of the only voter is refused and not changed', async (t) => {

@@ -1,12 +1,12 @@
 /** The SQLite storage fulfils the contract of storage, and refuses files that it cannot use. */
 import { existsSync, readFileSync, statSync, truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { connect } from '../../lib/storage/sqlite.js'
+import { connect } from '../../lib/shell/storage/sqlite.js'
 import test from 'ava'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import { FORMAT_VERSION } from '../../lib/storage/database-file.js'
-import { StorageError } from '../../lib/storage/storage-error.js'
-import { encodeTxn } from '../../lib/wire/txn.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import { FORMAT_VERSION } from '../../lib/shell/storage/database-file.js'
+import { StorageError } from '../../lib/shell/storage/storage-error.js'
+import { encodeTxn } from '../../lib/shell/wire/txn.js'
 import { testConformance } from './conformance.js'
 import {
   entriesOf,

@@ -1,7 +1,7 @@
 /** Which version of better-sqlite3 each Node gets, and what it is told if there is none. */
 import test from 'ava'
-import { chooseSqlite } from '../../lib/storage/sqlite.js'
-import type { Packages, Versions } from '../../lib/storage/sqlite.js'
+import { chooseSqlite } from '../../lib/shell/storage/sqlite.js'
+import type { Packages, Versions } from '../../lib/shell/storage/sqlite.js'
 
 const MISSING = Object.assign(new Error("Cannot find module 'x'\nRequire stack"), {
   code: 'MODULE_NOT_FOUND',

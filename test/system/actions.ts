@@ -1,10 +1,10 @@
 /** The requests to a remote replica. Only data is transferred; see remote-program.ts for the meaning. */
-import type { JoinInternals } from '../../lib/session/join.js'
-import type { JoinOptions } from '../../lib/session/join-options.js'
-import type { CreateOptions } from '../../lib/session/request-body.js'
-import type { SessionState } from '../../lib/session/session-events.js'
-import type { Reconfiguration, Status, Voter } from '../../lib/session/handle.js'
-import type { Stat } from '../../lib/protocol/stat.js'
+import type { JoinInternals } from '../../lib/app/join/join.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
+import type { CreateOptions } from '../../lib/app/api/request-body.js'
+import type { SessionState } from '../../lib/app/session/session-events.js'
+import type { Reconfiguration, Status, Voter } from '../../lib/app/session/handle.js'
+import type { Stat } from '../../lib/core/protocol/stat.js'
 
 /** The number of a session of that process; 0 is the one from `join`. */
 export type SessionNumber = number

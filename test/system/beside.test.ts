@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { JoinOptions } from '../../lib/session/join-options.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import { Remote } from './remote.js'
 import { eventually, freePorts, temporaryDirectory } from './support.js'
 

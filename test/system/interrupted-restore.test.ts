@@ -4,10 +4,10 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join as path } from 'node:path'
 import test from 'ava'
 import { backup, restore } from '../../lib/admin/index.js'
-import { incompleteIn } from '../../lib/host/ensemble-file.js'
-import { recoverState } from '../../lib/host/inspect.js'
+import { incompleteIn } from '../../lib/shell/directory/ensemble-file.js'
+import { recoverState } from '../../lib/app/tools/inspect.js'
 import { join } from '../../lib/index.js'
-import { SqliteStorage } from '../../lib/storage/sqlite-storage.js'
+import { SqliteStorage } from '../../lib/shell/storage/sqlite-storage.js'
 import { temporaryDirectory } from './support.js'
 
 const VOTERS = [1, 2]

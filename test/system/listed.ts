@@ -1,6 +1,6 @@
 /** The second form of `join`: members with fixed ids and addresses. */
 import { join } from 'node:path'
-import type { JoinOptions } from '../../lib/session/join-options.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
 
 /** The options of one of three members with fixed ids, each with a directory of its own, over Unix sockets. */
 export function listed(dir: string, id: number): JoinOptions {

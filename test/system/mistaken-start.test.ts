@@ -2,10 +2,10 @@
 import { rmSync } from 'node:fs'
 import { relative } from 'node:path'
 import test from 'ava'
-import { sizeOf } from '../../lib/host/ensemble-file.js'
+import { sizeOf } from '../../lib/shell/directory/ensemble-file.js'
 import { join } from '../../lib/index.js'
 import type { JoinOptions } from '../../lib/index.js'
-import { digestIdentity } from '../../lib/session/auth.js'
+import { digestIdentity } from '../../lib/app/api/auth.js'
 import { Remote } from './remote.js'
 import { codeOf, temporaryDirectory } from './support.js'
 

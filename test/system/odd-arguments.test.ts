@@ -2,10 +2,10 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { serve } from '../../lib/gateway/index.js'
-import { voterAddressesOf } from '../../lib/host/known-voters.js'
+import { voterAddressesOf } from '../../lib/shell/host/known-voters.js'
 import { join } from '../../lib/index.js'
 import type { Session } from '../../lib/index.js'
-import { openRemote } from '../../lib/cli/remote.js'
+import { openRemote } from '../../lib/cli/source/server.js'
 import { codeOf, temporaryDirectory } from './support.js'
 
 const LONG = 'x'.repeat(300)

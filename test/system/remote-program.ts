@@ -5,8 +5,8 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'vivarium'
 import type { Session } from 'vivarium'
-import type { JoinInternals } from '../../lib/session/join.js'
-import type { JoinOptions } from '../../lib/session/join-options.js'
+import type { JoinInternals } from '../../lib/app/join/join.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import type { Actions, BlockReport, Call, Reply, SessionNumber, StateSeen } from './actions.js'
 
 const sessions: Session[] = []
@@ -27,7 +27,7 @@ function sessionOf(number: SessionNumber = 0): Session {
 
 /** The single modules load more slowly than the published files. */
 async function joinInside(options: JoinOptions, internals: JoinInternals): Promise<Session> {
-  const { joinWith } = await import('../../lib/session/join.js')
+  const { joinWith } = await import('../../lib/app/join/join.js')
   return joinWith(options, internals)
 }
 

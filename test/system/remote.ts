@@ -1,8 +1,8 @@
 /** The test's end of a process with one replica (remote-program.ts). */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import type { JoinInternals } from '../../lib/session/join.js'
-import type { JoinOptions } from '../../lib/session/join-options.js'
+import type { JoinInternals } from '../../lib/app/join/join.js'
+import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import type { Actions, Call, Reply } from './actions.js'
 import { eventually, programPath } from './support.js'
 import type { Scope } from './support.js'

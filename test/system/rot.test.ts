@@ -6,7 +6,7 @@ import { existsSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
-import { connect } from '../../lib/storage/sqlite.js'
+import { connect } from '../../lib/shell/storage/sqlite.js'
 import { listed } from './listed.js'
 import { Remote, agreed, ensemble, sorted } from './remote.js'
 import { eventually, pause, temporaryDirectory } from './support.js'

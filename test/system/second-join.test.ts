@@ -8,8 +8,8 @@ import { backup } from '../../lib/admin/index.js'
 import { join } from '../../lib/index.js'
 import type { JoinOptions, Session } from '../../lib/index.js'
 import { Lock, singleton } from '../../lib/recipes/index.js'
-import { viewOf } from '../../lib/session/remote-sessions.js'
-import { isLocked } from '../../lib/storage/slot-lock.js'
+import { viewOf } from '../../lib/app/view/gateway-sessions.js'
+import { isLocked } from '../../lib/shell/storage/slot-lock.js'
 import { eventually, temporaryDirectory } from './support.js'
 
 /** One test counts the threads of the process. */

@@ -6,7 +6,7 @@ import type { ExecutionContext } from 'ava'
 import { backup, restore } from '../../lib/admin/index.js'
 import { join } from '../../lib/index.js'
 import { Lock } from '../../lib/recipes/index.js'
-import { recover } from '../../lib/session/recover.js'
+import { recover } from '../../lib/app/tools/recover.js'
 import { jsonOf, vivarium } from '../cli/support.js'
 import { temporaryDirectory } from './support.js'
 

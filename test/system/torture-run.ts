@@ -8,7 +8,7 @@ import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { eventually, pause, programPath, temporaryDirectory } from './support.js'
 import type { Scope } from './support.js'
 

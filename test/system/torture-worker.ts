@@ -6,8 +6,8 @@
  * answer, a rejection included, ends it with the code 98.
  */
 import { openSync, writeSync } from 'node:fs'
-import { joinWith } from '../../lib/session/join.js'
-import type { Session } from '../../lib/session/session.js'
+import { joinWith } from '../../lib/app/join/join.js'
+import type { Session } from '../../lib/app/session/session.js'
 import { listed } from './listed.js'
 
 const BOUNDS = { logBytesBeforeSnapshot: 512 * 1024, logBytesRetained: 64 * 1024 }

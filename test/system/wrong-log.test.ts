@@ -1,7 +1,7 @@
 /** A log with a txn that differs from the decided one although its checksum is right, with real processes and files. */
 import { join } from 'node:path'
 import test from 'ava'
-import { SqliteStorage } from '../../lib/storage/sqlite-storage.js'
+import { SqliteStorage } from '../../lib/shell/storage/sqlite-storage.js'
 import { garbled } from '../sim/garbled.js'
 import { listed } from './listed.js'
 import { Remote, agreed, sorted } from './remote.js'

@@ -100,13 +100,13 @@ function loadedBy(file: string, found: Set<string> = new Set()): Set<string> {
 
 test('`vivarium` loads no code for tests, and `vivarium/testing` no code of threads, disks and sockets', (t) => {
   const production = [...loadedBy('index.js')]
-  t.true(production.includes('host/thread.js'))
+  t.true(production.includes('shell/thread/thread.js'))
   t.deepEqual(
     production.filter((name) => name.startsWith('testing/')),
     [],
   )
   const testing = [...loadedBy('testing/index.js')]
-  t.true(testing.includes('session/view.js'))
+  t.true(testing.includes('app/view/view.js'))
   const native = /^(host|storage|transport)\/|better-sqlite3|node-ipc|node:(net|fs|worker_threads)/
   t.deepEqual(
     testing.filter((name) => native.test(name)),

@@ -1,8 +1,8 @@
 // The limit of unfinished TLS handshakes.
 import { Socket } from 'node:net'
 import test from 'ava'
-import { Acceptor } from '../../lib/tls/acceptor.js'
-import type { Credentials } from '../../lib/tls/credentials.js'
+import { Acceptor } from '../../lib/shell/tls/acceptor.js'
+import type { Credentials } from '../../lib/shell/tls/credentials.js'
 
 test('a burst of connections leaves no more unfinished handshakes than the limit', (t) => {
   const credentials = { context: {}, hasAuthorities: false } as Credentials

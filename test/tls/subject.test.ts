@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto'
 import { join } from 'node:path'
 import anyTest, { type TestFn } from 'ava'
 import { parseAcl } from '../../lib/cli/acl-text.js'
-import { subjectOf } from '../../lib/tls/subject.js'
+import { subjectOf } from '../../lib/shell/tls/subject.js'
 import { temporaryDirectory } from '../system/support.js'
 import { HAS_OPENSSL } from './authority.js'
 

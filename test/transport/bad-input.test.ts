@@ -4,15 +4,15 @@
  */
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { Random } from '../../lib/base/random.js'
-import { PROTOCOL_VERSION } from '../../lib/protocol/member.js'
-import { encodeAnswer, encodeWelcome } from '../../lib/transport/handshake.js'
+import { Random } from '../../lib/core/base/random.js'
+import { PROTOCOL_VERSION } from '../../lib/core/protocol/member.js'
+import { encodeAnswer, encodeWelcome } from '../../lib/shell/transport/handshake.js'
 import {
   SocketTransport,
   UNPROVEN_SOCKETS_MAX,
   type SocketTransportOptions,
-} from '../../lib/transport/socket-transport.js'
-import type { Refusal } from '../../lib/transport/transport.js'
+} from '../../lib/shell/transport/socket-transport.js'
+import type { Refusal } from '../../lib/shell/transport/transport.js'
 import { FakePeer, framed, lengthOf, oldMemberOf } from './fake-peer.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
 

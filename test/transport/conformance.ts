@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto'
 import { setImmediate as turn } from 'node:timers/promises'
 import test, { type ExecutionContext } from 'ava'
-import type { Member } from '../../lib/protocol/member.js'
-import type { Transport } from '../../lib/transport/transport.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import type { Transport } from '../../lib/shell/transport/transport.js'
 import { Recorder, memberOf, openResources } from './support.js'
 
 export interface MemberOptions {

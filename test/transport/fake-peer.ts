@@ -4,8 +4,8 @@
  */
 import { randomBytes } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'
-import type { Member } from '../../lib/protocol/member.js'
-import { OLDEST_PROTOCOL_VERSION } from '../../lib/protocol/member.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import { OLDEST_PROTOCOL_VERSION } from '../../lib/core/protocol/member.js'
 import {
   decodeHandshake,
   encodeAnswer,
@@ -14,8 +14,8 @@ import {
   prove,
   type Handshake,
   type Hello,
-} from '../../lib/transport/handshake.js'
-import { FrameReader } from '../../lib/wire/frame.js'
+} from '../../lib/shell/transport/handshake.js'
+import { FrameReader } from '../../lib/shell/wire/frame.js'
 import { memberOf } from './support.js'
 
 const ANY_VERSION = { protocol: Infinity, oldestProtocol: 0 }

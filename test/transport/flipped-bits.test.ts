@@ -3,9 +3,9 @@ import { createHash } from 'node:crypto'
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import { join } from 'node:path'
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
-import type { Lane } from '../../lib/transport/transport.js'
+import { Random } from '../../lib/core/base/random.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
+import type { Lane } from '../../lib/shell/transport/transport.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
 
 const ROUNDS = 25

@@ -1,5 +1,5 @@
 import test from 'ava'
-import { FrameError, FrameReader } from '../../lib/wire/frame.js'
+import { FrameError, FrameReader } from '../../lib/shell/wire/frame.js'
 import { framed, lengthOf } from './fake-peer.js'
 
 function read(chunks: readonly Uint8Array[], frameBytesMax = 1000): string[] {

@@ -4,13 +4,13 @@
  */
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { GUESTS_MAX } from '../../lib/base/limits.js'
-import type { Member } from '../../lib/protocol/member.js'
-import { encodeWelcome } from '../../lib/transport/handshake.js'
+import { GUESTS_MAX } from '../../lib/core/base/limits.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import { encodeWelcome } from '../../lib/shell/transport/handshake.js'
 import {
   SocketTransport,
   type SocketTransportOptions,
-} from '../../lib/transport/socket-transport.js'
+} from '../../lib/shell/transport/socket-transport.js'
 import { FakePeer, framed, oldMemberOf } from './fake-peer.js'
 import { Recorder, freePort, memberOf, openResources, temporaryDirectory } from './support.js'
 

@@ -5,7 +5,7 @@ import {
   encodeHello,
   encodeWelcome,
   prove,
-} from '../../lib/transport/handshake.js'
+} from '../../lib/shell/transport/handshake.js'
 import { memberOf } from './support.js'
 
 const OWN = memberOf(1)

@@ -4,9 +4,9 @@ import { syncBuiltinESMExports } from 'node:module'
 import { join } from 'node:path'
 import ava from 'ava'
 import type { ExecutionContext } from 'ava'
-import { isAnswered } from '../../lib/host/probe.js'
-import { listen } from '../../lib/transport/ipc.js'
-import type { Listener } from '../../lib/transport/ipc.js'
+import { isAnswered } from '../../lib/shell/directory/probe.js'
+import { listen } from '../../lib/shell/transport/ipc.js'
+import type { Listener } from '../../lib/shell/transport/ipc.js'
 import { temporaryDirectory } from '../system/support.js'
 
 /** The tests replace functions of `node:fs`, and the umask. */

@@ -3,8 +3,8 @@
  * there are no sockets.
  */
 import type { Scheduler } from '../../lib/testing/scheduler.js'
-import { SendQueue, type Sink } from '../../lib/transport/send-queue.js'
-import { PartReader } from '../../lib/transport/parts.js'
+import { SendQueue, type Sink } from '../../lib/shell/transport/send-queue.js'
+import { PartReader } from '../../lib/shell/transport/parts.js'
 
 export interface LineOptions {
   readonly bytesPerSecond: number

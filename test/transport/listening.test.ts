@@ -5,12 +5,12 @@ import { existsSync, lstatSync, readdirSync, renameSync, symlinkSync, writeFileS
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { parseAddress } from '../../lib/transport/address.js'
+import { parseAddress } from '../../lib/shell/transport/address.js'
 import {
   SocketTransport,
   type SocketTransportOptions,
-} from '../../lib/transport/socket-transport.js'
-import { TransportError } from '../../lib/transport/transport-error.js'
+} from '../../lib/shell/transport/socket-transport.js'
+import { TransportError } from '../../lib/shell/transport/transport-error.js'
 import { Recorder, freePort, memberOf, temporaryDirectory } from './support.js'
 
 function create(listen: string, changes: Partial<SocketTransportOptions> = {}): SocketTransport {

@@ -1,7 +1,7 @@
 /** One side of a link inside the process. Frames reach the other side in a later turn of the event loop. */
-import { assert } from '../../lib/base/assert.js'
-import type { Member } from '../../lib/protocol/member.js'
-import type { Link, TransportEvents } from '../../lib/transport/transport.js'
+import { assert } from '../../lib/core/base/assert.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import type { Link, TransportEvents } from '../../lib/shell/transport/transport.js'
 
 export interface LocalLinkOptions {
   readonly number: number

@@ -4,13 +4,13 @@
  * event loop. Under virtual time there is another network.
  */
 import { randomInt } from 'node:crypto'
-import { assert } from '../../lib/base/assert.js'
-import { FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX } from '../../lib/base/limits.js'
-import { commonProtocol } from '../../lib/protocol/member.js'
-import type { Member } from '../../lib/protocol/member.js'
+import { assert } from '../../lib/core/base/assert.js'
+import { FRAME_BYTES_MAX, LINK_QUEUE_BYTES_MAX } from '../../lib/core/base/limits.js'
+import { commonProtocol } from '../../lib/core/protocol/member.js'
+import type { Member } from '../../lib/core/protocol/member.js'
 import { LocalLink } from './local-link.js'
-import { TransportError } from '../../lib/transport/transport-error.js'
-import type { Refusal, Transport, TransportEvents } from '../../lib/transport/transport.js'
+import { TransportError } from '../../lib/shell/transport/transport-error.js'
+import type { Refusal, Transport, TransportEvents } from '../../lib/shell/transport/transport.js'
 
 const DIAL_DELAY_MIN_MS = 20
 const DIAL_DELAY_MAX_MS = 1000

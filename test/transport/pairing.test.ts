@@ -1,9 +1,9 @@
 /** When two sockets form a link, and when the link ends. */
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import type { Member } from '../../lib/protocol/member.js'
-import { encodeAnswer, encodeWelcome } from '../../lib/transport/handshake.js'
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import type { Member } from '../../lib/core/protocol/member.js'
+import { encodeAnswer, encodeWelcome } from '../../lib/shell/transport/handshake.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
 import { FakePeer, framed } from './fake-peer.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
 

@@ -1,6 +1,6 @@
 /** The stream of a link, part by part. Either the received data equals the sent data, or the stream is refused. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import {
   PART_BYTES,
   PART_HEADER_BYTES,
@@ -9,8 +9,8 @@ import {
   receiptOf,
   sealPart,
   type Part,
-} from '../../lib/transport/parts.js'
-import { FrameError } from '../../lib/wire/frame.js'
+} from '../../lib/shell/transport/parts.js'
+import { FrameError } from '../../lib/shell/wire/frame.js'
 
 const FRAME_BYTES_MAX = 3 * PART_BYTES
 

@@ -1,7 +1,7 @@
 // A member with two forms of its secret links with members that know one of them, and with no others.
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
 import { temporaryDirectory } from '../system/support.js'
 import { Recorder, memberOf } from './support.js'
 

@@ -1,8 +1,8 @@
 /** The order and the times in which frames are sent over lines of all kinds, under virtual time. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import { Scheduler } from '../../lib/testing/scheduler.js'
-import type { Lane } from '../../lib/transport/transport.js'
+import type { Lane } from '../../lib/shell/transport/transport.js'
 import { connect, type End, type LineOptions } from './line.js'
 
 const MB = 1_000_000

@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import type { Socket } from 'node:net'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
 import { Recorder, freePort, memberOf } from './support.js'
 
 /** If the other members waited for the silent one, they would wait this long. */

@@ -3,9 +3,9 @@
  * others.
  */
 import test from 'ava'
-import { op } from '../../lib/session/op.js'
-import type { Session } from '../../lib/session/session.js'
-import { Leading } from '../../lib/zab/leading.js'
+import { op } from '../../lib/app/api/op.js'
+import type { Session } from '../../lib/app/session/session.js'
+import { Leading } from '../../lib/core/zab/leading.js'
 import { Story } from '../replica/story.js'
 import { SlowLines } from './slow-lines.js'
 

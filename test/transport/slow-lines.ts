@@ -2,10 +2,10 @@
  * A story of the simulator whose replicas use lines of limited speed. Their messages pass through the real frames,
  * lanes and receipts.
  */
-import { laneOf } from '../../lib/replica/lane.js'
-import type { Message } from '../../lib/replica/message.js'
+import { laneOf } from '../../lib/core/replica/lane.js'
+import type { Message } from '../../lib/core/replica/message.js'
 import type { Endpoint } from '../../lib/testing/network.js'
-import { decodeMessages, encodeMessages } from '../../lib/wire/message.js'
+import { decodeMessages, encodeMessages } from '../../lib/shell/wire/message.js'
 import type { Story } from '../replica/story.js'
 import { connect, type End, type Receiver } from './line.js'
 

@@ -7,8 +7,8 @@ import {
   OLDEST_PROTOCOL_VERSION,
   PROTOCOL_VERSION,
   type Member,
-} from '../../lib/protocol/member.js'
-import type { Link, Refusal, TransportEvents } from '../../lib/transport/transport.js'
+} from '../../lib/core/protocol/member.js'
+import type { Link, Refusal, TransportEvents } from '../../lib/shell/transport/transport.js'
 import { freePorts } from '../system/support.js'
 
 export function memberOf(replicaId: number, changes: Partial<Member> = {}): Member {

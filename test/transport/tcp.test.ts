@@ -1,4 +1,4 @@
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
 import { GUEST, LISTED, conformance } from './conformance.js'
 import { freePort } from './support.js'
 

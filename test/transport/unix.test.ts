@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
 import { LISTED, conformance } from './conformance.js'
 import { temporaryDirectory } from './support.js'
 

@@ -1,9 +1,9 @@
 /** Releases with different protocol versions are linked if they have a common version. */
 import { join } from 'node:path'
 import test from 'ava'
-import type { Versions } from '../../lib/protocol/member.js'
-import type { SocketLink } from '../../lib/transport/socket-link.js'
-import { SocketTransport } from '../../lib/transport/socket-transport.js'
+import type { Versions } from '../../lib/core/protocol/member.js'
+import type { SocketLink } from '../../lib/shell/transport/socket-link.js'
+import { SocketTransport } from '../../lib/shell/transport/socket-transport.js'
 import { Recorder, memberOf, temporaryDirectory } from './support.js'
 
 const LAST: Versions = { protocol: 3, oldestProtocol: undefined }

@@ -1,9 +1,9 @@
 import test from 'ava'
-import { ACL_BYTES_MAX, ACL_ENTRIES_MAX, IDENTITY_UNITS_MAX } from '../../lib/base/limits.js'
-import { OPEN_ACL, PERMS } from '../../lib/protocol/acl.js'
-import type { Acl, Identity } from '../../lib/protocol/acl.js'
-import { bytesOfAcl, expandAcl, maskAcl, mayDo } from '../../lib/tree/access.js'
-import { isIpRange, isIpWithin } from '../../lib/tree/ip-address.js'
+import { ACL_BYTES_MAX, ACL_ENTRIES_MAX, IDENTITY_UNITS_MAX } from '../../lib/core/base/limits.js'
+import { OPEN_ACL, PERMS } from '../../lib/core/protocol/acl.js'
+import type { Acl, Identity } from '../../lib/core/protocol/acl.js'
+import { bytesOfAcl, expandAcl, maskAcl, mayDo } from '../../lib/core/tree/access.js'
+import { isIpRange, isIpWithin } from '../../lib/core/tree/ip-address.js'
 
 const { READ, WRITE, CREATE, DELETE, ADMIN, ALL } = PERMS
 const ALICE: Identity = { scheme: 'digest', id: 'alice:hash' }

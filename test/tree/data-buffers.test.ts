@@ -1,12 +1,12 @@
 /** The buffers that a tree keeps in memory are in proportion to its data, in any order of writes. */
 import test from 'ava'
-import { SPARSE_BYTES_MAX } from '../../lib/base/limits.js'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import { Tree } from '../../lib/tree/tree.js'
-import { passwordOf } from '../../lib/wire/field.js'
-import { SLAB_BYTES } from '../../lib/wire/slab.js'
-import { packZnodes, unpackZnodes } from '../../lib/wire/snapshot.js'
-import { decodePart, storeTxn } from '../../lib/wire/txn.js'
+import { SPARSE_BYTES_MAX } from '../../lib/core/base/limits.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import { passwordOf } from '../../lib/shell/wire/field.js'
+import { SLAB_BYTES } from '../../lib/shell/wire/slab.js'
+import { packZnodes, unpackZnodes } from '../../lib/shell/wire/snapshot.js'
+import { decodePart, storeTxn } from '../../lib/shell/wire/txn.js'
 import { Leader, create, remove, setData } from './leader.js'
 
 const MARKS = 600

@@ -1,10 +1,10 @@
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import type { WatchKind } from '../../lib/protocol/watch-event.js'
-import { difference } from '../../lib/tree/difference.js'
-import { Tree } from '../../lib/tree/tree.js'
-import { WatchTable } from '../../lib/tree/watches.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import type { WatchKind } from '../../lib/core/protocol/watch-event.js'
+import { difference } from '../../lib/core/tree/difference.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import { WatchTable } from '../../lib/core/tree/watches.js'
 import { Leader, create, multi, randomStep, remove, setData } from './leader.js'
 
 /** Two states of one history: after the requests `before`, and after the requests `between` that follow. */

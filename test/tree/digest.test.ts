@@ -1,5 +1,5 @@
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import {
   addDigest,
   hashContent,
@@ -8,8 +8,8 @@ import {
   hashOutcome,
   hashZnode,
   subtractDigest,
-} from '../../lib/tree/digest.js'
-import { Tree } from '../../lib/tree/tree.js'
+} from '../../lib/core/tree/digest.js'
+import { Tree } from '../../lib/core/tree/tree.js'
 import { quotaUsage } from './quota-usage.js'
 import { Leader, randomStep } from './leader.js'
 

@@ -3,11 +3,11 @@
 // needed one such pair.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import { Overlay } from '../../lib/tree/overlay.js'
-import { prepare, prepareCreateSession } from '../../lib/tree/prepare.js'
-import type { SnapshotTail, ZnodeRecord } from '../../lib/tree/record.js'
-import { Tree } from '../../lib/tree/tree.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
+import { prepare, prepareCreateSession } from '../../lib/core/tree/leader/prepare.js'
+import type { SnapshotTail, ZnodeRecord } from '../../lib/core/tree/record.js'
+import { Tree } from '../../lib/core/tree/tree.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
 interface Scene {

@@ -2,11 +2,11 @@
 // log from its start to its end was replayed over them, they must give exactly the state at the
 // end.
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import type { SnapshotTail, ZnodeRecord } from '../../lib/tree/record.js'
-import { Tree } from '../../lib/tree/tree.js'
-import type { Positioned } from '../../lib/tree/tree.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import type { SnapshotTail, ZnodeRecord } from '../../lib/core/tree/record.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import type { Positioned } from '../../lib/core/tree/tree.js'
 import { quotaUsage } from './quota-usage.js'
 import { ALWAYS, Leader, create, multi, randomStep, remove, setData } from './leader.js'
 

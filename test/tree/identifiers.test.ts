@@ -1,13 +1,13 @@
 // Session ids and cxids of a session that exists for a very long time. No value has a special
 // meaning, and none is too large.
 import test from 'ava'
-import { COUNTER_MAX, EPOCH_MAX, makeZxid } from '../../lib/protocol/zxid.js'
-import type { SessionRequest } from '../../lib/protocol/request.js'
-import { Overlay } from '../../lib/tree/overlay.js'
-import { isDuplicate, prepare, prepareCreateSession } from '../../lib/tree/prepare.js'
-import { Tree } from '../../lib/tree/tree.js'
-import type { Txn } from '../../lib/tree/txn.js'
-import { decodeTxn, encodeTxn } from '../../lib/wire/txn.js'
+import { COUNTER_MAX, EPOCH_MAX, makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { SessionRequest } from '../../lib/core/protocol/request.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
+import { isDuplicate, prepare, prepareCreateSession } from '../../lib/core/tree/leader/prepare.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
+import { decodeTxn, encodeTxn } from '../../lib/shell/wire/txn.js'
 import { ALWAYS, Leader, create } from './leader.js'
 
 /** Applies the txn like a replica that has received it: after it was encoded and decoded. */

@@ -1,9 +1,9 @@
 /** The rows in which a session keeps its outcomes behave like a queue of the objects. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import type { Outcome, OutcomeResult } from '../../lib/protocol/request.js'
-import { KeptOutcomes } from '../../lib/tree/kept-outcomes.js'
-import type { KeptOutcome } from '../../lib/tree/record.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { Outcome, OutcomeResult } from '../../lib/core/protocol/request.js'
+import { KeptOutcomes } from '../../lib/core/tree/kept-outcomes.js'
+import type { KeptOutcome } from '../../lib/core/tree/record.js'
 
 function outcomeOf(random: Random, cxid: number): Outcome {
   const large = (): number => 2 ** 40 + random.uint32()

@@ -2,30 +2,30 @@
  * A leader without consensus: it prepares requests over an overlay, and commits them to a tree when the test says so.
  * This file also makes random requests.
  */
-import type { Random } from '../../lib/base/random.js'
-import { PERMS } from '../../lib/protocol/acl.js'
-import type { Acl, Identity } from '../../lib/protocol/acl.js'
+import type { Random } from '../../lib/core/base/random.js'
+import { PERMS } from '../../lib/core/protocol/acl.js'
+import type { Acl, Identity } from '../../lib/core/protocol/acl.js'
 import type {
   CreateOperation,
   Operation,
   RequestBody,
   SessionId,
   SessionRequest,
-} from '../../lib/protocol/request.js'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Zxid } from '../../lib/protocol/zxid.js'
-import type { Applied } from '../../lib/tree/change.js'
-import { Overlay } from '../../lib/tree/overlay.js'
+} from '../../lib/core/protocol/request.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../lib/core/protocol/zxid.js'
+import type { Applied } from '../../lib/core/tree/change.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
 import {
   prepare,
   prepareCloseSession,
   prepareCreateSession,
   prepareDeleteExpired,
   prepareRegister,
-} from '../../lib/tree/prepare.js'
-import { Tree } from '../../lib/tree/tree.js'
-import type { Positioned } from '../../lib/tree/tree.js'
-import type { Txn, TxnBody } from '../../lib/tree/txn.js'
+} from '../../lib/core/tree/leader/prepare.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import type { Positioned } from '../../lib/core/tree/tree.js'
+import type { Txn, TxnBody } from '../../lib/core/tree/txn.js'
 
 const EPOCH = 7
 

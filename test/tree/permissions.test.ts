@@ -1,10 +1,10 @@
 /** The permission that each write needs, on which znode, and its place in the order of checks. */
 import test from 'ava'
-import { OPEN_ACL, PERMS } from '../../lib/protocol/acl.js'
-import type { Acl, Identity } from '../../lib/protocol/acl.js'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import type { TxnErrorCode } from '../../lib/protocol/error-code.js'
-import { Tree } from '../../lib/tree/tree.js'
+import { OPEN_ACL, PERMS } from '../../lib/core/protocol/acl.js'
+import type { Acl, Identity } from '../../lib/core/protocol/acl.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import type { TxnErrorCode } from '../../lib/core/protocol/error-code.js'
+import { Tree } from '../../lib/core/tree/tree.js'
 import { ALWAYS, Leader, bytes, check, create, multi, remove, setData } from './leader.js'
 
 const { READ, WRITE, CREATE, DELETE, ADMIN, ALL } = PERMS

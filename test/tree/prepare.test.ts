@@ -1,14 +1,14 @@
 import test from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import { nextVersion } from '../../lib/tree/apply.js'
-import { Overlay } from '../../lib/tree/overlay.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import { nextVersion } from '../../lib/core/tree/apply.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
 import {
   isDuplicate,
   prepare,
   prepareCloseSession,
   prepareCreateSession,
-} from '../../lib/tree/prepare.js'
-import { Tree } from '../../lib/tree/tree.js'
+} from '../../lib/core/tree/leader/prepare.js'
+import { Tree } from '../../lib/core/tree/tree.js'
 import { ALWAYS, Leader, check, create, multi, remove, setData } from './leader.js'
 
 /** The znodes /p with version 1 and a child /p/c, the ephemeral /e, and /v with version 2. */

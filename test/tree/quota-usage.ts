@@ -1,4 +1,4 @@
-import type { CountedTree, Quota } from '../../lib/tree/quotas.js'
+import type { CountedTree, Quota } from '../../lib/core/tree/quotas.js'
 
 /** All quotas with their usage, sorted by path. */
 export function quotaUsage(tree: CountedTree): readonly (Quota & { readonly path: string })[] {

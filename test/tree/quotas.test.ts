@@ -1,9 +1,9 @@
 import test from 'ava'
-import type { RequestBody } from '../../lib/protocol/request.js'
-import { Overlay } from '../../lib/tree/overlay.js'
-import { formatUsage, parseLimits, quotaStatsData } from '../../lib/tree/quotas.js'
+import type { RequestBody } from '../../lib/core/protocol/request.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
+import { formatUsage, parseLimits, quotaStatsData } from '../../lib/core/tree/quotas.js'
 import { quotaUsage } from './quota-usage.js'
-import { Tree } from '../../lib/tree/tree.js'
+import { Tree } from '../../lib/core/tree/tree.js'
 import { Leader, bytes, create, multi, remove, setData } from './leader.js'
 
 const HOME = '/zookeeper/quota'

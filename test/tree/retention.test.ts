@@ -1,6 +1,6 @@
 import test from 'ava'
-import { CONTAINER, KEPT, TTL_MS_MAX } from '../../lib/protocol/retention.js'
-import { ExpiredZnodes } from '../../lib/tree/expired.js'
+import { CONTAINER, KEPT, TTL_MS_MAX } from '../../lib/core/protocol/retention.js'
+import { ExpiredZnodes } from '../../lib/core/tree/leader/expired.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
 function started(): { leader: Leader; session: number } {

@@ -1,9 +1,9 @@
 /** The leader refuses writes that grow the state past its limit, and no others. */
 import test from 'ava'
-import { CONTAINER, SCAFFOLD } from '../../lib/protocol/retention.js'
-import { refusingLimitOf } from '../../lib/protocol/state-refusal.js'
-import { ZNODE_BYTES } from '../../lib/tree/size.js'
-import type { TxnBody } from '../../lib/tree/txn.js'
+import { CONTAINER, SCAFFOLD } from '../../lib/core/protocol/retention.js'
+import { refusingLimitOf } from '../../lib/core/protocol/state-refusal.js'
+import { ZNODE_BYTES } from '../../lib/core/tree/size.js'
+import type { TxnBody } from '../../lib/core/tree/txn.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
 const LOCKED = [{ perms: 31, scheme: 'digest', id: `user:${'x'.repeat(27)}=` }]

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { OPEN_ACL, PERMS } from '../../lib/protocol/acl.js'
-import { Tree } from '../../lib/tree/tree.js'
+import { OPEN_ACL, PERMS } from '../../lib/core/protocol/acl.js'
+import { Tree } from '../../lib/core/tree/tree.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
 const SYSTEM = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']

@@ -1,6 +1,6 @@
 import test from 'ava'
-import { Tree } from '../../lib/tree/tree.js'
-import type { Txn } from '../../lib/tree/txn.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import type { Txn } from '../../lib/core/tree/txn.js'
 import { Leader, bytes, create, multi, remove, setData } from './leader.js'
 
 function started(): { leader: Leader; session: number } {

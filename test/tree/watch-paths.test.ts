@@ -1,9 +1,9 @@
 // Watches that must not fire: for changes of other paths, and for failed requests.
 import test from 'ava'
-import type { Change } from '../../lib/tree/change.js'
-import { difference } from '../../lib/tree/difference.js'
-import { Tree } from '../../lib/tree/tree.js'
-import { WatchTable } from '../../lib/tree/watches.js'
+import type { Change } from '../../lib/core/tree/change.js'
+import { difference } from '../../lib/core/tree/difference.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import { WatchTable } from '../../lib/core/tree/watches.js'
 import { Leader, create, multi, remove, setData } from './leader.js'
 
 const KINDS = ['data', 'child', 'persistent', 'persistentRecursive'] as const

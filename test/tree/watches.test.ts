@@ -1,8 +1,8 @@
 import test from 'ava'
-import type { WatchKind } from '../../lib/protocol/watch-event.js'
-import type { Change } from '../../lib/tree/change.js'
-import { WatchTable } from '../../lib/tree/watches.js'
-import type { Firing } from '../../lib/tree/watches.js'
+import type { WatchKind } from '../../lib/core/protocol/watch-event.js'
+import type { Change } from '../../lib/core/tree/change.js'
+import { WatchTable } from '../../lib/core/tree/watches.js'
+import type { Firing } from '../../lib/core/tree/watches.js'
 
 const CREATED: Change = { kind: 'created', path: '/p/c', parent: '/p' }
 const DELETED: Change = { kind: 'deleted', path: '/p/c', parent: '/p' }

@@ -1,6 +1,6 @@
 /** Seeded random messages: one function for each member of each union. So the compiler finds a missing one. */
-import type { Random } from '../../lib/base/random.js'
-import type { Message } from '../../lib/replica/message.js'
+import type { Random } from '../../lib/core/base/random.js'
+import type { Message } from '../../lib/core/replica/message.js'
 import type {
   PeerStatus,
   ReplicaStatus,
@@ -9,7 +9,7 @@ import type {
   TraceKind,
   ViewInput,
   ViewOutput,
-} from '../../lib/replica/view-message.js'
+} from '../../lib/core/replica/view-message.js'
 import {
   incarnation,
   bool,

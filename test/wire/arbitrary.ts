@@ -1,8 +1,8 @@
 /** Seeded random values of every kind that messages contain, for the round-trip and fuzz tests. */
-import type { Random } from '../../lib/base/random.js'
-import type { Acl } from '../../lib/protocol/acl.js'
-import type { TxnErrorCode } from '../../lib/protocol/error-code.js'
-import type { Incarnation, ProcessIdentity } from '../../lib/protocol/member.js'
+import type { Random } from '../../lib/core/base/random.js'
+import type { Acl } from '../../lib/core/protocol/acl.js'
+import type { TxnErrorCode } from '../../lib/core/protocol/error-code.js'
+import type { Incarnation, ProcessIdentity } from '../../lib/core/protocol/member.js'
 import type {
   Operation,
   OperationResult,
@@ -10,13 +10,13 @@ import type {
   Request,
   RequestBody,
   SessionOrigin,
-} from '../../lib/protocol/request.js'
-import type { Stat } from '../../lib/protocol/stat.js'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { SnapshotTail, ZnodeRecord } from '../../lib/tree/record.js'
-import type { CloseSessionTxn, OperationTxn, Txn, TxnBody } from '../../lib/tree/txn.js'
-import { entryOf } from '../../lib/wire/entry.js'
-import type { Entry, Registry } from '../../lib/zab/entry.js'
+} from '../../lib/core/protocol/request.js'
+import type { Stat } from '../../lib/core/protocol/stat.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { SnapshotTail, ZnodeRecord } from '../../lib/core/tree/record.js'
+import type { CloseSessionTxn, OperationTxn, Txn, TxnBody } from '../../lib/core/tree/txn.js'
+import { entryOf } from '../../lib/shell/wire/entry.js'
+import type { Entry, Registry } from '../../lib/core/zab/entry.js'
 
 export function times<T>(count: number, make: (index: number) => T): T[] {
   return Array.from({ length: count }, (_, index) => make(index))

@@ -1,8 +1,8 @@
 /** Decoding any bytes gives messages that can be encoded again, or a WireError. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import { decodeMessages, encodeMessages } from '../../lib/wire/message.js'
-import { WireError } from '../../lib/wire/wire-error.js'
+import { Random } from '../../lib/core/base/random.js'
+import { decodeMessages, encodeMessages } from '../../lib/shell/wire/message.js'
+import { WireError } from '../../lib/shell/wire/wire-error.js'
 import { message } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
 

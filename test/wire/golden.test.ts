@@ -1,7 +1,7 @@
 /** Members of two releases exchange messages, so the bytes of each kind must stay as they are. */
 import test from 'ava'
-import type { Message } from '../../lib/replica/message.js'
-import { decodeMessages, encodeMessages } from '../../lib/wire/message.js'
+import type { Message } from '../../lib/core/replica/message.js'
+import { decodeMessages, encodeMessages } from '../../lib/shell/wire/message.js'
 import { plain } from './plain.js'
 
 const incarnation = { databaseId: 'db', incarnation: 3, incarnationKey: 4 }

@@ -1,15 +1,15 @@
 // Frames do not exceed their limit even if requests or znodes have long lists of identities or
 // permissions.
 import test from 'ava'
-import { FRAME_BYTES_MAX, SNAPSHOT_SLICE_BYTES } from '../../lib/base/limits.js'
-import type { Acl, Identity } from '../../lib/protocol/acl.js'
-import type { Request, RequestBody } from '../../lib/protocol/request.js'
-import { PROTOCOL_VERSION } from '../../lib/protocol/member.js'
-import { Forwards } from '../../lib/replica/forward.js'
-import { Overlay } from '../../lib/tree/overlay.js'
-import { prepare, prepareCreateSession } from '../../lib/tree/prepare.js'
-import { Tree } from '../../lib/tree/tree.js'
-import { decodeMessages, encodeFrames } from '../../lib/wire/message.js'
+import { FRAME_BYTES_MAX, SNAPSHOT_SLICE_BYTES } from '../../lib/core/base/limits.js'
+import type { Acl, Identity } from '../../lib/core/protocol/acl.js'
+import type { Request, RequestBody } from '../../lib/core/protocol/request.js'
+import { PROTOCOL_VERSION } from '../../lib/core/protocol/member.js'
+import { Forwards } from '../../lib/core/replica/forward.js'
+import { Overlay } from '../../lib/core/tree/leader/overlay.js'
+import { prepare, prepareCreateSession } from '../../lib/core/tree/leader/prepare.js'
+import { Tree } from '../../lib/core/tree/tree.js'
+import { decodeMessages, encodeFrames } from '../../lib/shell/wire/message.js'
 
 /** Each UTF-16 unit has three bytes in UTF-8. */
 const LONG_NAME = '€'.repeat(200)

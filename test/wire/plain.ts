@@ -1,5 +1,5 @@
 /** Copies a value with its txns decoded, so that it can be compared with what was encoded. */
-import { StoredTxn } from '../../lib/wire/txn.js'
+import { StoredTxn } from '../../lib/shell/wire/txn.js'
 
 export function plain(value: unknown): unknown {
   if (value instanceof StoredTxn) {

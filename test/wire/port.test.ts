@@ -1,12 +1,12 @@
 /** Messages between a replica and a View: they arrive as they were sent, in one buffer that can be transferred. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import {
   decodeViewInputs,
   decodeViewOutputs,
   encodeViewInputs,
   encodeViewOutputs,
-} from '../../lib/wire/port.js'
+} from '../../lib/shell/wire/port.js'
 import { VIEW_INPUTS, VIEW_OUTPUTS } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
 import { plain } from './plain.js'

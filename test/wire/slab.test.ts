@@ -1,7 +1,7 @@
 /** Copies of byte strings are exact and independent. */
 import test from 'ava'
-import { hashData } from '../../lib/tree/digest.js'
-import { SLAB_BYTES, Slabs } from '../../lib/wire/slab.js'
+import { hashData } from '../../lib/core/tree/digest.js'
+import { SLAB_BYTES, Slabs } from '../../lib/shell/wire/slab.js'
 
 const LENGTHS = [0, 1, 7, 8, 9, 1024, 2048, 2049, 4095, 4099, SLAB_BYTES, 70_001]
 

@@ -1,20 +1,20 @@
 /** The bytes of txns: their format does not change, and each txn is encoded only once. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
-import type { SessionRequest } from '../../lib/protocol/request.js'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Txn, TxnBody } from '../../lib/tree/txn.js'
-import { entryOf } from '../../lib/wire/entry.js'
-import { pack } from '../../lib/wire/pack.js'
-import { REQUEST } from '../../lib/wire/request.js'
+import { Random } from '../../lib/core/base/random.js'
+import type { SessionRequest } from '../../lib/core/protocol/request.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Txn, TxnBody } from '../../lib/core/tree/txn.js'
+import { entryOf } from '../../lib/shell/wire/entry.js'
+import { pack } from '../../lib/shell/wire/pack.js'
+import { REQUEST } from '../../lib/shell/wire/request.js'
 import {
   packSnapshotTail,
   packZnodes,
   unpackSnapshotTail,
   unpackZnodes,
-} from '../../lib/wire/snapshot.js'
-import { decodeTxn, encodeTxn, storeTxn } from '../../lib/wire/txn.js'
-import { WireError } from '../../lib/wire/wire-error.js'
+} from '../../lib/shell/wire/snapshot.js'
+import { decodeTxn, encodeTxn, storeTxn } from '../../lib/shell/wire/txn.js'
+import { WireError } from '../../lib/shell/wire/wire-error.js'
 import { tail, times, txn, znode } from './arbitrary.js'
 import { plain } from './plain.js'
 

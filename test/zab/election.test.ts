@@ -1,15 +1,15 @@
 /** The pure functions of elections: the order of votes, and majorities of databases that have a vote. */
 import test from 'ava'
-import { Random } from '../../lib/base/random.js'
+import { Random } from '../../lib/core/base/random.js'
 import {
   compareHistories,
   compareVotes,
   elects,
   majorityOf,
   reachedByQuorum,
-} from '../../lib/zab/election.js'
-import type { Ballot } from '../../lib/zab/election.js'
-import type { Vote } from '../../lib/zab/message.js'
+} from '../../lib/core/zab/election.js'
+import type { Ballot } from '../../lib/core/zab/election.js'
+import type { Vote } from '../../lib/core/zab/message.js'
 
 const SMALL = [0, 1, 2]
 const VOTES: readonly Vote[] = SMALL.flatMap((epoch) =>

@@ -1,10 +1,10 @@
 /** A member's log, and the durable variables beside it. */
 import test from 'ava'
-import { makeZxid } from '../../lib/protocol/zxid.js'
-import type { Entry } from '../../lib/zab/entry.js'
-import { History } from '../../lib/zab/history.js'
-import { Journal } from '../../lib/zab/journal.js'
-import type { ZabWrite } from '../../lib/zab/journal.js'
+import { makeZxid } from '../../lib/core/protocol/zxid.js'
+import type { Entry } from '../../lib/core/zab/entry.js'
+import { History } from '../../lib/core/zab/history.js'
+import { Journal } from '../../lib/core/zab/journal.js'
+import type { ZabWrite } from '../../lib/core/zab/journal.js'
 
 function historyOf(voters: readonly number[]): History<string> {
   const rows = voters.map((replica) => {

@@ -1,5 +1,5 @@
 /** Properties of recipes with which processes meet: rendezvous, barriers, counters, persistent ephemerals. */
-import { codeOf } from '../../../lib/base/kind.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import {
   Barrier,
   Counter,

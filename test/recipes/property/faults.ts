@@ -1,5 +1,5 @@
 /** The faults in a run of a recipe. The seed decides their kind, frequency and victims. */
-import type { Random } from '../../../lib/base/random.js'
+import type { Random } from '../../../lib/core/base/random.js'
 import type { Session } from '../../../lib/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 

@@ -8,10 +8,10 @@
  *
  * A recipe is described by a `Property`. faults.ts causes the faults.
  */
-import { Random } from '../../../lib/base/random.js'
+import { Random } from '../../../lib/core/base/random.js'
 import type { Session } from '../../../lib/index.js'
-import { endOf } from '../../../lib/recipes/life.js'
-import type { ReplicaBounds } from '../../../lib/replica/options.js'
+import { endOf } from '../../../lib/recipes/common/session-life.js'
+import type { ReplicaBounds } from '../../../lib/core/replica/options.js'
 import { startEnsemble } from '../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../lib/testing/ensemble-options.js'
 import type { Ensemble } from '../../../lib/testing/index.js'

@@ -1,5 +1,5 @@
 /** The properties of `Store` and of `RateLimiter.consume`. */
-import { codeOf } from '../../../lib/base/kind.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import type { Session } from '../../../lib/index.js'
 import { RateLimiter, Store } from '../../../lib/recipes/index.js'
 import { namesIn, stepClock } from '../support.js'

@@ -1,5 +1,5 @@
 /** Properties of recipes with a live state: caches, groups, configurations. */
-import { codeOf } from '../../../lib/base/kind.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import { Cache, Config, ConfigSet, GroupMembership } from '../../../lib/recipes/index.js'
 import type { Membership } from '../../../lib/recipes/index.js'
 import type { Session } from '../../../lib/index.js'

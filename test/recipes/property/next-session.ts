@@ -2,7 +2,7 @@
  * Objects that continue in the next session. Each process creates them once, while several of its sessions expire. The
  * job never has two owners, no process has two memberships, no value goes back, and in the end all objects work.
  */
-import { codeOf } from '../../../lib/base/kind.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import { Cache, Config, ConfigSet, GroupMembership, singleton } from '../../../lib/recipes/index.js'
 import type { Membership, SingletonRun } from '../../../lib/recipes/index.js'
 import type { ReplicaHandle, Session } from '../../../lib/index.js'

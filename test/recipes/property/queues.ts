@@ -1,7 +1,7 @@
 /** Properties of queues: no item is lost, and none is returned twice. */
 import { Queue } from '../../../lib/recipes/index.js'
 import type { Consumer, QueueItem } from '../../../lib/recipes/index.js'
-import { childrenOf } from '../../../lib/recipes/requests.js'
+import { childrenOf } from '../../../lib/recipes/common/requests.js'
 import type { Session } from '../../../lib/index.js'
 import type { Property, User } from './frame.js'
 

@@ -2,7 +2,7 @@
  * `Topic`: all subscribers see one order, which keeps the order of each publisher. No message comes twice, and none is
  * left out without a report. Besides the usual faults, the znode is deleted and snapshots replace local states.
  */
-import { codeOf } from '../../../lib/base/kind.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import { Topic } from '../../../lib/recipes/index.js'
 import type { Property, Trial, User } from './frame.js'
 

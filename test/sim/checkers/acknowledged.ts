@@ -2,7 +2,7 @@
  * Durable before acknowledged: when a member sends an ack, a promise or a vote, its disk contains the claimed state.
  * This checker reads the disk itself.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -2,8 +2,8 @@
  * Agreement: all replicas deliver the same txns. At rest every state, of replicas and Views, has the position of the
  * newest one.
  */
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -2,7 +2,7 @@
  * A remote client gets its answers in the order of its reads and requests. It gets each at most once, and none after
  * its connection has ended.
  */
-import type { SessionId } from '../../../lib/protocol/request.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
 import { ownerKey } from '../attachments.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

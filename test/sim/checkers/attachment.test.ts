@@ -1,5 +1,5 @@
 import test from 'ava'
-import { originKey } from '../../../lib/tree/session-state.js'
+import { originKey } from '../../../lib/core/tree/session-state.js'
 import type { Observation } from '../observation.js'
 import { Attachment } from './attachment.js'
 import { attaches, closes, opensRemote } from './history.js'

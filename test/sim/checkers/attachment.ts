@@ -2,12 +2,12 @@
  * A remote session is attached from the View that the requester knew as its owner: of several concurrent attempts one
  * succeeds, once. None fails without a reason: the session has ended, or another attempt was faster.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { SessionId } from '../../../lib/protocol/request.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import { originKey } from '../../../lib/tree/session-state.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import { originKey } from '../../../lib/core/tree/session-state.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { Attachments } from '../attachments.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

@@ -2,9 +2,9 @@
  * A session ends once. That txn deletes exactly its ephemerals, and no txn of the session follows. Every inspected
  * state has exactly the sessions that are open at its position, and exactly their ephemerals.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { SessionId } from '../../../lib/protocol/request.js'
-import type { CloseSessionTxn, TxnBody } from '../../../lib/tree/txn.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
+import type { CloseSessionTxn, TxnBody } from '../../../lib/core/tree/txn.js'
 import type { Census } from '../inside.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

@@ -1,6 +1,6 @@
 /** An ephemeral lives exactly as long as its session: none is left by its session's end, none is made after it. */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { SessionId } from '../../../lib/protocol/request.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
 import type { Decided } from '../decided.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

@@ -2,8 +2,8 @@
  * A request is applied at most once. If its owner lives, it is settled exactly once. Every resolved request is in the
  * history. The model checks the results.
  */
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { Attachments, ownerKey } from '../attachments.js'
 import type { Decided } from '../decided.js'
 import { demand } from '../observation.js'

@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { RequestBody } from '../../../lib/protocol/request.js'
+import type { RequestBody } from '../../../lib/core/protocol/request.js'
 import type { Observation } from '../observation.js'
 import { Fencing } from './fencing.js'
 import { attaches, entry, opensRemote, set, sets } from './history.js'

@@ -2,10 +2,10 @@
  * After a txn attaches a remote session to another View, no request of an earlier View takes effect. Each write is
  * recognized by its unique data.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { RequestBody } from '../../../lib/protocol/request.js'
-import type { Txn, TxnBody } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { RequestBody } from '../../../lib/core/protocol/request.js'
+import type { Txn, TxnBody } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { Attachments, requestKey } from '../attachments.js'
 import { demand } from '../observation.js'
 import type { Asked, Checker, Observation } from '../observation.js'

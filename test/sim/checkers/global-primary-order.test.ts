@@ -1,5 +1,5 @@
 import test from 'ava'
-import { makeZxid } from '../../../lib/protocol/zxid.js'
+import { makeZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Observation } from '../observation.js'
 import { GlobalPrimaryOrder } from './global-primary-order.js'
 import { opens } from './history.js'

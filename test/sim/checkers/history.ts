@@ -1,8 +1,8 @@
 /** Histories written by hand, for the checkers' own tests. */
-import type { RequestBody, SessionId } from '../../../lib/protocol/request.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { Txn, TxnBody } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import type { RequestBody, SessionId } from '../../../lib/core/protocol/request.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn, TxnBody } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { Model } from '../../model/model.js'
 import type { Executed } from '../../model/model.js'
 import { Decided } from '../decided.js'

@@ -2,10 +2,10 @@
  * Integrity: every delivered txn equals one that the leader of its epoch has proposed. No zxid is proposed for two
  * different txns. No replica delivers a txn twice between two loads from its disk.
  */
-import type { Epoch, Zxid } from '../../../lib/protocol/zxid.js'
-import { epochOf, formatZxid } from '../../../lib/protocol/zxid.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import type { Epoch, Zxid } from '../../../lib/core/protocol/zxid.js'
+import { epochOf, formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import type { Appended } from '../inside.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

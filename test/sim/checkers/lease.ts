@@ -1,5 +1,5 @@
 /** No owner considers its session alive after the ensemble has ended it. */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

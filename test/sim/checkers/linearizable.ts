@@ -1,6 +1,6 @@
 /** Writes respect real time: a write that starts after the answer to another one comes later in the order. */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import type { Decided } from '../decided.js'
 import { demand } from '../observation.js'
 import type { Asked, Checker, Observation } from '../observation.js'

@@ -2,8 +2,8 @@
  * Local primary order: the txns of one leader are delivered in the order in which it proposed them, and none without
  * those before it.
  */
-import type { Epoch, Zxid } from '../../../lib/protocol/zxid.js'
-import { counterOf, epochOf, formatZxid } from '../../../lib/protocol/zxid.js'
+import type { Epoch, Zxid } from '../../../lib/core/protocol/zxid.js'
+import { counterOf, epochOf, formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

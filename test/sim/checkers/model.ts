@@ -3,10 +3,10 @@
  * digest of the model's state. The requester must get the model's answer, with all its fields.
  */
 import { differ } from './differ.js'
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { Txn, TxnOrigin } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn, TxnOrigin } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import type { Executed, Model } from '../../model/model.js'
 import { ERRNO } from '../../model/types.js'
 import type { FailureCode } from '../../model/types.js'

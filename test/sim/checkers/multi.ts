@@ -2,7 +2,7 @@
  * A multi is atomic: znodes read at one moment, also inside a watch's callback, all show the decided history at the
  * View's position.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 import type { ZnodeHistory } from '../znode-history.js'

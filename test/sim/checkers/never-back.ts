@@ -1,5 +1,5 @@
 /** A state never goes back while its replica lives, under any leader. */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -1,5 +1,5 @@
 /** Observers get only decided txns, so no entry of their logs is ever revoked. */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Decided } from '../decided.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

@@ -2,7 +2,7 @@
  * Two sessions never both consider themselves the owner of one ephemeral path. When a session creates it, a former
  * owner whose session has ended knows that.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -2,8 +2,8 @@
  * Records the positions that each View has skipped by a snapshot. From them follows the position at which an
  * asynchronous read was evaluated. This is a helper of checkers, and checks nothing itself.
  */
-import type { Identity } from '../../../lib/protocol/acl.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
+import type { Identity } from '../../../lib/core/protocol/acl.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import type { Decided } from '../decided.js'
 import type { Observation, Reading } from '../observation.js'
 

@@ -2,9 +2,9 @@
  * Prefix consistency: of any two histories of decided txns, one is a prefix of the other. Every replica applies all
  * decided txns in order. The decided part of every log has the same order.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import type { Decided } from '../decided.js'
 import type { LogSeen } from '../inside.js'
 import { demand } from '../observation.js'

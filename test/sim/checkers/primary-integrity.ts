@@ -2,8 +2,8 @@
  * Primary integrity: an established leader has delivered every txn of earlier epochs that any replica ever delivers. So
  * no such txn is delivered for the first time afterwards.
  */
-import type { Epoch } from '../../../lib/protocol/zxid.js'
-import { epochOf, formatZxid } from '../../../lib/protocol/zxid.js'
+import type { Epoch } from '../../../lib/core/protocol/zxid.js'
+import { epochOf, formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -2,8 +2,8 @@
  * A read returns exactly the model's state at one position. For a Sync form that is the View's present position. For an
  * asynchronous read it is the position at which the session's earlier requests were settled. A View never goes back.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import { isAllowed } from '../../model/access.js'
 import type { Model } from '../../model/model.js'
 import { PERMS } from '../../model/types.js'

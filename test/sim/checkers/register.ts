@@ -2,7 +2,7 @@
  * One znode as a register. It defines the state that each answer requires, and the state after each request. It uses no
  * zxids: a znode is its version, its data and its owner.
  */
-import type { Operation, SessionId } from '../../../lib/protocol/request.js'
+import type { Operation, SessionId } from '../../../lib/core/protocol/request.js'
 import type { Specification } from './wgl.js'
 
 /** `undefined`: there is no such znode. */

@@ -1,6 +1,6 @@
 import test from 'ava'
-import type { RequestBody } from '../../../lib/protocol/request.js'
-import type { Stat } from '../../../lib/protocol/stat.js'
+import type { RequestBody } from '../../../lib/core/protocol/request.js'
+import type { Stat } from '../../../lib/core/protocol/stat.js'
 import type { Observation } from '../observation.js'
 import { closes, create, entry, remove, set, sets } from './history.js'
 import { Registers } from './registers.js'

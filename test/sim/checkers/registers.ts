@@ -5,10 +5,14 @@
  * Only the order of the observations counts. Zxids only suggest an order to try first. For requests without an answer,
  * the decided history gives the outcome and its latest time. A session ends when its closing txn is first applied.
  */
-import type { Operation as Part, RequestBody, SessionId } from '../../../lib/protocol/request.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { Txn, TxnBody } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import type {
+  Operation as Part,
+  RequestBody,
+  SessionId,
+} from '../../../lib/core/protocol/request.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn, TxnBody } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { Attachments, ownerKey, requestKey } from '../attachments.js'
 import { demand } from '../observation.js'
 import type { Asked, Checker, Observation, Read, Reading, Settled } from '../observation.js'

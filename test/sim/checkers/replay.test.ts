@@ -1,5 +1,5 @@
 import test from 'ava'
-import type { ZnodeRecord } from '../../../lib/tree/record.js'
+import type { ZnodeRecord } from '../../../lib/core/tree/record.js'
 import { SYSTEM_ZNODES } from '../../model/system.js'
 import type { Checker, Observation } from '../observation.js'
 import type { SnapshotSeen } from '../inside.js'

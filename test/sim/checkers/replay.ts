@@ -2,11 +2,11 @@
  * A fuzzy snapshot and the log after its start give the exact state, at the snapshot's end and at any later point.
  * Replaying twice equals replaying once. This checker has its own replay code.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { SessionId } from '../../../lib/protocol/request.js'
-import type { Txn, TxnBody } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
+import type { Txn, TxnBody } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import type { SnapshotSeen } from '../inside.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

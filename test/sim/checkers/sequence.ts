@@ -1,6 +1,6 @@
 /** Sequence numbers under one parent grow, and none is given twice, also after deletions. */
-import { parentOf } from '../../../lib/protocol/path.js'
-import type { OperationTxn } from '../../../lib/tree/txn.js'
+import { parentOf } from '../../../lib/core/protocol/path.js'
+import type { OperationTxn } from '../../../lib/core/tree/txn.js'
 import type { Decided } from '../decided.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'

@@ -2,11 +2,11 @@
  * The requests of a session take effect in their order, without gaps, and not after its end. The owner gets the answers
  * in that order. No request is reported as settled before its owner has the answer.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { SessionId } from '../../../lib/protocol/request.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { ownerKey } from '../attachments.js'
 import { demand } from '../observation.js'
 import type { Asked, Checker, Observation, Settled } from '../observation.js'

@@ -3,11 +3,11 @@
  * leader must have had no heartbeat for that long, by the fastest possible clock. The time counts from when that leader
  * was established, or the session was created or attached.
  */
-import { epochOf, formatZxid } from '../../../lib/protocol/zxid.js'
-import type { SessionId } from '../../../lib/protocol/request.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import { epochOf, formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { SessionId } from '../../../lib/core/protocol/request.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

@@ -2,8 +2,8 @@
  * Total order: if some replica delivers one txn before another, every replica that delivers the later one has delivered
  * the earlier one before. Orders by who delivered what first, not by zxids.
  */
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import { demand } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

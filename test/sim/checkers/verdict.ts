@@ -1,7 +1,7 @@
 /** Helpers for the checkers' own tests: a faulty history must fail exactly at the observation that shows the fault. */
 import type { ExecutionContext } from 'ava'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
 import { Violation } from '../observation.js'
 import type { Checker, Observation } from '../observation.js'
 

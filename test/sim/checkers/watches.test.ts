@@ -1,6 +1,6 @@
 /** The checker detects watch events that are late, repeated, spurious, wrong or missing. */
 import test from 'ava'
-import type { WatchEventType, WatchKind } from '../../../lib/protocol/watch-event.js'
+import type { WatchEventType, WatchKind } from '../../../lib/core/protocol/watch-event.js'
 import { Violation } from '../observation.js'
 import type { Observation } from '../observation.js'
 import { Leader, Run, create, remove, set } from './history.js'

@@ -3,9 +3,9 @@
  * View is at that txn, and before the session can read the new state. After a snapshot the watcher gets the net
  * changes. A one-shot watch fires once.
  */
-import { formatZxid } from '../../../lib/protocol/zxid.js'
-import type { WatchEvent } from '../../../lib/protocol/watch-event.js'
-import type { Zxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
+import type { WatchEvent } from '../../../lib/core/protocol/watch-event.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
 import type { Model } from '../../model/model.js'
 import { isAllowed } from '../../model/access.js'
 import { PERMS } from '../../model/types.js'

@@ -1,6 +1,6 @@
 /** The linearizability checker on histories whose verdict is known. */
 import test from 'ava'
-import { Random } from '../../../lib/base/random.js'
+import { Random } from '../../../lib/core/base/random.js'
 import { linearize } from './wgl.js'
 import type { Finding, Operation, Specification } from './wgl.js'
 

@@ -1,11 +1,11 @@
 /**
- * Processes adopt the databases of voters whose own processes are gone (lib/host/adoption.ts). Here any process may do
+ * Processes adopt the databases of voters whose own processes are gone (lib/shell/thread/adoption.ts). Here any process may do
  * so at any moment. The library's delays only affect how soon writes continue.
  */
 import type { Machine } from '../../../lib/testing/machine.js'
 import type { Process } from '../../../lib/testing/process.js'
 import type { World } from '../../../lib/testing/world.js'
-import { majorityOf } from '../../../lib/zab/election.js'
+import { majorityOf } from '../../../lib/core/zab/election.js'
 import type { Budget } from './budget.js'
 import type { Inject, FaultContext } from './context.js'
 

@@ -9,7 +9,7 @@
 import type { Disk } from '../../../lib/testing/disk.js'
 import type { Machine } from '../../../lib/testing/machine.js'
 import type { World } from '../../../lib/testing/world.js'
-import type { RegisterTxn, Txn } from '../../../lib/tree/txn.js'
+import type { RegisterTxn, Txn } from '../../../lib/core/tree/txn.js'
 import { isSame } from '../checkers/prefix.js'
 import type { Decided } from '../decided.js'
 import { hasPresentList, isMajority, listsIn } from '../electorates.js'

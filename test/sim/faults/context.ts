@@ -1,5 +1,5 @@
 /** The context of one fault: the world, its own random generator, and a way to report the fault. */
-import type { Random } from '../../../lib/base/random.js'
+import type { Random } from '../../../lib/core/base/random.js'
 import type { Machine } from '../../../lib/testing/machine.js'
 import type { World } from '../../../lib/testing/world.js'
 import type { Experiment } from '../experiment.js'

@@ -2,7 +2,7 @@
 import { Disk } from '../../../lib/testing/disk.js'
 import type { DiskDamage } from '../../../lib/testing/disk.js'
 import type { Machine } from '../../../lib/testing/machine.js'
-import { majorityOf } from '../../../lib/zab/election.js'
+import { majorityOf } from '../../../lib/core/zab/election.js'
 import type { Inject, FaultContext } from './context.js'
 
 /** Kills the process and applies `change` to its disk. Returns false if that is not allowed. */

@@ -2,7 +2,7 @@
  * Injects faults at random moments, at the rates in the options. Each fault has a number and its own random generator,
  * which depend only on the seed. So one fault can be skipped without changing the others.
  */
-import type { Random } from '../../../lib/base/random.js'
+import type { Random } from '../../../lib/core/base/random.js'
 import type { Experiment } from '../experiment.js'
 import { adopt, decline } from './adoption.js'
 import { ambush } from './ambush.js'

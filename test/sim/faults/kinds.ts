@@ -1,5 +1,5 @@
 /** The kinds of faults and their rates. Each run turns each kind on or off independently (swarm testing). */
-import type { Random } from '../../../lib/base/random.js'
+import type { Random } from '../../../lib/core/base/random.js'
 
 /** For each kind, the possible mean intervals between faults, in ms. A run draws one. */
 const MEANS = {

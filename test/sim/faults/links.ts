@@ -1,9 +1,9 @@
 /** Faults of single links: broken, half open, stalled, slow, flapping, garbling. Cuts between groups are in partitions.ts. */
 import type { LinkEnds } from '../../../lib/testing/network.js'
 import { garbled } from '../garbled.js'
-import { formatZxid } from '../../../lib/protocol/zxid.js'
+import { formatZxid } from '../../../lib/core/protocol/zxid.js'
 import type { Machine } from '../../../lib/testing/machine.js'
-import { Following } from '../../../lib/zab/following.js'
+import { Following } from '../../../lib/core/zab/following.js'
 import type { Inject, FaultContext } from './context.js'
 
 function pickLink({ world, random }: FaultContext): LinkEnds | undefined {

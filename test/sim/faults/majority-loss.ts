@@ -5,7 +5,7 @@
 import { Disk } from '../../../lib/testing/disk.js'
 import type { Machine } from '../../../lib/testing/machine.js'
 import type { Process } from '../../../lib/testing/process.js'
-import { majorityOf } from '../../../lib/zab/election.js'
+import { majorityOf } from '../../../lib/core/zab/election.js'
 import type { Experiment } from '../experiment.js'
 import type { FaultContext } from './context.js'
 

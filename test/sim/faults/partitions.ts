@@ -1,7 +1,7 @@
 /** Partitions between members. Messages in flight are held until the partition heals, as in a dead network. */
-import { Leading } from '../../../lib/zab/leading.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
 import type { Process } from '../../../lib/testing/process.js'
-import { majorityOf } from '../../../lib/zab/election.js'
+import { majorityOf } from '../../../lib/core/zab/election.js'
 import type { Inject, FaultContext } from './context.js'
 
 type Cut = readonly [from: number, to: number]

@@ -1,11 +1,11 @@
 /** Rare states of elections: ties, rounds whose result changes, and absent members. */
-import type { Message } from '../../../lib/replica/message.js'
+import type { Message } from '../../../lib/core/replica/message.js'
 import type { Process } from '../../../lib/testing/process.js'
-import { compareHistories } from '../../../lib/zab/election.js'
-import { Following } from '../../../lib/zab/following.js'
-import { Leading } from '../../../lib/zab/leading.js'
-import { Looking } from '../../../lib/zab/looking.js'
-import type { Vote } from '../../../lib/zab/message.js'
+import { compareHistories } from '../../../lib/core/zab/election.js'
+import { Following } from '../../../lib/core/zab/following.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
+import { Looking } from '../../../lib/core/zab/looking.js'
+import type { Vote } from '../../../lib/core/zab/message.js'
 import { Watcher } from './watcher.js'
 import type { Step } from './watcher.js'
 

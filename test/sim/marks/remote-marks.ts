@@ -1,12 +1,16 @@
 /** Rare states of remote sessions, and of znodes with an ACL or a time to live. */
-import type { CreateSessionRequest, Request, SessionId } from '../../../lib/protocol/request.js'
-import type { Write } from '../../../lib/replica/effect.js'
-import type { Message } from '../../../lib/replica/message.js'
-import type { RemoteEnd } from '../../../lib/session/remote.js'
-import type { OperationTxn, Txn, TxnBody } from '../../../lib/tree/txn.js'
-import { originKey } from '../../../lib/tree/session-state.js'
-import type { Entry } from '../../../lib/zab/entry.js'
-import { Leading } from '../../../lib/zab/leading.js'
+import type {
+  CreateSessionRequest,
+  Request,
+  SessionId,
+} from '../../../lib/core/protocol/request.js'
+import type { Write } from '../../../lib/core/replica/effect.js'
+import type { Message } from '../../../lib/core/replica/message.js'
+import type { RemoteEnd } from '../../../lib/app/view/gateway-port.js'
+import type { OperationTxn, Txn, TxnBody } from '../../../lib/core/tree/txn.js'
+import { originKey } from '../../../lib/core/tree/session-state.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
 import type { Observation } from '../observation.js'
 import type { MarkName } from './table.js'
 import { Watcher } from './watcher.js'

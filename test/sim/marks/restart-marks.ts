@@ -1,10 +1,10 @@
 /** Rare states of disks: their content at a start, their losses, and how the member rejoins. */
-import type { LoadedReplica } from '../../../lib/replica/loaded-replica.js'
-import type { Recovered } from '../../../lib/replica/load.js'
+import type { LoadedReplica } from '../../../lib/core/replica/loaded-replica.js'
+import type { Recovered } from '../../../lib/core/replica/load.js'
 import type { Process } from '../../../lib/testing/process.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import type { Entry } from '../../../lib/zab/entry.js'
-import { Leading } from '../../../lib/zab/leading.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import type { Entry } from '../../../lib/core/zab/entry.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
 import { Watcher } from './watcher.js'
 import type { Step } from './watcher.js'
 

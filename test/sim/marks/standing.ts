@@ -2,16 +2,16 @@
  * The state of a replica before its latest input. The library does not expose it, so it is derived from the role
  * object, the inputs and the effects.
  */
-import type { Zxid } from '../../../lib/protocol/zxid.js'
-import type { LoadedReplica } from '../../../lib/replica/loaded-replica.js'
-import type { Effect } from '../../../lib/replica/effect.js'
-import type { Input } from '../../../lib/replica/input.js'
-import type { Message } from '../../../lib/replica/message.js'
-import type { Txn } from '../../../lib/tree/txn.js'
-import { Following } from '../../../lib/zab/following.js'
-import { Leading } from '../../../lib/zab/leading.js'
-import type { AckEpochMessage } from '../../../lib/zab/message.js'
-import type { AnyRole } from '../../../lib/zab/member.js'
+import type { Zxid } from '../../../lib/core/protocol/zxid.js'
+import type { LoadedReplica } from '../../../lib/core/replica/loaded-replica.js'
+import type { Effect } from '../../../lib/core/replica/effect.js'
+import type { Input } from '../../../lib/core/replica/input.js'
+import type { Message } from '../../../lib/core/replica/message.js'
+import type { Txn } from '../../../lib/core/tree/txn.js'
+import { Following } from '../../../lib/core/zab/following.js'
+import { Leading } from '../../../lib/core/zab/leading.js'
+import type { AckEpochMessage } from '../../../lib/core/zab/message.js'
+import type { AnyRole } from '../../../lib/core/zab/member.js'
 
 /** The phase of a learner, by its last received or sent message. */
 export type LearnerStep =

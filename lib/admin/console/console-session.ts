@@ -1,0 +1,71 @@
+/**
+ * The session through which the console reads and writes. After an expiry the console opens a session of its own. The
+ * application does not work in that session, so it must not make the process look ready.
+ */
+import { once } from 'node:events'
+import type { ReplicaHandle } from '../../app/session/handle.js'
+import type { Session } from '../../app/session/session.js'
+import { timeoutSignal } from '../../shell/time/real-time.js'
+
+/** How long a request waits for a new session. After that it is refused with the error of the expired one. */
+const OPEN_MS_MAX = 2000
+
+/** The sessions that the consoles of each replica have opened. */
+const opened = new WeakMap<ReplicaHandle, Set<Session>>()
+
+/** Returns the number of living sessions that belong to consoles. */
+export function consoleSessionsOf(replica: ReplicaHandle): number {
+  return [...(opened.get(replica) ?? [])].filter(isLiving).length
+}
+
+export class ConsoleSession {
+  readonly #given: Session
+  readonly #opened: Set<Session>
+  readonly #closing = new AbortController()
+  #own: Session | undefined
+  #opening: Promise<void> | undefined
+
+  constructor(given: Session) {
+    this.#given = given
+    this.#opened = opened.get(given.replica) ?? new Set()
+    opened.set(given.replica, this.#opened)
+  }
+
+  async current(): Promise<Session> {
+    if (this.#given.state !== 'expired') return this.#given
+    if (this.#own === undefined || this.#own.state === 'expired') {
+      this.#opening ??= this.#open().finally(() => (this.#opening = undefined))
+      await Promise.race([this.#opening, once(timeoutSignal(OPEN_MS_MAX), 'abort')])
+    }
+    return this.#own ?? this.#given
+  }
+
+  close(): void {
+    this.#closing.abort()
+    void this.#own?.close()
+  }
+
+  async #open(): Promise<void> {
+    // If no session can be opened, the request is refused with the error of the expired one.
+    const own = await openLike(this.#given, this.#closing.signal).catch(() => undefined)
+    if (own === undefined) return
+    for (const old of this.#opened) if (!isLiving(old)) this.#opened.delete(old)
+    this.#opened.add(own)
+    this.#own = own
+    if (this.#closing.signal.aborted) await own.close()
+  }
+}
+
+/** Opens a separate session with the timeout, the identities and the namespace of the given one. */
+async function openLike(
+  { replica, timeout, scope }: Session,
+  signal: AbortSignal,
+): Promise<Session> {
+  const session = await replica.openSession({ timeout, signal })
+  session.scope.core.auth = scope.auth
+  return scope.prefix === '' ? session : session.namespace(scope.prefix)
+}
+
+function isLiving({ state }: Session): boolean {
+  return state === 'connected' || state === 'suspended'
+}

@@ -1,0 +1,165 @@
+/**
+ * The console for operators: a page, and the JSON data for it. It reads and writes znodes through the given session,
+ * with the permissions of that session. docs/console.md describes each path.
+ */
+import type { IncomingMessage } from 'node:http'
+import { codeOf, isError } from '../../core/base/kind.js'
+import { badArguments } from '../../app/api/arguments.js'
+import type { ReplicaHandle } from '../../app/session/handle.js'
+import { Session } from '../../app/session/session.js'
+import { json } from '../answer.js'
+import type { Answer } from '../answer.js'
+import { ConsoleSession } from './console-session.js'
+import type { Directory } from '../directory.js'
+import { refusedClient, refusedMethod, refusedWrite } from '../guard.js'
+import { History } from './history.js'
+import { membersReport } from './member-report.js'
+import { pageFile } from './page-files.js'
+import { Processes } from './processes.js'
+import { Query } from './query.js'
+import { RECIPE_PARAMETERS, recipesReport } from './recipe-report.js'
+import { SEARCH_PARAMETERS, searchReport } from './search-report.js'
+import { SESSION_PARAMETERS, sessionsReport } from './session-report.js'
+import { writeDeadLetter, writeZnode } from './znode-writes.js'
+import { ZNODE_PARAMETERS, znodeReport } from './znode-report.js'
+
+export interface ConsoleOptions {
+  readonly token: string | undefined
+  readonly write: boolean
+}
+
+const READS = ['GET', 'HEAD']
+const ZNODE = '/api/znode'
+
+type Write = (session: Session, request: IncomingMessage) => Promise<Answer>
+
+const WRITES: ReadonlyMap<string, readonly [methods: readonly string[], write: Write]> = new Map([
+  [ZNODE, [['POST', 'PUT', 'DELETE'], writeZnode]],
+  ['/api/dead-letter', [['POST', 'DELETE'], writeDeadLetter]],
+])
+
+/**
+ * The HTTP status for each error code. Any other code gets 409 (Conflict), because the request does not fit the state
+ * of the znodes.
+ */
+const STATUS: ReadonlyMap<unknown, number> = new Map([
+  ['BAD_ARGUMENTS', 400],
+  ['NO_AUTH', 403],
+  ['NO_NODE', 404],
+  ['DATA_TOO_LARGE', 413],
+  ['CONNECTION_LOSS', 503],
+  ['SESSION_EXPIRED', 503],
+  ['SESSION_CLOSED', 503],
+  ['REPLICA_FAILED', 503],
+  ['OUTCOME_UNKNOWN', 504],
+])
+
+export class Console {
+  readonly #replica: ReplicaHandle
+  readonly #options: ConsoleOptions
+  readonly #directory: Directory
+  readonly #history: History
+  readonly #session: ConsoleSession | undefined
+
+  /** @param from The session through which the console reads and writes. */
+  constructor(
+    from: { readonly replica: ReplicaHandle },
+    options: ConsoleOptions,
+    directory: Directory,
+  ) {
+    this.#replica = from.replica
+    this.#session = from instanceof Session ? new ConsoleSession(from) : undefined
+    this.#options = options
+    this.#directory = directory
+    this.#history = new History(from.replica, directory)
+  }
+
+  close(): void {
+    this.#history.close()
+    this.#session?.close()
+  }
+
+  /**
+   * @param path The path of the request, relative to where the handler is mounted.
+   * @returns `undefined` for a path that does not belong to the console.
+   */
+  answerTo(path: string, request: IncomingMessage): Promise<Answer> | Answer | undefined {
+    const file = pageFile(path)
+    if (file !== undefined) return refusedMethod(request, READS) ?? this.#page(request, file)
+    const read = Object.hasOwn(this.#reads, path) ? this.#reads[path] : undefined
+    const [methods = [], write] = (this.#options.write && WRITES.get(path)) || []
+    if (read === undefined && write === undefined) return undefined
+    const refusal =
+      refusedMethod(request, read === undefined ? methods : [...READS, ...methods]) ??
+      refusedClient(request, this.#options.token)
+    if (refusal !== undefined) return refusal
+    if (write === undefined || !methods.includes(request.method ?? '')) {
+      return read && settle(() => read(request.url ?? ''))
+    }
+    return settle(async () => refusedWrite(request) ?? write(await this.#current(), request))
+  }
+
+  /**
+   * Returns a file of the page. The files contain nothing private. If a token is set, all clients get the files,
+   * because a browser requests them without the token.
+   */
+  #page(request: IncomingMessage, file: Answer): Answer {
+    if (this.#options.token !== undefined) return file
+    return refusedClient(request, undefined) ?? file
+  }
+
+  readonly #reads: Readonly<Record<string, (url: string) => Promise<Answer> | Answer>> = {
+    '/api/history': (url) => {
+      const query = new Query(url, ['after'])
+      const after = query.integer('after', 0, 0, Number.MAX_SAFE_INTEGER)
+      return json(this.#history.since(after))
+    },
+    [ZNODE]: async (url) => {
+      const report = await znodeReport(await this.#current(), new Query(url, ZNODE_PARAMETERS))
+      return json({ ...report, canWrite: this.#options.write })
+    },
+    '/api/data': async (url) => {
+      const session = await this.#current()
+      const { data } = session.getDataSync(new Query(url, ['path']).required('path'))
+      const headers = { 'content-disposition': 'attachment; filename="data"' }
+      return { status: 200, type: 'application/octet-stream', body: data, headers }
+    },
+    '/api/members': async () => json(await membersReport(this.#replica, this.#directory)),
+    '/api/sessions': async (url) => {
+      const query = new Query(url, SESSION_PARAMETERS)
+      return json(sessionsReport(this.#replica, query, await this.#processes()))
+    },
+    '/api/search': async (url) => {
+      return json(await searchReport(await this.#current(), new Query(url, SEARCH_PARAMETERS)))
+    },
+    '/api/recipes': async (url) => {
+      const query = new Query(url, RECIPE_PARAMETERS)
+      const report = await recipesReport(await this.#current(), query, await this.#processes())
+      return json({ ...report, canWrite: this.#options.write })
+    },
+  }
+
+  #processes(): Promise<Processes> {
+    return Processes.of(this.#replica, this.#directory)
+  }
+
+  #current(): Promise<Session> {
+    if (this.#session === undefined)
+      throw badArguments('the console needs a session: pass the result of join() to admin()')
+    return this.#session.current()
+  }
+}
+
+async function settle(act: () => Promise<Answer> | Answer): Promise<Answer> {
+  try {
+    return await act()
+  } catch (error) {
+    const code = codeOf(error)
+    // An error without a code is a defect of this library. Its message is not sent, because it may contain private
+    // data.
+    if (typeof code !== 'string' || !isError(error)) {
+      return json({ error: 'INTERNAL', message: 'the console has failed' }, 500)
+    }
+    return json({ error: code, message: error.message }, STATUS.get(code) ?? 409)
+  }
+}

@@ -1,0 +1,35 @@
+/** The members of the ensemble for the console, as their leader sees them if it runs in this directory. */
+import type { ReplicaHandle, Status } from '../../app/session/handle.js'
+import { withLeadersPeers } from '../directory.js'
+import type { Directory } from '../directory.js'
+import { Processes } from './processes.js'
+import type { ProcessReport } from './processes.js'
+
+type PeerStatus = Status['peers'][number]
+
+export interface MemberReport extends PeerStatus, ProcessReport {
+  /** True if the member's process runs in this directory, and has not answered. */
+  readonly isSilent: boolean
+}
+
+export interface MembersReport {
+  /** False if the leader runs elsewhere. The list then lacks other observers, and the lag of all. */
+  readonly isFromLeader: boolean
+  readonly members: readonly MemberReport[]
+}
+
+export async function membersReport(
+  replica: ReplicaHandle,
+  directory: Directory,
+): Promise<MembersReport> {
+  const neighbours = await directory.members()
+  const own = replica.status()
+  const { peers } = withLeadersPeers(own, neighbours)
+  const processes = new Processes(replica, neighbours)
+  const members = peers.map((peer) => ({
+    ...peer,
+    ...(peer.connected && processes.ofMember(peer.id)),
+    isSilent: neighbours.some(({ id, status }) => id === peer.id && status === undefined),
+  }))
+  return { isFromLeader: peers !== own.peers || own.leader === own.id, members }
+}

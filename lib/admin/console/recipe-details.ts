@@ -1,0 +1,198 @@
+/** Reads what the znodes of a recipe say beyond its holders and waiters. The session's permissions apply. */
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { Cron } from '../../recipes/jobs/cron.js'
+import { KeyCopy } from '../../recipes/sharing/key-copy.js'
+import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
+import type { KeysKind } from '../../recipes/sharing/key-znodes.js'
+import { SettledTimes } from '../../recipes/jobs/settled-times.js'
+import { MESSAGES } from '../../recipes/common/znode-names.js'
+import type { Session } from '../../app/session/session.js'
+import type { OwnerReport, Processes } from './processes.js'
+import type { Contender } from './recipe-znodes.js'
+
+const DATA_UNITS_MAX = 200
+const ERROR_UNITS_MAX = 2000
+/** Counting the keys in more bytes than these would block the application's thread. */
+const COUNTED_BYTES_MAX = 512 * 1024
+
+/** Empty if the session may not read the znode. */
+export interface Payload {
+  /** The beginning of the data. Missing if there is none, or if it is not UTF-8. */
+  readonly data?: string
+  readonly bytes?: number
+}
+
+export interface ScheduleReport {
+  readonly expression: string
+  readonly timeZone: string
+  /** The latest time whose run was started or skipped. Missing if there was none with this expression. */
+  readonly lastRun?: number | undefined
+  /** The first time without a run. It is in the past if no process has started it. Missing if there is none. */
+  readonly nextRun?: number | undefined
+}
+
+export interface ShardsReport {
+  /** The number of shards; `undefined` without a process. */
+  readonly count: number | undefined
+  readonly owners: readonly (OwnerReport & {
+    readonly session: number
+    readonly shards: readonly number[]
+  })[]
+}
+
+export interface DeadLetterReport extends Payload {
+  readonly znode: string
+  /** The time of the last attempt, in ms since 1970. */
+  readonly since: number
+  readonly error?: string | undefined
+  readonly attempts?: number | undefined
+}
+
+/** The permits that were taken in the interval which ends at `end`, in ms since 1970. */
+export interface RateReport {
+  readonly taken: number
+  readonly end: number
+}
+
+/** The writes to a topic from `since` to `lastAt`, both in ms since 1970. The payload is that of the last one. */
+export interface TopicReport extends Payload {
+  readonly writes: number
+  readonly since: number
+  readonly lastAt: number
+}
+
+export function topicOf(session: Session, path: string): TopicReport | undefined {
+  const znode = joinPath(path, MESSAGES)
+  const payload = payloadOf(session, znode)
+  const stat = payload.bytes === undefined ? null : session.existsSync(znode)
+  if (stat === null) return undefined
+  return { writes: stat.version, since: stat.ctime, lastAt: stat.mtime, ...payload }
+}
+
+/** The keys of a store or a rate limiter. The report names none of them, because they may be secrets. */
+export interface KeysReport {
+  /** Missing if the session may not read the znodes, or if a large set has no checkpoint yet. */
+  readonly count?: number | undefined
+  /** False for a large set: `count` is then that of its last checkpoint. */
+  readonly isExact: boolean
+  readonly znodes: number
+  readonly bytes: number
+}
+
+export function payloadOf(session: Session, path: string): Payload {
+  let bytes: Uint8Array
+  try {
+    bytes = session.getDataSync(path).data
+  } catch {
+    return {}
+  }
+  try {
+    const decoder = new TextDecoder('utf-8', { fatal: true })
+    // With `stream`, a character that is cut in two is no error.
+    const start = decoder.decode(bytes.subarray(0, 3 * DATA_UNITS_MAX), { stream: true })
+    return { bytes: bytes.length, ...(start !== '' && { data: start.slice(0, DATA_UNITS_MAX) }) }
+  } catch {
+    return { bytes: bytes.length }
+  }
+}
+
+export function scheduleOf(session: Session, path: string): ScheduleReport | undefined {
+  const fields = fieldsOf(session, path)
+  try {
+    const cron = new Cron(fields['expression'], fields['timeZone'])
+    const { expression, timeZone } = cron
+    const now = session.clock.wall()
+    const [, until] = SettledTimes.from(fields['settled']).at(now) ?? []
+    // A schedule that is new, or has a new expression, is settled until a moment that is none of its times.
+    const lastRun = until !== undefined && cron.after(until - 1) === until ? until : undefined
+    const next = cron.after(until ?? now)
+    return { expression, timeZone, lastRun, nextRun: next === Infinity ? undefined : next }
+  } catch {
+    // No process has had the turn yet, or the data is not that of a schedule.
+    return undefined
+  }
+}
+
+export function shardsOf(session: Session, path: string, processes: Processes): ShardsReport {
+  const [members, owned] = [
+    ownersIn(session, `${path}/members`),
+    ownersIn(session, `${path}/owners`),
+  ]
+  const shards = new Map<number, number[]>(members.map(([, owner]) => [owner, []]))
+  for (const [znode, owner] of owned) {
+    const own = shards.get(owner) ?? []
+    shards.set(owner, own)
+    own.push(Number(nameOf(znode)))
+  }
+  const owners = [...shards].map(([id, own]) => {
+    return { session: id, ...processes.ofSession(id), shards: own.sort((a, b) => a - b) }
+  })
+  const count = members[0] && numberOf(fieldsOf(session, members[0][0])['shards'])
+  return { count, owners }
+}
+
+export function deadLetterOf(session: Session, { znode, ctime }: Contender): DeadLetterReport {
+  const { error, attempts } = fieldsOf(session, `${znode}/failure`)
+  return {
+    znode,
+    since: ctime,
+    error: typeof error === 'string' ? error.slice(0, ERROR_UNITS_MAX) : undefined,
+    attempts: numberOf(attempts),
+    ...payloadOf(session, znode),
+  }
+}
+
+export function rateOf(session: Session, path: string): RateReport | undefined {
+  const fields = fieldsOf(session, path)
+  const [taken, end] = [numberOf(fields['taken']), numberOf(fields['end'])]
+  return taken === undefined || end === undefined ? undefined : { taken, end }
+}
+
+export function keysOf(session: Session, path: string, kind: KeysKind): KeysReport | undefined {
+  const place = { session, path, kind }
+  try {
+    const names = listKeysZnodes(place)
+    if (names.length === 0) return undefined
+    let bytes = 0
+    for (const { name } of names) bytes += session.existsSync(joinPath(path, name))?.dataLength ?? 0
+    const sizes = { znodes: names.length, bytes }
+    if (bytes > COUNTED_BYTES_MAX) {
+      const head = names.findLast(({ role }) => role === 'head')
+      // The count comes before the keys, so the rest need not be parsed.
+      const start = head && payloadOf(session, joinPath(path, head.name)).data
+      const [, count] = /"keys":(\d+)/.exec(start ?? '') ?? []
+      return { count: count === undefined ? undefined : Number(count), isExact: false, ...sizes }
+    }
+    const copy = new KeyCopy(place)
+    const table = copy.tryRead()
+    const count = table && table.rows.size - table.expiredAt(copy.now()).length
+    return { count, isExact: true, ...sizes }
+  } catch {
+    return undefined
+  }
+}
+
+/** The paths of a znode's children, each with the session that owns it. */
+function ownersIn(session: Session, path: string): readonly (readonly [string, number])[] {
+  try {
+    const paths = session.getChildrenSync(path).children.map((name) => joinPath(path, name))
+    const all = paths.map((each) => [each, session.existsSync(each)?.ephemeralOwner ?? 0] as const)
+    return all.filter(([, owner]) => owner !== 0)
+  } catch {
+    return []
+  }
+}
+
+/** Returns no fields unless the session can read a JSON object there. */
+function fieldsOf(session: Session, path: string): Partial<Record<string, unknown>> {
+  try {
+    const { data } = session.getDataSync(path, { encoding: 'json' })
+    return typeof data === 'object' ? { ...data } : {}
+  } catch {
+    return {}
+  }
+}
+
+function numberOf(value: unknown): number | undefined {
+  return typeof value === 'number' ? value : undefined
+}

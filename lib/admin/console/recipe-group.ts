@@ -1,0 +1,125 @@
+/** Collects the znodes (contenders) of one recipe, such as a lock, and splits them into holders and waiters. */
+import type { ZnodeEntry } from '../../app/view/whole-state.js'
+import { Smallest } from './smallest.js'
+import type { Contender, RecipeZnode, RecipeKind } from './recipe-znodes.js'
+
+/**
+ * The number of contenders that are kept for each recipe. The overview shows far fewer, but the waiters are sorted
+ * after the holders, so all holders must be kept to find the first waiter.
+ */
+const KNOWN = 1000
+
+/** The holders and the waiting contenders of one recipe. The lists may be cut, but the numbers count all contenders. */
+export interface Contention {
+  readonly holders: readonly Contender[]
+  readonly holding: number
+  readonly waiters: readonly Contender[]
+  readonly waiting: number
+}
+
+export class RecipeGroup {
+  readonly kind: RecipeKind
+  readonly path: string
+  readonly #shown: number
+  readonly #first: Smallest<Contender>
+  /** The locks of a queue's items. Other recipes have none. */
+  readonly #locks: Smallest<Contender>
+  readonly #dead: Smallest<Contender>
+  #deadCount = 0
+  #count = 0
+  #lockCount = 0
+  /** For a read-write lock: the sequence numbers of its readers, and that of the first writer. */
+  readonly #readers: number[] = []
+  #writer = Infinity
+
+  /** @param shown The maximum number of holders, and of waiters, that `contention` lists. */
+  constructor({ kind, path }: RecipeZnode, shown: number) {
+    this.kind = kind
+    this.path = path
+    this.#shown = shown
+    this.#first = new Smallest(KNOWN, inOrder)
+    this.#locks = new Smallest(KNOWN, inOrder)
+    this.#dead = new Smallest(shown, inOrder)
+  }
+
+  /** The number of a queue's dead letters, and the newest of them. */
+  get dead(): { readonly count: number; readonly newest: readonly Contender[] } {
+    return { count: this.#deadCount, newest: this.#dead.all() }
+  }
+
+  add(contender: Contender): void {
+    if (contender.role === 'dead') {
+      this.#deadCount += 1
+      this.#dead.add(contender)
+      return
+    }
+    if (this.kind === 'queue' && contender.role !== 'item') {
+      this.#lockCount += 1
+      this.#locks.add(contender)
+      return
+    }
+    this.#count += 1
+    this.#first.add(contender)
+    if (contender.role === 'reader') this.#readers.push(contender.sequence)
+    if (contender.role === 'writer') this.#writer = Math.min(this.#writer, contender.sequence)
+  }
+
+  /**
+   * @param data The data of the recipe's znode. For a semaphore it is the number of permits.
+   * @param round The names of the members that are inside a double barrier.
+   */
+  contention(
+    znodes: ReadonlyMap<string, ZnodeEntry>,
+    data: string,
+    round: readonly string[],
+  ): Contention {
+    const isThere = ({ znode, czxid }: Contender): boolean => znodes.get(znode)?.czxid === czxid
+    const all = this.#first.all().filter(isThere)
+    if (this.kind === 'queue') return this.#queue(all, this.#locks.all().filter(isThere))
+    if (this.kind === 'doubleBarrier') {
+      const inside = new Set(round)
+      const holders = all.filter(({ name }) => inside.has(name))
+      return this.#cut(
+        holders,
+        all.filter(({ name }) => !inside.has(name)),
+        holders.length,
+      )
+    }
+    const holding = Math.min(this.#count, this.#places(data))
+    return this.#cut(all.slice(0, holding), all.slice(holding), holding)
+  }
+
+  /** Returns how many contenders may hold the recipe at a time. */
+  #places(data: string): number {
+    if (this.kind === 'semaphore') return Number(data) || 1
+    if (this.kind === 'shards' || this.kind === 'group') return Infinity
+    if (this.kind !== 'readWriteLock') return 1
+    return Math.max(1, this.#readers.filter((sequence) => sequence < this.#writer).length)
+  }
+
+  /** Reports a queue's item locks as holders, and its unlocked items as waiters. `items` also has the locked items. */
+  #queue(items: readonly Contender[], locks: readonly Contender[]): Contention {
+    const locked = new Set(locks.map(({ name }) => name))
+    const waiting = Math.max(0, this.#count - this.#lockCount)
+    const free = items.filter(({ name }) => !locked.has(name))
+    return {
+      holders: locks.slice(0, this.#shown),
+      holding: this.#lockCount,
+      waiters: free.slice(0, this.#shown),
+      waiting,
+    }
+  }
+
+  #cut(holders: readonly Contender[], waiters: readonly Contender[], holding: number): Contention {
+    return {
+      holders: holders.slice(0, this.#shown),
+      holding,
+      waiters: waiters.slice(0, this.#shown),
+      waiting: this.#count - holding,
+    }
+  }
+}
+
+function inOrder(left: Contender, right: Contender): number {
+  return left.priority - right.priority || left.sequence - right.sequence
+}

@@ -1,0 +1,287 @@
+/**
+ * Reports the holders and the waiting contenders of every recipe in the tree. The recipes
+ * with the most waiters come first. The search visits all znodes, and yields to the event loop every few ms.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { parseItemName, folderOf } from '../../recipes/common/znode-names.js'
+import { pathIn } from '../../recipes/queue/queue-folders.js'
+import type { Session } from '../../app/session/session.js'
+import { wholeState } from '../../app/view/whole-state.js'
+import type { WholeState } from '../../app/view/whole-state.js'
+import { performance, setImmediate } from '../../shell/time/real-time.js'
+import { Smallest } from './smallest.js'
+import type { OwnerReport, Processes } from './processes.js'
+import type { Query } from './query.js'
+import {
+  deadLetterOf,
+  keysOf,
+  payloadOf,
+  rateOf,
+  scheduleOf,
+  shardsOf,
+  topicOf,
+} from './recipe-details.js'
+import type {
+  DeadLetterReport,
+  KeysReport,
+  Payload,
+  RateReport,
+  ScheduleReport,
+  ShardsReport,
+  TopicReport,
+} from './recipe-details.js'
+import { RecipeGroup } from './recipe-group.js'
+import type { Contention } from './recipe-group.js'
+import { placeOf } from './recipe-znodes.js'
+import type { Contender, RecipeKind } from './recipe-znodes.js'
+import { compareText } from './znode-report.js'
+
+export const RECIPE_PARAMETERS: readonly string[] = [
+  'path',
+  'filter',
+  'kind',
+  'contended',
+  'all',
+  'limit',
+]
+
+const RECIPES_DEFAULT = 100
+const RECIPES_MAX = 500
+const CONTENDERS_IN_LIST = 10
+/** The maximum number of holders, and of waiters, to list when the request asks for one recipe (`path`). */
+const CONTENDERS_MAX = 1000
+
+/** Holders and items have the data of their znode. The holder of an item has that of the item. */
+export interface ContenderReport extends OwnerReport, Payload {
+  readonly znode: string
+  readonly role?: Contender['role']
+  /** The owner's session. Missing for an item of a queue, which has no owner. */
+  readonly session?: number
+  /** The fencing token. */
+  readonly token: number
+  /** The time at which the znode was created, in ms since 1970. */
+  readonly since: number
+  /** For an item and its holder: the path of the item, and how often its processing has failed. */
+  readonly item?: string
+  readonly failures?: number
+  /** When a delayed item can be taken, in ms since 1970. */
+  readonly dueAt?: number
+}
+
+export interface RecipeReport {
+  readonly kind: RecipeKind
+  readonly path: string
+  readonly permits?: number
+  readonly holding: number
+  readonly waiting: number
+  /** The current holders. A long list is truncated. */
+  readonly holders: readonly ContenderReport[]
+  /** The first waiters, in the order of their turns. */
+  readonly waiters: readonly ContenderReport[]
+  /** For a queue: the number of its dead letters, and the newest of them. */
+  readonly dead?: number
+  readonly deadLetters?: readonly DeadLetterReport[]
+  readonly schedule?: ScheduleReport | undefined
+  readonly shards?: ShardsReport
+  readonly topic?: TopicReport | undefined
+  readonly rate?: RateReport | undefined
+  readonly keys?: KeysReport | undefined
+}
+
+export interface RecipesReport {
+  /** The number of recipes that match the request, even if not all are listed. */
+  readonly total: number
+  readonly recipes: readonly RecipeReport[]
+}
+
+interface Found {
+  readonly group: RecipeGroup
+  readonly contention: Contention
+  readonly data: string
+}
+
+/**
+ * @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter.
+ * @throws ZooKeeperError if the session cannot read, for example because it has ended.
+ */
+export async function recipesReport(
+  session: Session,
+  query: Query,
+  processes: Processes,
+): Promise<RecipesReport> {
+  const path = query.text('path')
+  const filter = query.text('filter') ?? ''
+  const kind = query.text('kind')
+  const contendedOnly = query.integer('contended', 0, 0, 1) === 1
+  const withAll = query.integer('all', 0, 0, 1) === 1 || kind !== undefined
+  const limit = query.integer('limit', RECIPES_DEFAULT, 1, RECIPES_MAX)
+  // This call throws if the session has ended.
+  session.existsSync('/')
+  const state = wholeState(session.replica)
+  const groups = await groupsOf(state, path === undefined ? CONTENDERS_IN_LIST : CONTENDERS_MAX, {
+    isWanted: (its) => (path === undefined ? its.includes(filter) : its === path),
+    kind,
+  })
+  const found = new Smallest<Found>(limit, mostWanted)
+  let total = 0
+  await inSlices(groups, (group) => {
+    const data = dataOf(session, group.path)
+    if (data === undefined) return
+    const round = group.kind === 'doubleBarrier' ? roundOf(session, group.path) : []
+    const contention = group.contention(state.znodes, data, round)
+    if (!isShown(session, group, contention, withAll)) return
+    if (contendedOnly && contention.waiting === 0) return
+    total += 1
+    found.add({ group, contention, data })
+  })
+  return { total, recipes: found.all().map((one) => reportOf(session, processes, one)) }
+}
+
+/** By default only recipes are shown that somebody holds or waits for, or that have dead letters. */
+function isShown(
+  session: Session,
+  { kind, path, dead }: RecipeGroup,
+  { holding, waiting }: Contention,
+  withAll: boolean,
+): boolean {
+  if (holding + waiting + dead.count > 0) return withAll || kind !== 'group'
+  if (!withAll) return false
+  if (kind === 'topic') return topicOf(session, path) !== undefined
+  if (kind === 'schedule') return scheduleOf(session, path) !== undefined
+  if (kind !== 'rateLimiter') return kind === 'shards' || kind === 'store'
+  return rateOf(session, path) !== undefined || keysOf(session, path, 'limits') !== undefined
+}
+
+async function groupsOf(
+  { znodes }: WholeState,
+  shown: number,
+  wanted: { readonly isWanted: (path: string) => boolean; readonly kind: string | undefined },
+): Promise<Iterable<RecipeGroup>> {
+  const groups = new Map<string, RecipeGroup>()
+  await inSlices(znodes, ([path, znode]) => {
+    const place = placeOf(path, znode)
+    if (place === undefined || !wanted.isWanted(place.path)) return
+    if (wanted.kind !== undefined && place.kind !== wanted.kind) return
+    const key = `${place.kind} ${place.path}`
+    const group = groups.get(key) ?? new RecipeGroup(place, shown)
+    groups.set(key, group)
+    if (place.contender !== undefined) group.add(place.contender)
+  })
+  return groups.values()
+}
+
+function mostWanted(left: Found, right: Found): number {
+  const difference = right.contention.waiting - left.contention.waiting
+  return difference === 0 ? compareText(left.group.path, right.group.path) : difference
+}
+
+/** @returns `undefined` if the znode is deleted or the session cannot read it; '' if the data is not UTF-8. */
+function dataOf(session: Session, path: string): string | undefined {
+  try {
+    return session.getDataSync(path, { encoding: 'utf8' }).data
+  } catch (error) {
+    return codeOf(error) === 'BAD_DATA' ? '' : undefined
+  }
+}
+
+/** Returns the members that are inside a double barrier. `DoubleBarrier` lists them in the znode `ready`. */
+function roundOf(session: Session, path: string): readonly string[] {
+  try {
+    const { data } = session.getDataSync(`${path === '/' ? '' : path}/ready`, { encoding: 'json' })
+    return Array.isArray(data) ? data.filter((name) => typeof name === 'string') : []
+  } catch {
+    return []
+  }
+}
+
+function reportOf(
+  session: Session,
+  processes: Processes,
+  { group, contention, data }: Found,
+): RecipeReport {
+  const { kind, path, dead } = group
+  const { holding, waiting, holders, waiters } = contention
+  const toReport = (contender: Contender, isHolder: boolean): ContenderReport => ({
+    ...contenderReport(processes, contender),
+    ...(kind === 'queue'
+      ? itemReport(session, path, contender)
+      : isHolder && payloadOf(session, contender.znode)),
+  })
+  return {
+    kind,
+    path,
+    ...(kind === 'semaphore' && { permits: Number(data) }),
+    holding,
+    waiting,
+    holders: holders.map((one) => toReport(one, true)),
+    waiters: waiters.map((one) => toReport(one, false)),
+    ...(dead.count > 0 && {
+      dead: dead.count,
+      deadLetters: dead.newest.map((one) => deadLetterOf(session, one)),
+    }),
+    ...(kind === 'schedule' && { schedule: scheduleOf(session, path) }),
+    ...(kind === 'topic' && { topic: topicOf(session, path) }),
+    ...(kind === 'shards' && { shards: shardsOf(session, path, processes) }),
+    ...(kind === 'rateLimiter' && {
+      rate: rateOf(session, path),
+      keys: keysOf(session, path, 'limits'),
+    }),
+    ...(kind === 'store' && { keys: keysOf(session, path, kind) }),
+  }
+}
+
+function contenderReport(processes: Processes, contender: Contender): ContenderReport {
+  const { znode, role, session, czxid: token, ctime: since } = contender
+  return {
+    znode,
+    ...(role === undefined ? {} : { role }),
+    ...(session === 0 ? {} : { session }),
+    ...processes.ofSession(session),
+    token,
+    since,
+  }
+}
+
+/** Describes an item of a queue, or the item that a lock of the same name stands for. */
+function itemReport(
+  session: Session,
+  queue: string,
+  { name, ctime }: Contender,
+): Omit<ContenderReport, 'znode' | 'token' | 'since'> {
+  const parsed = parseItemName(name)
+  if (parsed === undefined) return {}
+  const item = pathIn(queue, folderOf(parsed), name)
+  const payload = payloadOf(session, item)
+  // Each failure writes the item's data again (retries.ts).
+  const failures = payload.bytes === undefined ? 0 : (session.existsSync(item)?.version ?? 0)
+  return {
+    item,
+    ...payload,
+    failures,
+    ...(parsed.delayMs > 0 && { dueAt: ctime + parsed.delayMs }),
+  }
+}
+
+const SLICE_MS = 4
+
+/**
+ * Visits all items of a long collection in short steps. In between, the application's event loop runs. If the
+ * collection is a Map or a Set and items are added meanwhile, they may be visited or not.
+ *
+ * @param stride The elapsed time is checked once per this many items.
+ */
+export async function inSlices<T>(
+  items: Iterable<T>,
+  visit: (item: T) => void,
+  stride: number = 256,
+): Promise<void> {
+  let count = 0
+  let begun = performance.now()
+  for (const item of items) {
+    visit(item)
+    count += 1
+    if (count % stride !== 0 || performance.now() - begun < SLICE_MS) continue
+    await new Promise((resolve) => setImmediate(resolve))
+    begun = performance.now()
+  }
+}

@@ -1,0 +1,181 @@
+/** Recognizes the recipes of `vivarium/recipes` by the names of their znodes. docs/recipes.md describes the recipes. */
+import { parseContender } from '../../recipes/common/contenders.js'
+import { parseKeysName } from '../../recipes/sharing/key-znodes.js'
+import { LOGS } from '../../recipes/limits/permit-znodes.js'
+import {
+  DEAD_LETTERS,
+  ITEM_START,
+  LABEL,
+  LOCKS,
+  MESSAGES,
+  folderOf,
+  parseItemName,
+} from '../../recipes/common/znode-names.js'
+import type { ItemName } from '../../recipes/common/znode-names.js'
+import type { ZnodeEntry } from '../../app/view/whole-state.js'
+
+export type RecipeKind =
+  | 'lock'
+  | 'readWriteLock'
+  | 'semaphore'
+  | 'election'
+  | 'queue'
+  | 'doubleBarrier'
+  | 'simpleLock'
+  | 'barrier'
+  | 'schedule'
+  | 'shards'
+  | 'group'
+  | 'rateLimiter'
+  | 'topic'
+  | 'store'
+
+/** One znode of a recipe. It is a holder, a waiting contender, or an item of a queue. */
+export interface Contender {
+  readonly znode: string
+  readonly name: string
+  /** The priority of an item. Lower numbers come first. */
+  readonly priority: number
+  readonly sequence: number
+  readonly role: 'reader' | 'writer' | 'item' | 'dead' | undefined
+  readonly session: number
+  readonly czxid: number
+  readonly ctime: number
+}
+
+export interface RecipeZnode {
+  readonly kind: RecipeKind
+  /** The path with which the recipe was created. */
+  readonly path: string
+  /** Missing if the znode only shows that the recipe exists. */
+  readonly contender?: Contender
+}
+
+/**
+ * Matches the label (the znode's name without its sequence number) of a double barrier's member. The session id at the
+ * start distinguishes it from the label of a member of a `GroupMembership`. A temporary barrier adds a second number.
+ */
+const MEMBER_OF_BARRIER = new RegExp(`^\\d+-(?:\\d+-)?${LABEL.member}$`)
+
+/** Delayed items are listed behind all others, in the order in which they are due. */
+const DELAYED_PRIORITY = 10_000
+
+/** These recipes have fixed paths, which may be below a namespace. The first group is the recipe's path. */
+const SCHEDULE = /^(.*\/schedules\/[^/]+)$/
+const TURN = new RegExp(`^(.*/schedules/[^/]+)/turns/[^/]*${LABEL.candidate}\\d{10,}$`)
+const SHARD = new RegExp(`^(.*/shards/[^/]+)/(?:owners/(\\d+)|members/${LABEL.member}\\d{10,})$`)
+/** The name of a dead letter is that of its item, a hyphen and the item's token. */
+const DEAD_LETTER = new RegExp(`^(.*)/${DEAD_LETTERS}/(${ITEM_START}[^/]+)-\\d+$`)
+
+const TOPIC_END = `/${MESSAGES}`
+
+const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' | 'writer'])[] = [
+  [LABEL.lock, 'lock'],
+  [LABEL.candidate, 'election'],
+  [LABEL.permit, 'semaphore'],
+  [LABEL.reader, 'readWriteLock', 'reader'],
+  [LABEL.writer, 'readWriteLock', 'writer'],
+]
+
+/** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
+export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefined {
+  const slash = path.lastIndexOf('/')
+  if (path.startsWith('store-', slash + 1) || path.startsWith('limits-', slash + 1)) {
+    const kind = parseKeysName(path.slice(slash + 1))?.kind
+    if (kind !== undefined)
+      return { kind: kind === 'store' ? kind : 'rateLimiter', path: path.slice(0, slash) || '/' }
+  }
+  // Only ephemerals, queue items and dead letters can be contenders. This quick test excludes most znodes.
+  if (znode.owner === 0 && !path.startsWith(ITEM_START, slash + 1)) return stateOf(path)
+  const name = path.slice(slash + 1)
+  const parent = slash === 0 ? '/' : path.slice(0, slash)
+  const { owner: session, czxid, ctime } = znode
+  const common = { znode: path, name, session, czxid, ctime, role: undefined, priority: 0 }
+  const queue = queueOfDeadLetter(path)
+  if (queue !== undefined) {
+    // The newest dead letter comes first.
+    return { kind: 'queue', path: queue, contender: { ...common, role: 'dead', sequence: -czxid } }
+  }
+  const item = parseItemName(name)
+  if (item !== undefined) return itemOf(parent, item, common)
+  if (session === 0) return stateOf(path)
+  const numbered = parseContender(parent, name)
+  const contender = { ...common, sequence: numbered?.sequence ?? czxid }
+  return (
+    fixedPlaceOf(contender) ??
+    (numbered === undefined
+      ? single(parent, znode, contender)
+      : lineOf(parent, numbered.label, contender))
+  )
+}
+
+/** @returns The path of the queue; `undefined` if the path is not that of a dead letter. */
+export function queueOfDeadLetter(path: string): string | undefined {
+  const [, queue, item = ''] = DEAD_LETTER.exec(path) ?? []
+  return queue === undefined || parseItemName(item) === undefined ? undefined : queue || '/'
+}
+
+/** Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate limiter. */
+function stateOf(path: string): RecipeZnode | undefined {
+  if (path.endsWith(TOPIC_END))
+    return { kind: 'topic', path: path.slice(0, -TOPIC_END.length) || '/' }
+  if (path.includes('/schedules/') && SCHEDULE.test(path)) return { kind: 'schedule', path }
+  if (!path.startsWith(`${LOGS}/%2F`)) return undefined
+  const own = path
+    .slice(LOGS.length + 1)
+    .replaceAll('%2F', '/')
+    .replaceAll('%25', '%')
+  return { kind: 'rateLimiter', path: own }
+}
+
+/** Recognizes the ephemerals of schedules and shards. */
+function fixedPlaceOf(contender: Contender): RecipeZnode | undefined {
+  const [, schedule] = TURN.exec(contender.znode) ?? []
+  if (schedule !== undefined) return { kind: 'schedule', path: schedule, contender }
+  const [, path, shard] = SHARD.exec(contender.znode) ?? []
+  if (path === undefined) return undefined
+  if (shard === undefined) return { kind: 'shards', path }
+  return { kind: 'shards', path, contender: { ...contender, sequence: Number(shard) } }
+}
+
+/** Recognizes a sequential ephemeral by its label. */
+function lineOf(path: string, label: string, contender: Contender): RecipeZnode | undefined {
+  if (MEMBER_OF_BARRIER.test(label)) return { kind: 'doubleBarrier', path, contender }
+  // An addition to a counter exists only for a moment.
+  if (label.endsWith(`-${LABEL.addition}`)) return undefined
+  const [, kind = 'group', role] = KINDS.find(([end]) => label.endsWith(end)) ?? []
+  return { kind, path, contender: { ...contender, role } }
+}
+
+/**
+ * Recognizes an item of a queue, or its lock. An item in progress has a lock of the same name under `LOCKS`.
+ */
+function itemOf(
+  parent: string,
+  item: ItemName,
+  found: Omit<Contender, 'sequence'>,
+): RecipeZnode | undefined {
+  const isLock = found.session !== 0
+  const end = `/${isLock ? LOCKS : folderOf(item)}`
+  if (!parent.endsWith(end)) return undefined
+  const path = parent.slice(0, -end.length) || '/'
+  const order =
+    item.delayMs === 0
+      ? { priority: item.priority, sequence: item.sequence ?? found.czxid }
+      : { priority: DELAYED_PRIORITY, sequence: found.ctime + item.delayMs }
+  return {
+    kind: 'queue',
+    path,
+    contender: { ...found, ...order, role: isLock ? undefined : 'item' },
+  }
+}
+
+/**
+ * Recognizes a recipe that is a single ephemeral without children. `SimpleLock` has null as its data, `Barrier` an
+ * empty string. An ephemeral of the application may look the same. A barrier without an owner looks like any other
+ * znode, and is not recognized. An ephemeral with data looks like the member of a group.
+ */
+function single(parent: string, { data }: ZnodeEntry, contender: Contender): RecipeZnode {
+  if (data !== undefined && data.length > 0) return { kind: 'group', path: parent, contender }
+  return { kind: data === undefined ? 'simpleLock' : 'barrier', path: contender.znode, contender }
+}

@@ -1,0 +1,78 @@
+/** Finds a text in the paths and the data of all znodes that the session may read. Letter case does not count. */
+import { parentOf } from '../../core/protocol/path.js'
+import { badArguments } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import { wholeState } from '../../app/view/whole-state.js'
+import type { Query } from './query.js'
+import { inSlices } from './recipe-report.js'
+import { Smallest } from './smallest.js'
+import { compareText } from './znode-report.js'
+
+export const SEARCH_PARAMETERS: readonly string[] = ['text', 'limit']
+
+const MATCHES_DEFAULT = 100
+const MATCHES_MAX = 1000
+const TEXT_UNITS_MAX = 1000
+/** An excerpt has this many characters before and after the text that was found. */
+const CONTEXT_UNITS = 60
+
+export interface Match {
+  readonly path: string
+  /** The first match in the data, between its neighbours. Missing if only the path matches. */
+  readonly excerpt?: readonly [before: string, found: string, after: string] | undefined
+}
+
+export interface SearchReport {
+  readonly total: number
+  /** The first matches, ascending by path. */
+  readonly matches: readonly Match[]
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter. */
+export async function searchReport(session: Session, query: Query): Promise<SearchReport> {
+  const text = query.required('text')
+  if (text === '' || text.length > TEXT_UNITS_MAX) {
+    throw badArguments(`the parameter 'text' must have 1 to ${TEXT_UNITS_MAX} characters`)
+  }
+  const pattern = new RegExp(text.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&'), 'i')
+  const limit = query.integer('limit', MATCHES_DEFAULT, 1, MATCHES_MAX)
+  // This call throws if the session has ended.
+  session.existsSync('/')
+  const first = new Smallest<Match>(limit, (left, right) => compareText(left.path, right.path))
+  const decoder = new TextDecoder()
+  let total = 0
+  // One znode may have a megabyte, so the time is checked after every few of them.
+  await inSlices(
+    wholeState(session.replica).znodes,
+    ([path, { data }]) => {
+      const excerpt = data && data.length > 0 ? excerptOf(decoder.decode(data), pattern) : undefined
+      if ((excerpt === undefined && !pattern.test(path)) || !isVisible(session, path)) return
+      total += 1
+      first.add({ path, excerpt })
+    },
+    4,
+  )
+  return { total, matches: first.all() }
+}
+
+function excerptOf(data: string, pattern: RegExp): Match['excerpt'] {
+  const found = pattern.exec(data)
+  if (found === null) return undefined
+  const [start, end] = [found.index, found.index + found[0].length]
+  const before = data.slice(Math.max(0, start - CONTEXT_UNITS), start)
+  const after = data.slice(end, end + CONTEXT_UNITS)
+  return [
+    start > CONTEXT_UNITS ? `…${before}` : before,
+    found[0],
+    end + CONTEXT_UNITS < data.length ? `${after}…` : after,
+  ]
+}
+
+/** True if the session may read the znode, and its name in the list of its parent. `exists` checks that permission. */
+function isVisible(session: Session, path: string): boolean {
+  try {
+    return session.existsSync(path) !== null && session.existsSync(parentOf(path)) !== null
+  } catch {
+    return false
+  }
+}

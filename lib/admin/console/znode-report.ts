@@ -1,0 +1,138 @@
+/** One znode for the console: its stat, ACL and data, and a page of its children. */
+import { codeOf } from '../../core/base/kind.js'
+import { CONTAINER, KEPT } from '../../core/protocol/retention.js'
+import type { Session } from '../../app/session/session.js'
+import { retentionAt } from '../../app/view/whole-state.js'
+import { Smallest } from './smallest.js'
+import type { Query } from './query.js'
+
+export const ZNODE_PARAMETERS: readonly string[] = ['path', 'after', 'filter', 'limit']
+
+/** A report truncates a znode's data to this length. `/api/data` returns the complete data. */
+const DATA_BYTES_SHOWN = 64 * 1024
+const CHILDREN_DEFAULT = 200
+const CHILDREN_MAX = 1000
+
+type Stat = NonNullable<ReturnType<Session['existsSync']>>
+type Acl = Awaited<ReturnType<Session['getACL']>>['acl']
+
+export interface DataReport {
+  /** The length of the whole data, even if the report truncates it. */
+  readonly bytes: number
+  readonly isCut: boolean
+  /** The data, if it is UTF-8. */
+  readonly text?: string
+  /** The data, if it is not UTF-8. */
+  readonly base64?: string
+}
+
+export interface ChildReport {
+  readonly name: string
+  readonly bytes: number
+  readonly children: number
+  /** The owner of an ephemeral; 0 for any other znode. */
+  readonly session: number
+}
+
+export interface ZnodeReport {
+  readonly path: string
+  readonly stat: Stat
+  /** The time to live in ms, if the znode has one. */
+  readonly ttl?: number
+  readonly isContainer?: boolean
+  /** Missing while there is no leader. */
+  readonly acl?: Acl | undefined
+  readonly data: DataReport
+  readonly children: readonly ChildReport[]
+  /** The number of children that match the filter. */
+  readonly matching: number
+  /** The value of the parameter `after` for the next page. Missing on the last page. */
+  readonly next?: string
+}
+
+/**
+ * @throws TypeError (`BAD_ARGUMENTS`) for an invalid parameter.
+ * @throws ZooKeeperError `NO_NODE` if the znode does not exist.
+ * @throws ZooKeeperError `NO_AUTH` if its ACL forbids the read.
+ * @throws ZooKeeperError with another code if the session cannot read, for example because it has ended.
+ */
+export async function znodeReport(session: Session, query: Query): Promise<ZnodeReport> {
+  const path = query.text('path') ?? '/'
+  const limit = query.integer('limit', CHILDREN_DEFAULT, 1, CHILDREN_MAX)
+  const acl = await aclOf(session, path)
+  // There is no `await` after this line, so all reads show the same moment.
+  const { data, stat } = session.getDataSync(path)
+  const { names, matching } = select(
+    session.getChildrenSync(path).children,
+    { after: query.text('after') ?? '', filter: query.text('filter') ?? '' },
+    limit + 1,
+  )
+  const shown = names.slice(0, limit)
+  const next = names.length > limit ? shown.at(-1) : undefined
+  const retention = retentionAt(session.replica, session.scope.toTreePath(path)) ?? KEPT
+  return {
+    path,
+    stat,
+    ...(retention > KEPT && { ttl: retention }),
+    ...(retention === CONTAINER && { isContainer: true }),
+    acl,
+    data: dataReport(data),
+    children: shown.map((name) => childReport(session, path, name)),
+    matching,
+    ...(next === undefined ? {} : { next }),
+  }
+}
+
+/** Returns the ACL; `undefined` without a leader, because `getACL` needs one. */
+async function aclOf(session: Session, path: string): Promise<Acl | undefined> {
+  try {
+    return (await session.getACL(path)).acl
+  } catch (error) {
+    if (codeOf(error) === 'CONNECTION_LOSS') return undefined
+    throw error
+  }
+}
+
+function select(
+  children: readonly string[],
+  { after, filter }: { readonly after: string; readonly filter: string },
+  max: number,
+): { readonly names: readonly string[]; readonly matching: number } {
+  const first = new Smallest<string>(max, compareText)
+  let matching = 0
+  for (const name of children) {
+    if (filter !== '' && !name.includes(filter)) continue
+    matching += 1
+    if (name > after) first.add(name)
+  }
+  return { names: first.all(), matching }
+}
+
+export function compareText(left: string, right: string): number {
+  if (left === right) return 0
+  return left < right ? -1 : 1
+}
+
+function childReport(session: Session, parent: string, name: string): ChildReport {
+  try {
+    const stat = session.existsSync(parent === '/' ? `/${name}` : `${parent}/${name}`)
+    const { dataLength: bytes = 0, numChildren: children = 0, ephemeralOwner = 0 } = stat ?? {}
+    return { name, bytes, children, session: ephemeralOwner }
+  } catch {
+    // The session may list the children, but may not read this one.
+    return { name, bytes: 0, children: 0, session: 0 }
+  }
+}
+
+function dataReport(data: Uint8Array): DataReport {
+  const isCut = data.length > DATA_BYTES_SHOWN
+  const bytes = data.subarray(0, DATA_BYTES_SHOWN)
+  const size = { bytes: data.length, isCut }
+  try {
+    const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+    // If the data was cut in the middle of a character, the option `stream` prevents an error.
+    return { ...size, text: decoder.decode(bytes, { stream: isCut }) }
+  } catch {
+    return { ...size, base64: Buffer.from(bytes).toString('base64') }
+  }
+}

@@ -1,0 +1,94 @@
+/** The writes of the console: they create, change or delete one znode, or settle a dead letter. */
+import type { IncomingMessage } from 'node:http'
+import { DeadLetter } from '../../recipes/queue/dead-letter.js'
+import { abortable } from '../../recipes/common/requests.js'
+import { argumentError, badArguments } from '../../app/api/arguments.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { timeoutSignal } from '../../shell/time/real-time.js'
+import { json } from '../answer.js'
+import type { Answer } from '../answer.js'
+import { Query } from './query.js'
+import { queueOfDeadLetter } from './recipe-znodes.js'
+
+/** The greatest size of a znode's data. */
+const DATA_BYTES_MAX = 1024 * 1024
+/** The time after which a write is aborted, for example because there is no leader. */
+const WAIT_MS = 10_000
+/** The version that matches any version of a znode. */
+const ANY = -1
+
+/**
+ * The body of the request is the new data.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if a parameter is invalid, or a body parser has consumed the body.
+ * @throws TypeError (`DATA_TOO_LARGE`) if the body is too large for a znode.
+ * @throws ZooKeeperError if the write fails. After `OUTCOME_UNKNOWN`, the write may still take effect.
+ */
+export async function writeZnode(session: Session, request: IncomingMessage): Promise<Answer> {
+  const { method, url = '' } = request
+  const query = new Query(url, method === 'POST' ? ['path'] : ['path', 'version'])
+  const path = query.required('path')
+  const options = { signal: timeoutSignal(WAIT_MS) }
+  if (method === 'POST') {
+    const made = await session.create(path, await bodyOf(request), { ...options, stat: true })
+    return json(made, 201)
+  }
+  query.required('version')
+  const version = query.integer('version', ANY, ANY, Number.MAX_SAFE_INTEGER)
+  if (method === 'PUT') {
+    const stat = await session.setData(path, await bodyOf(request), version, options)
+    return json({ path, stat })
+  }
+  await session.delete(path, version, options)
+  return json({ path })
+}
+
+/**
+ * POST puts a dead letter back into its queue, and DELETE drops it.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if the path is not that of a dead letter.
+ * @throws ZooKeeperError `NO_NODE` if it was put back or deleted before, or another error of the write.
+ */
+export async function writeDeadLetter(session: Session, request: IncomingMessage): Promise<Answer> {
+  const path = new Query(request.url ?? '', ['path']).required('path')
+  const queue = queueOfDeadLetter(path)
+  if (queue === undefined)
+    throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
+  const letter = new DeadLetter(session, path, queue)
+  const signal = timeoutSignal(WAIT_MS)
+  try {
+    await abortable(
+      request.method === 'POST' ? letter.retry() : letter.delete(),
+      signal,
+      () => undefined,
+    )
+  } catch (error) {
+    throw error === signal.reason ? outcomeUnknown(`no answer came within ${WAIT_MS} ms`) : error
+  }
+  return json({ path })
+}
+
+async function bodyOf(request: IncomingMessage): Promise<Uint8Array> {
+  const { body } = request as { readonly body?: unknown }
+  if (Buffer.isBuffer(body)) return body
+  if (request.readableEnded && Number(request.headers['content-length'] ?? 1) > 0) {
+    throw badArguments(
+      'the request body was already read by a body parser; send it as application/octet-stream',
+    )
+  }
+  const chunks: Uint8Array[] = []
+  let bytes = 0
+  // The request must not be destroyed if the loop is left early. Otherwise the client would not get the answer.
+  for await (const chunk of request.iterator({ destroyOnReturn: false })) {
+    bytes += chunk.length
+    if (bytes > DATA_BYTES_MAX) {
+      throw argumentError(
+        'DATA_TOO_LARGE',
+        `the data of a znode must have at most ${DATA_BYTES_MAX} bytes`,
+      )
+    }
+    chunks.push(chunk)
+  }
+  return Buffer.concat(chunks)
+}

@@ -1,0 +1,166 @@
+/**
+ * Checks the application's arguments. A wrong argument throws a `TypeError` with a code, and nothing is sent.
+ *
+ * Only the form is checked here. The leader checks whether a znode exists and a version matches.
+ */
+import { brief } from '../../core/base/brief.js'
+import { types } from 'node:util'
+import { DATA_BYTES_MAX, PATH_BYTES_MAX } from '../../core/base/limits.js'
+import { validatePath, validateSequentialPath } from '../../core/protocol/path.js'
+import type { WatchEvent } from '../../core/protocol/watch-event.js'
+import type { Slabs } from '../../shell/wire/slab.js'
+
+const SHOWN_PATH_UNITS_MAX = 200
+const NAME_ADVICE = 'encodeName(key) makes a valid name from any string'
+
+/** The codes that a `TypeError` of this library can have. */
+export type ArgumentCode = 'BAD_ARGUMENTS' | 'DATA_TOO_LARGE'
+
+export interface RequestOptions {
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface ArgumentError extends TypeError {
+  readonly code: ArgumentCode
+}
+
+export function argumentError(code: ArgumentCode, message: string): ArgumentError {
+  return Object.assign(new TypeError(brief(message)), { code })
+}
+
+export function badArguments(message: string): ArgumentError {
+  return argumentError('BAD_ARGUMENTS', message)
+}
+
+/**
+ * Checks a path against ZooKeeper's grammar. If `sequential` is set, a trailing slash is valid, because the leader
+ * appends a number.
+ */
+export function checkPath(path: unknown, sequential = false): asserts path is string {
+  if (typeof path !== 'string') throw badArguments(`a path must be a string, not ${describe(path)}`)
+  const problem = sequential ? validateSequentialPath(path) : validatePath(path)
+  if (problem === undefined) return
+  const shown = JSON.stringify(path.slice(0, SHOWN_PATH_UNITS_MAX))
+  const rest = path.length > SHOWN_PATH_UNITS_MAX ? '…' : ''
+  throw badArguments(`path ${shown}${rest}: ${problem}${adviceFor(path)}`)
+}
+
+function adviceFor(path: string): string {
+  if (!path.startsWith('/')) return ''
+  const isLong = path.length > PATH_BYTES_MAX || Buffer.byteLength(path) > PATH_BYTES_MAX
+  return isLong ? '; use a hash of a long key as its name' : `; ${NAME_ADVICE}`
+}
+
+/** Checks one component of a path. `what` is the subject of the error message, such as "a schedule's name". */
+export function checkName(what: string, name: unknown): void {
+  if (typeof name === 'string' && name !== '' && !name.includes('/')) return
+  const advice = typeof name === 'string' ? `; ${NAME_ADVICE}` : ''
+  throw badArguments(
+    `${what} must be a non-empty string without slashes, not ${describe(name)}${advice}`,
+  )
+}
+
+/** −1 matches any version. A version is an int32 and can overflow to negative numbers. */
+export function checkVersion(version: unknown): asserts version is number {
+  if (typeof version !== 'number' || (version | 0) !== version) {
+    throw badArguments(`a version must be a 32-bit integer, not ${describe(version)}`)
+  }
+}
+
+/**
+ * Returns a private copy of the bytes, or the string as UTF-8.
+ *
+ * @param slabs Where to put a copy that the application never sees.
+ */
+export function copyData(data: unknown, slabs?: Slabs): Uint8Array {
+  if (typeof data === 'string') {
+    checkSize(Buffer.byteLength(data))
+    return Buffer.from(data)
+  }
+  if (!types.isUint8Array(data)) {
+    throw badArguments(`data must be a string or a Uint8Array, not ${describe(data)}`)
+  }
+  checkSize(data.byteLength)
+  if (data.byteLength === 0) checkAttached(data)
+  return slabs === undefined ? Buffer.from(data) : slabs.copyAll(data)
+}
+
+/** An array whose buffer was transferred or has shrunk looks empty. Writing it would delete the data of a znode. */
+function checkAttached(data: Uint8Array): void {
+  try {
+    data.at(0)
+  } catch {
+    throw badArguments(
+      'data must be a readable Uint8Array, but its buffer was detached or has shrunk',
+    )
+  }
+}
+
+function checkSize(bytes: number): void {
+  if (bytes <= DATA_BYTES_MAX) return
+  throw argumentError('DATA_TOO_LARGE', `data has ${bytes} bytes; the limit is ${DATA_BYTES_MAX}`)
+}
+
+/** Rejects unknown options. An option with the value `undefined` counts as absent. */
+export function checkOptions(options: unknown, allowed: readonly string[]): void {
+  if (options === undefined) return
+  if (typeof options !== 'object' || options === null) {
+    throw badArguments(`options must be an object, not ${describe(options)}`)
+  }
+  // This loop runs for each read. `for … in` is faster than `Object.keys`, because it builds no array of the names.
+  for (const name in options) {
+    if (allowed.includes(name) || !Object.hasOwn(options, name)) continue
+    if ((options as Record<string, unknown>)[name] !== undefined)
+      throw badArguments(`unknown option '${name}'`)
+  }
+}
+
+export function checkBoolean(name: string, value: unknown): asserts value is boolean | undefined {
+  if (value === undefined || typeof value === 'boolean') return
+  throw badArguments(`option '${name}' must be a boolean, not ${describe(value)}`)
+}
+
+export function checkSignal(signal: unknown): asserts signal is AbortSignal | undefined {
+  if (signal === undefined || isSignal(signal)) return
+  throw badArguments(`option 'signal' must be an AbortSignal, not ${describe(signal)}`)
+}
+
+/** Checks the methods, not the class, because jsdom has its own `AbortSignal`. */
+function isSignal(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null || !('aborted' in value)) return false
+  return 'addEventListener' in value && typeof value.addEventListener === 'function'
+}
+
+export function checkInteger(name: string, value: unknown, max: number): number {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max)
+    return value
+  throw badArguments(`option '${name}' must be an integer from 1 to ${max}, not ${describe(value)}`)
+}
+
+export function checkDuration(name: string, value: unknown, min: number, max: number): void {
+  if (typeof value === 'number' && value >= min && value <= max) return
+  throw badArguments(
+    `option '${name}' must be a number of ms from ${min} to ${max}, not ${describe(value)}`,
+  )
+}
+
+export type WatchListener = (event: WatchEvent) => void
+
+export function checkListener(listener: unknown): asserts listener is WatchListener {
+  if (typeof listener === 'function') return
+  throw badArguments(`a listener must be a function, not ${describe(listener)}`)
+}
+
+/** Describes a value for an error message. Shows at most 40 characters of a string, and no bytes. */
+export function describe(value: unknown): string {
+  if (value === null) return 'null'
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, 40))
+  if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object'
+  if (typeof value === 'function') return 'a function'
+  return String(value as number)
+}
+
+export function checkRequestOptions(options: RequestOptions | undefined): void {
+  checkOptions(options, ['signal'])
+  checkSignal(options?.signal)
+}

@@ -1,0 +1,90 @@
+/**
+ * Decodes a znode's data for the application. Bytes are a private copy. Text and JSON values are decoded once per
+ * version and shared by all readers.
+ */
+// Imported, because jsdom has no global TextDecoder.
+import { TextDecoder } from 'node:util'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Znode } from '../../core/tree/znode.js'
+import { badArguments, describe } from './arguments.js'
+
+/** The data of a znode, and the cache of that data decoded as text and JSON. */
+export type Content = Pick<Znode, 'data' | 'text' | 'json'>
+
+export type Encoding = 'buffer' | 'utf8' | 'json'
+
+/**
+ * The type of `data` in the result of `getData`, for each encoding. JSON values are deeply frozen. With the encoding
+ * `json`, empty data is `null`.
+ */
+export interface Decoded {
+  readonly buffer: Buffer
+  readonly utf8: string
+  // `unknown`, because only the application knows the type of its JSON value.
+  readonly json: unknown
+}
+
+// `ignoreBOM` keeps a byte order mark in the text, so that a string is read back exactly as it was written.
+const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
+const EMPTY = new Uint8Array(0)
+
+export function checkEncoding(encoding: unknown): asserts encoding is Encoding | undefined {
+  if (encoding === undefined) return
+  if (encoding === 'buffer' || encoding === 'utf8' || encoding === 'json') return
+  throw badArguments(
+    `option 'encoding' must be 'buffer', 'utf8' or 'json', not ${describe(encoding)}`,
+  )
+}
+
+/** @throws ZooKeeperError `BAD_DATA` if the bytes are not valid in that encoding. */
+export function decodeData(
+  path: string,
+  content: Content,
+  encoding: Encoding | undefined,
+): Decoded[Encoding] {
+  if (encoding === 'json') {
+    if (content.json === undefined) content.json = decodeJson(path, content.data)
+    return content.json
+  }
+  if (encoding !== 'utf8') return bufferOf(content.data ?? EMPTY)
+  if (content.text === undefined) content.text = decodeText(path, content.data)
+  return content.text
+}
+
+function bufferOf(data: Uint8Array): Buffer {
+  const buffer = Buffer.allocUnsafe(data.length)
+  buffer.set(data)
+  return buffer
+}
+
+function decodeText(path: string, data: Uint8Array | undefined): string {
+  try {
+    return decoder.decode(data)
+  } catch (cause) {
+    throw new ZooKeeperError('BAD_DATA', `the data of ${path} is not UTF-8`, { path, cause })
+  }
+}
+
+function decodeJson(path: string, data: Uint8Array | undefined): unknown {
+  if (data === undefined || data.length === 0) return null
+  // Editors put a byte order mark before JSON, and RFC 8259 lets a parser ignore it.
+  const text = decodeText(path, data).replace(/^\ufeff/, '')
+  if (text === '') return null
+  try {
+    return deepFreeze(JSON.parse(text))
+  } catch (cause) {
+    throw new ZooKeeperError('BAD_DATA', `the data of ${path} is not JSON`, { path, cause })
+  }
+}
+
+/** Uses no recursion, because JSON.parse accepts deeper nesting than the call stack does. */
+export function deepFreeze(root: unknown): unknown {
+  const open: unknown[] = [root]
+  while (open.length > 0) {
+    const value = open.pop()
+    if (typeof value !== 'object' || value === null) continue
+    Object.freeze(value)
+    for (const part of Object.values(value)) open.push(part)
+  }
+  return root
+}

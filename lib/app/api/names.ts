@@ -1,0 +1,41 @@
+/** Makes a znode's name from any string, and back. Names are stored, so this encoding must never change. */
+import { isForbidden } from '../../core/protocol/path.js'
+import { badArguments, describe } from './arguments.js'
+
+/** The name of the empty string. No other name has a `%` without digits. */
+const EMPTY = '%'
+const ESCAPES = /%(?:u([0-9A-F]{4})|([0-9A-F]{2}))/g
+
+/**
+ * Returns one component of a path for any string. Different strings get different names. Characters that a name may
+ * contain stay as they are, except `%`. Every other UTF-16 code unit becomes `%2F` or `%uD83D`.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if `key` is not a string.
+ */
+export function encodeName(key: string): string {
+  if (typeof key !== 'string') throw badArguments(`a key must be a string, not ${describe(key)}`)
+  if (key === '') return EMPTY
+  if (key === '.' || key === '..') return '%2E'.repeat(key.length)
+  return key.replace(/[^ -~]|[%/]/g, (character) => {
+    const unit = character.charCodeAt(0)
+    if (unit > 0x7f && !isForbidden(unit)) return character
+    const digits = unit.toString(16).toUpperCase()
+    return unit > 0xff ? `%u${digits}` : `%${digits.padStart(2, '0')}`
+  })
+}
+
+/**
+ * Returns the string from which `encodeName` has made the name.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if `encodeName` returns this name for no string.
+ */
+export function decodeName(name: string): string {
+  if (name === EMPTY) return ''
+  if (typeof name === 'string') {
+    const key = name.replace(ESCAPES, (_, long?: string, short?: string) =>
+      String.fromCharCode(Number.parseInt(long ?? short ?? '', 16)),
+    )
+    if (encodeName(key) === name) return key
+  }
+  throw badArguments(`a name to decode must be a result of encodeName(), not ${describe(name)}`)
+}

@@ -1,0 +1,43 @@
+/** The advice in the warning of a `join` that waits. It must be safe to follow in every state of the directory. */
+import { readdirSync } from 'node:fs'
+import type { Ensemble } from '../../shell/directory/slots.js'
+import type { ReplicaStatus } from '../../core/replica/view-message.js'
+
+/** A database, or a damaged one that was put aside. */
+const DATABASE = /^\d+\.db(\.damaged)?$/
+/** A replica's status has these words only if it is empty, and every linked voter has reported the same. */
+const MAY_BE_NEW = 'if the ensemble is new'
+
+/** Returns sentences that continue the warning; '' if there is no advice. */
+export function adviceFor(reported: ReplicaStatus, ensemble: Ensemble, dir: string): string {
+  const { id, connected, voters, established, waitingFor = '' } = reported
+  if (ensemble.kind === 'listed') {
+    if (id === ensemble.id) return ''
+    return (
+      `. Another process of this directory is replica ${ensemble.id}. This process joins when the other process ends, or earlier as an observer: ` +
+      'over TCP this needs a secret or TLS, and ports from 49152 on that the other members can reach'
+    )
+  }
+  const names = databasesIn(dir)
+  if (established || names.length === 0) return ''
+  const present = voters.filter((voter) => voter === id || connected.includes(voter))
+  const empty = [id, ...present].map((each) => `${each}.db`)
+  const missing = voters.length - present.length
+  const isNew = waitingFor.includes(MAY_BE_NEW) && names.every((name) => empty.includes(name))
+  if (isNew && missing > 0) {
+    return (
+      `. Start ${missing} more processes that join this directory. If you want fewer than ${voters.length}, ` +
+      'end them all and join another directory with `size: 1`, which needs only one process'
+    )
+  }
+  return `. The directory contains ${names.join(', ')}. Keep all its files: \`vivarium inspect --dir ${dir}\` shows which of them have data`
+}
+
+function databasesIn(dir: string): string[] {
+  try {
+    return readdirSync(dir).filter((name) => DATABASE.test(name))
+  } catch {
+    // The directory was moved, or cannot be read.
+    return []
+  }
+}

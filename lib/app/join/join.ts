@@ -1,0 +1,342 @@
+/**
+ * `join` makes this process a replica of an ensemble and opens a session. A further call for the same directory shares
+ * that replica, and a call with a port attaches another thread to it. This file waits for the session, warns if that
+ * takes long, and cleans up after an error. host/ has the code that runs the replica.
+ */
+import { channel } from 'node:diagnostics_channel'
+import { reasonOf } from '../../core/base/kind.js'
+import type { Ensemble } from '../../shell/directory/slots.js'
+import type { ThreadOptions } from '../../shell/thread/thread-options.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import type { CheckedTls } from '../../shell/tls/credentials.js'
+import { systemClock } from '../../shell/host/clock.js'
+import { exposureOf, makeDirectory } from '../../shell/directory/data-directory.js'
+import { badArguments, describe } from '../api/arguments.js'
+import { adviceFor } from './join-advice.js'
+import { Deferred } from '../api/deferred.js'
+import type { ReplicaHandle } from '../session/handle.js'
+import { checkAttachOptions, checkJoinOptions, isAttaching } from './join-options.js'
+import type {
+  AttachOptions,
+  CheckedAttach,
+  CheckedJoin,
+  CheckedSession,
+  JoinOptions,
+} from './join-options.js'
+import type { OpenReplica } from './replica-handle.js'
+import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
+import type { Session } from '../session/session.js'
+import { SharedReplica } from './shared-replica.js'
+import type { Settings, Share } from './shared-replica.js'
+
+/** If `join` waits longer than this for its session, a warning names the missing members. */
+const WARN_AFTER_MS = 3000
+
+/**
+ * Publishes each session of `join` with its replica. A monitor or `vivarium/cluster` can subscribe without any code in
+ * the application.
+ */
+const joined = channel('vivarium:replica')
+
+/** The message of `vivarium:replica`: the session that `join` is about to return, and its replica. */
+export interface ReplicaMessage {
+  readonly replica: ReplicaHandle
+  readonly session: Session
+}
+
+/**
+ * Internal options of `join`. Tests use them to make rare events frequent. `vivarium serve` uses them to check for
+ * empty container znodes only as often as ZooKeeper does.
+ */
+export type JoinInternals = Partial<
+  Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor' | 'servers' | 'formerSecret'>
+>
+
+/**
+ * Attaches another thread to the replica of its process, through a port from `replica.attach()`, and opens a
+ * session. Reads use a copy of the state in this thread, without the main thread. Closing the session closes only
+ * what belongs to this thread. If the thread ends, its sessions end at once.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the port was already used.
+ * @throws ZooKeeperError `REPLICA_FAILED` or `SESSION_CLOSED` if the replica has ended.
+ * @throws `signal.reason` if the signal is aborted.
+ */
+export function join(options: AttachOptions): Promise<Session>
+/**
+ * Joins the ensemble and opens a session.
+ *
+ * Resolves when the session is committed and applied here; with `readOnly`, once local state is recovered. Waits
+ * for that without limit, and warns once if it takes long (`process.emitWarning`). Calls for one directory share
+ * one replica, which closes with the last of their sessions. They wait for the first call, also with `readOnly`.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.
+ * @throws ZooKeeperError `NO_SLOT` if living processes hold all slots of the directory.
+ * @throws ZooKeeperError `SLOT_TAKEN` if another process holds the slot or address, or if this process has the
+ *   directory open with other options.
+ * @throws ZooKeeperError `FOREIGN_REPLICA` if the directory belongs to another replica id or another set of voters.
+ * @throws ZooKeeperError `FOREIGN_CLUSTER` if the directory belongs to another cluster.
+ * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the files.
+ * @throws ZooKeeperError `DAMAGED` if a data file is damaged.
+ * @throws ZooKeeperError `STORAGE` if a file cannot be read or written.
+ * @throws ZooKeeperError `INSECURE` if the address is open to the network without `secret`, `tls` or `insecure`.
+ * @throws ZooKeeperError `INSTALLATION` if the worker's entry file or the native addon is missing.
+ * @throws `signal.reason` if the signal is aborted.
+ */
+export function join(options: JoinOptions): Promise<Session>
+export async function join(options: AttachOptions | JoinOptions): Promise<Session> {
+  return isAttaching(options) ? attach(checkAttachOptions(options)) : joinWith(options, {})
+}
+
+export async function joinWith(options: JoinOptions, internals: JoinInternals): Promise<Session> {
+  const checked = checkJoinOptions(options)
+  checked.signal?.throwIfAborted()
+  const tls = await checkMemberTls(checked.tls)
+  const dir = makeDirectory(checked.dir)
+  const exposure = exposureOf(dir, checked.ensemble.kind === 'shared')
+  if (exposure !== undefined) process.emitWarning(exposure, { type: 'VivariumWarning' })
+  const settings = settingsOf(checked)
+  for (;;) {
+    checked.signal?.throwIfAborted()
+    const shared = SharedReplica.of(dir)
+    if (shared === undefined) {
+      const starting = new SharedReplica(dir, settings, checked.signal)
+      const session = await start(starting, { ...checked, tls }, dir, internals)
+      if (session !== undefined) return session
+      continue
+    }
+    const share = shared.share(settings)
+    if (share !== undefined) return joinAgain(shared, share, checked, dir)
+    await unlessAborted(shared.changed, checked.signal)
+  }
+}
+
+function settingsOf(checked: CheckedJoin): Settings {
+  const { ensemble, secret, tls, insecure, maxStateBytes, strictAddresses } = checked
+  const [shared, listed] = ensemble.kind === 'shared' ? [ensemble] : [undefined, ensemble]
+  return {
+    peers: listed?.peers,
+    id: listed?.id,
+    listen: listed?.listen,
+    size: shared?.size,
+    observer: shared?.observer,
+    secret,
+    tls,
+    insecure,
+    maxStateBytes,
+    strictAddresses,
+  }
+}
+
+function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  signal?.throwIfAborted()
+  const answer = new Deferred<T>(signal, (reason) => answer.reject(reason))
+  promise.then(
+    (value) => answer.resolve(value),
+    (error: unknown) => answer.reject(error),
+  )
+  return answer.promise
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if the option `tls` is invalid, or names a file that cannot be used. */
+async function checkMemberTls(options: unknown): Promise<CheckedTls | undefined> {
+  if (options === undefined) return undefined
+  const { checkTls } = await import('../../shell/tls/credentials.js')
+  try {
+    const checked = checkTls(options)
+    if (checked.ca !== undefined) return checked
+  } catch (error) {
+    throw badArguments(reasonOf(error))
+  }
+  throw badArguments("option 'tls.ca' is missing: members check each other's certificates")
+}
+
+/**
+ * Starts the replica of a directory, and opens its first session.
+ *
+ * @returns `undefined` if another process held the requested replica id and has now released it. The caller then starts
+ *   a replica again, to get that id.
+ */
+async function start(
+  shared: SharedReplica,
+  checked: CheckedJoin & { readonly tls: CheckedTls | undefined },
+  dir: string,
+  internals: JoinInternals,
+): Promise<Session | undefined> {
+  const { ensemble, secret, insecure, tls, readOnly, superDigest } = checked
+  const { bounds = {}, timing = {} } = internals
+  const areViewsWaiting = !readOnly
+  const threadOptions = {
+    ...internals,
+    dir,
+    ensemble,
+    secret,
+    insecure,
+    tls,
+    maxStateBytes: checked.maxStateBytes,
+    strictAddresses: checked.strictAddresses,
+    areViewsWaiting,
+    bounds,
+    timing,
+  }
+  const onEnd = (): void => shared.ended()
+  // Loaded here and not at import, so that importing the package loads no native code.
+  const replica = await import('./start-replica.js')
+    .then(({ startReplica }) => startReplica(threadOptions, { readOnly, superDigest }, onEnd))
+    .catch((error: unknown) => {
+      onEnd()
+      throw error
+    })
+  const signal = AbortSignal.any([replica.vacancy, ...(checked.signal ? [checked.signal] : [])])
+  const name = `the replica in ${dir}`
+  const advise: Advise = (reported) => adviceFor(reported, ensemble, dir)
+  try {
+    const share = shared.firstShare(replica)
+    const session = await openSession(share, name, { ...checked, signal }, advise)
+    if (checked.replace !== undefined) shared.named.set(checked.replace, Promise.resolve(session))
+    shared.started(replica)
+    if (internals.isVisitor !== true) warnOfOtherVoters(session, dir, ensemble)
+    return session
+  } catch (error) {
+    if (error === replica.vacancy.reason) return undefined
+    throw error
+  }
+}
+
+/** Opens a further session of a running replica. With `replace`, the former session of that name is drained first. */
+function joinAgain(
+  shared: SharedReplica,
+  share: Share,
+  checked: CheckedJoin,
+  dir: string,
+): Promise<Session> {
+  const { replace, signal } = checked
+  const former = replace === undefined ? undefined : shared.named.get(replace)
+  // Resolves with the former session if this call was aborted before it began to drain that session.
+  const spared = Promise.resolve(former).then(async (session) => {
+    if (signal?.aborted === true) return session
+    await session?.drain()
+    return undefined
+  })
+  const open = async (): Promise<Session> => {
+    try {
+      await unlessAborted(spared, signal)
+      const isOwn = shared instanceof SharedReplica && share.replica.hasView(checked)
+      const own = isOwn ? share : await attachedShare(share.replica.attach(), checked, share)
+      return await openSession(own, `the replica in ${dir}`, checked)
+    } catch (error) {
+      await share.close(CLOSE_TIMEOUT_MS)
+      throw causeOf(error)
+    }
+  }
+  const opening = open()
+  if (replace !== undefined) {
+    const newest = opening.catch(() => spared)
+    shared.named.set(replace, newest)
+  }
+  return opening
+}
+
+async function attach(checked: CheckedAttach): Promise<Session> {
+  checked.signal?.throwIfAborted()
+  const share = await attachedShare(checked.port, checked)
+  return openSession(share, 'the replica of this process', checked)
+}
+
+/**
+ * Makes a View with its own copy of the state. Another thread needs one. So do another copy of this package, and a call
+ * with other options for the View.
+ *
+ * @param outer  The share of the replica, which ends with this View.
+ */
+async function attachedShare(
+  given: unknown,
+  checked: CheckedSession,
+  outer?: Share,
+): Promise<Share> {
+  const { takeAttachPort } = await import('../../shell/thread/attach-port.js')
+  const port = takeAttachPort(given)
+  if (port === undefined) {
+    throw badArguments(
+      `option 'port' must be an unused port from replica.attach(), not ${describe(given)}`,
+    )
+  }
+  const { readOnly, superDigest } = checked
+  const { OpenReplica: Replica } = await import('./replica-handle.js')
+  const onEnd = (): Promise<void> | undefined => outer?.close(CLOSE_TIMEOUT_MS)
+  const replica = Replica.attached(port, { readOnly, superDigest }, onEnd)
+  const leave = (): boolean => {
+    // The last share ends the first View too, with the sessions that `openSession` has opened there.
+    if (outer?.leave() === true) replica.jobs.include(outer.replica.jobs)
+    return true
+  }
+  return { replica, leave, close: (timeoutMs) => replica.closeWithin(timeoutMs) }
+}
+
+/**
+ * Warns if the ensemble's voters do not match the option `size` or `peers`. Either `replica.reconfigure` has changed or
+ * is changing the voters, or the option is wrong.
+ */
+function warnOfOtherVoters({ replica }: Session, dir: string, ensemble: Ensemble): void {
+  const message = differenceOf(replica.status().voters, dir, ensemble)
+  if (message !== undefined) process.emitWarning(message, { type: 'VivariumWarning' })
+}
+
+function differenceOf(
+  voters: readonly number[],
+  dir: string,
+  ensemble: Ensemble,
+): string | undefined {
+  if (ensemble.kind === 'shared') {
+    if (ensemble.size === voters.length) return undefined
+    return `the size of ${dir} was changed to ${voters.length}: this process was started with size ${ensemble.size}`
+  }
+  const given = ensemble.peers.map(([id]) => id).sort((a, b) => a - b)
+  if (given.join() === voters.join()) return undefined
+  return `the voters are ${voters.join(', ')}, and option 'peers' has ${given.join(', ')}: update the option, which does not change the voters (only \`vivarium member\` does)`
+}
+
+/** Opens the session that `join` returns. The share ends with this session, or if the session cannot be opened. */
+async function openSession(
+  share: Share,
+  name: string,
+  { sessionTimeoutMs, resume, signal }: CheckedSession,
+  advise?: Advise,
+): Promise<Session> {
+  const { replica } = share
+  const stopWarning = warnWhileWaiting(replica, name, advise)
+  try {
+    const session = await replica.openJoinedSession(
+      { timeout: sessionTimeoutMs, resume, signal },
+      { onLeave: () => share.leave(), onClose: (timeoutMs) => share.close(timeoutMs) },
+    )
+    joined.publish({ replica, session } satisfies ReplicaMessage)
+    return session
+  } catch (error) {
+    await share.close(CLOSE_TIMEOUT_MS)
+    throw causeOf(error)
+  } finally {
+    stopWarning()
+  }
+}
+
+/** Unwraps a `REPLICA_FAILED` error, so that `join` rejects with the error that stopped the replica. */
+function causeOf(error: unknown): unknown {
+  const isFailure = error instanceof ZooKeeperError && error.code === 'REPLICA_FAILED'
+  return isFailure && error.cause instanceof ZooKeeperError ? error.cause : error
+}
+
+/** If the replica waits long, warns once. The warning names the missing members and says how to start them. */
+function warnWhileWaiting(replica: OpenReplica, name: string, advise?: Advise): () => void {
+  const timer = systemClock.setTimer(WARN_AFTER_MS, () => {
+    const { reported } = replica
+    // The replica has warned of a stalled voter already.
+    if (reported?.stalled?.[0] !== undefined) return
+    const waitingFor = reported?.waitingFor ?? 'the commit of its session'
+    const advice = reported && advise ? advise(reported) : ''
+    process.emitWarning(`${name} waits for ${waitingFor}${advice}`, { type: 'VivariumWarning' })
+  })
+  return () => systemClock.clearTimer(timer)
+}
+
+type Advise = (reported: ReplicaStatus) => string

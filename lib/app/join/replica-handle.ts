@@ -1,0 +1,230 @@
+/**
+ * The handle of a replica that this process opened. It owns the replica's thread and the View, and ends both together.
+ *
+ * In another thread of the application, the handle has a View that was attached through a port, and ends with that
+ * port.
+ */
+import type { MessagePort } from 'node:worker_threads'
+import type { AttachPort } from '../../shell/thread/attach-port.js'
+import { AttachedThread } from '../../shell/thread/attached-thread.js'
+import { systemClock } from '../../shell/host/clock.js'
+import { heapRoomBytes } from '../../shell/host/heap-room.js'
+import { PulseWatch } from '../../shell/thread/pulse.js'
+import type { ViewChannel } from '../../shell/thread/view-channel.js'
+import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
+import { decodeViewInputs, encodeViewOutputs } from '../../shell/wire/port.js'
+import { bindDirectory } from '../tools/backup.js'
+import type {
+  Reconfiguration,
+  ReplicaEvents,
+  ReplicaHandle,
+  SessionOptions,
+  Status,
+  Voter,
+} from '../session/handle.js'
+import type { Jobs } from '../session/jobs.js'
+import type { ViewPort } from '../session/port.js'
+import { reconfigure } from './reconfigure.js'
+import { CLOSED, refusalError, replicaFailed } from '../api/refusal.js'
+import { bindView } from '../view/gateway-sessions.js'
+import { ReplicaReports } from './replica-reports.js'
+import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
+import type { Session } from '../session/session.js'
+import { StallWarnings } from './stall-warnings.js'
+import { StateWarning } from '../api/state-limit.js'
+import { metricsOf, silent } from '../view/status.js'
+import { ThreadPort } from './thread-port.js'
+import { View } from '../view/view.js'
+import type { SessionOwner, ViewOptions } from '../view/view.js'
+import { bindThread } from '../view/wanted-size.js'
+
+/** The options of `join` that concern the View. */
+export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest'>
+
+/** Called when the replica has released its files and its thread, for any reason. May be called twice. */
+type OnEnd = () => Promise<void> | void
+
+export class OpenReplica implements ReplicaHandle {
+  readonly #reports = new ReplicaReports()
+  readonly #options: ReplicaViewOptions
+  readonly #onEnd: OnEnd
+  readonly #thread: ViewChannel
+  readonly #view: View
+  readonly #pulse: PulseWatch
+  /** `undefined` in an attached thread, so that a process warns only once. */
+  readonly #warnings: StallWarnings | undefined
+  /** The last status from the replica's thread. */
+  #received: ReplicaStatus | undefined
+  /**
+   * Aborted if another process held the requested replica id and released it before this replica began to serve. `join`
+   * then starts the replica again with that id.
+   */
+  readonly vacancy: AbortSignal
+  #closing: Promise<void> | undefined
+
+  constructor(thread: ViewChannel, port: ThreadPort, options: ReplicaViewOptions, onEnd: OnEnd) {
+    this.#options = options
+    this.#thread = thread
+    this.#onEnd = onEnd
+    this.vacancy = port.vacancy.signal
+    this.#warnings = thread instanceof AttachedThread ? undefined : new StallWarnings(thread.dir)
+    const stateWarning = this.#warnings && new StateWarning(thread.dir)
+    this.#pulse = new PulseWatch(thread.gone, () => this.#onPulse())
+    // The View handles the batches that came early while it is being made, before `#view` is set.
+    let afterBatch: (() => void) | undefined = undefined
+    this.#view = new View({
+      port: viewPortOf(thread, port, () => afterBatch?.()),
+      clock: systemClock,
+      gone: thread.gone,
+      ...options,
+      onStatus: (status) => this.#onStatus(status),
+      onDivergence: (zxid) => this.#reports.onDivergence(zxid),
+      onRetry: (retry) => this.#reports.onRetry(retry),
+      onFailure: () => {
+        this.#pulse.close()
+        this.#reports.onFailure()
+      },
+    })
+    afterBatch = () => {
+      const limitBytes = this.reported?.counters['treeBytesLimit']
+      stateWarning?.check(this.#view.localState.tree.bytes, limitBytes)
+    }
+    this.#view.localState.heapBytes = heapRoomBytes()
+    bindView(this, this.#view)
+    bindThread(this, thread)
+    bindDirectory(this, thread.dir)
+    if (port.failure !== undefined) this.#view.fail(port.failure)
+    port.onFailure = (error) => this.#view.fail(error)
+    port.onClosing = (timeoutMs) => void this.closeWithin(timeoutMs)
+    void thread.ended.then(onEnd)
+  }
+
+  /** Attaches a View to the replica that made the port. `close` then ends only this View. */
+  static attached(given: AttachPort, viewOptions: ReplicaViewOptions, onEnd: OnEnd): OpenReplica {
+    const port = new ThreadPort()
+    return new OpenReplica(new AttachedThread(given, port), port, viewOptions, onEnd)
+  }
+
+  /** The last status that the replica has reported. */
+  get reported(): ReplicaStatus | undefined {
+    return this.#reports.last
+  }
+
+  /** True if the replica closes or has failed. */
+  get isEnding(): boolean {
+    return this.#closing !== undefined || this.#view.isOver
+  }
+
+  /** The jobs of all sessions of this handle. */
+  get jobs(): Jobs {
+    return this.#view.jobs
+  }
+
+  /** True if the View of this handle has these options. */
+  hasView({ readOnly, superDigest }: ReplicaViewOptions): boolean {
+    return readOnly === this.#options.readOnly && superDigest === this.#options.superDigest
+  }
+
+  status(): Status {
+    const status = this.#view.status()
+    return this.#pulse.isSilent ? silent(status) : status
+  }
+
+  metrics(): Readonly<Record<string, number>> {
+    return metricsOf(this, this.#reports.last?.counters)
+  }
+
+  openSession(options?: SessionOptions): Promise<Session> {
+    return this.#view.openSession(options, { replica: this })
+  }
+
+  /** Opens the session that `join` returns. */
+  openJoinedSession(
+    options: SessionOptions,
+    owner: Omit<SessionOwner, 'replica'>,
+  ): Promise<Session> {
+    return this.#view.openSession(options, { ...owner, replica: this })
+  }
+
+  attach(): MessagePort {
+    const { error } = this.status()
+    if (error !== undefined) throw refusalError(replicaFailed(error))
+    if (this.#closing !== undefined) throw refusalError(CLOSED)
+    return this.#thread.attach()
+  }
+
+  reconfigure(change: Reconfiguration): Promise<readonly Voter[]> {
+    return reconfigure(this, this.#thread.dir, systemClock, change)
+  }
+
+  close(): Promise<void> {
+    return this.closeWithin(CLOSE_TIMEOUT_MS)
+  }
+
+  on<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this {
+    this.#reports.on(name, listener)
+    return this
+  }
+
+  off<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this {
+    this.#reports.off(name, listener)
+    return this
+  }
+
+  #onStatus(status: ReplicaStatus): void {
+    this.#received = status
+    this.#pulse.heard()
+    this.#warnings?.onStalled(status.stalled ?? [])
+    this.#reports.onStatus(status)
+  }
+
+  #onPulse(): void {
+    const status = this.#received
+    // Before its first status the thread loads the state, which may take long. `join` warns of that.
+    if (status === undefined) return
+    if (this.#pulse.isSilent) this.#warnings?.onSilence()
+    this.#reports.onStatus(this.#pulse.isSilent ? silent(status) : status)
+  }
+
+  closeWithin(timeoutMs: number): Promise<void> {
+    this.#closing ??= this.#end(timeoutMs)
+    return this.#closing
+  }
+
+  async #end(timeoutMs: number): Promise<void> {
+    const begun = systemClock.mono()
+    await this.#view.closeSessions(timeoutMs)
+    this.#pulse.close()
+    this.#view.close()
+    await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
+    await this.#onEnd()
+  }
+}
+
+/** Converts the messages between the View and the thread to bytes and back. */
+function viewPortOf(thread: ViewChannel, port: ThreadPort, onHandled: () => void): ViewPort {
+  let isClosed = false
+  return {
+    send: (outputs) => {
+      if (!isClosed) thread.send(encodeViewOutputs(outputs))
+    },
+    receive: (handler) => {
+      port.receive((batch) => {
+        let inputs: readonly ViewInput[]
+        try {
+          inputs = decodeViewInputs(batch)
+          thread.free(batch)
+        } catch (error) {
+          // Throwing here would reach the application, so `thread.reject` reports the undecodable batch as a failure.
+          return thread.reject(error)
+        }
+        handler(inputs)
+        onHandled()
+      })
+    },
+    close: () => {
+      isClosed = true
+      port.close()
+    },
+  }
+}

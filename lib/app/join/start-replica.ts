@@ -1,0 +1,30 @@
+/** Starts the replica of this process. */
+import { heapRoomBytes } from '../../shell/host/heap-room.js'
+import { ReplicaThread } from '../../shell/thread/thread.js'
+import type { ThreadOptions } from '../../shell/thread/thread-options.js'
+import type { OpenReplica, ReplicaViewOptions } from './replica-handle.js'
+import { ThreadPort } from './thread-port.js'
+
+/**
+ * Starts the replica's thread. While that thread loads, this thread loads the code of the View.
+ *
+ * @param onEnd  Called when the replica has released its files and its thread, for any reason. May be called twice.
+ * @throws ZooKeeperError when the replica cannot start. Its files and its thread are released then.
+ */
+export async function startReplica(
+  options: ThreadOptions,
+  viewOptions: ReplicaViewOptions,
+  onEnd: () => void,
+): Promise<OpenReplica> {
+  const port = new ThreadPort()
+  const starting = ReplicaThread.start({ ...options, heapBytes: heapRoomBytes() }, port)
+  const loading = import('./replica-handle.js')
+  try {
+    const [thread, { OpenReplica: Replica }] = await Promise.all([starting, loading])
+    return new Replica(thread, port, viewOptions, onEnd)
+  } catch (error) {
+    // If the code of the View could not be loaded, the replica's thread may still run.
+    await starting.then((thread) => thread.close(0)).catch(() => undefined)
+    throw error
+  }
+}

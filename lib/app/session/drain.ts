@@ -1,0 +1,80 @@
+/** The orderly end of a session: it takes no new work, waits for its running jobs, and closes. */
+import { checkDuration, checkOptions } from '../api/arguments.js'
+import type { Jobs } from './jobs.js'
+import { TIMEOUT_MS_MAX } from './session-chain.js'
+import type { Session } from './session.js'
+import { warn } from '../api/warning.js'
+
+/** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
+const DRAIN_TIMEOUT_MS = 7000
+/** The number of jobs that the warning names. */
+const NAMES_MAX = 5
+
+export interface DrainOptions {
+  /** ms to wait for running jobs. Default: 7000. */
+  readonly timeout?: number | undefined
+}
+
+export function drainTimeoutMs(options: DrainOptions | undefined): number {
+  checkOptions(options, ['timeout'])
+  const timeoutMs = options?.timeout ?? DRAIN_TIMEOUT_MS
+  checkDuration('timeout', timeoutMs, 0, TIMEOUT_MS_MAX)
+  return timeoutMs
+}
+
+/**
+ * @param jobs The jobs that end with the session.
+ * @param hasUnsettled Tells whether the session has unsettled requests.
+ * @returns false if a job was still running when the session ended.
+ */
+export function drain(
+  session: Session,
+  timeoutMs: number,
+  jobs: Jobs,
+  hasUnsettled: () => boolean,
+): Promise<boolean> {
+  const drained = closeAfterJobs(session, timeoutMs, jobs, hasUnsettled)
+  jobs.drain(drained)
+  return drained
+}
+
+async function closeAfterJobs(
+  session: Session,
+  timeoutMs: number,
+  jobs: Jobs,
+  hasUnsettled: () => boolean,
+): Promise<boolean> {
+  const { clock } = session
+  let stop = (): void => undefined
+  await new Promise<void>((resolve) => {
+    const onState = (): void => {
+      if (session.state === 'closed' || session.state === 'failed') resolve()
+    }
+    const timer = clock.setTimer(timeoutMs, resolve)
+    session.on('state', onState)
+    stop = () => {
+      clock.clearTimer(timer)
+      session.off('state', onState)
+    }
+    onState()
+    void finished(session, jobs, hasUnsettled).then(resolve)
+  })
+  stop()
+  const { names } = jobs
+  if (names.length > 0) {
+    const more = names.length > NAMES_MAX ? ` and ${names.length - NAMES_MAX} more` : ''
+    warn(
+      `drain() ends the session while these still run: ${names.slice(0, NAMES_MAX).join(', ')}${more}`,
+    )
+  }
+  await session.close()
+  return names.length === 0
+}
+
+/** Waits for the jobs and for their last requests. The answer to a request may begin another job, such as a further write. */
+async function finished(session: Session, jobs: Jobs, hasUnsettled: () => boolean): Promise<void> {
+  do {
+    await jobs.idle()
+    if (hasUnsettled()) await session.patient.sync().catch(() => undefined)
+  } while (jobs.size > 0)
+}

@@ -1,0 +1,169 @@
+/** The application's interface to the replica behind its sessions. The code that opens a replica implements it. */
+import type { MessagePort } from 'node:worker_threads'
+import type { PeerStatus, ReplicaRole, StalledVoter } from '../../core/replica/view-message.js'
+import type { Digest } from '../../core/tree/txn.js'
+import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
+import type { Session } from './session.js'
+
+/**
+ * `lastZxid`, `digest` and the fields from `sessions` to `bytes` describe the state in this thread at this moment, and
+ * are consistent with each other. The other fields come from the replica's last report, which was made at `at`.
+ */
+export interface Status {
+  /** 0 until the replica's first report. */
+  readonly id: number
+  readonly role: ReplicaRole
+  readonly epoch: Epoch
+  /** Id of the leader with which the replica is in sync; the replica's own id if it leads. */
+  readonly leader: number | undefined
+  /** True while a leader serves this replica: writes are accepted and reads are current. False while the replica's thread does not answer. */
+  readonly established: boolean
+  readonly voter: boolean
+  /** Ids of all voters, ascending. */
+  readonly voters: readonly number[]
+  /** Ids of the members with a link that is up, ascending, excluding this replica. */
+  readonly connected: readonly number[]
+  /**
+   * All voters and all other members with a link, this one included, ascending by id. Only the leader knows `state`,
+   * `acked` and lag of all members. A follower knows only its own `state` and `acked`, and that its leader is in sync.
+   */
+  readonly peers: readonly PeerStatus[]
+  /**
+   * Ids of the voters that this process runs in place of processes that have left the shared directory, ascending.
+   * `peers` shows the voters that other processes run.
+   */
+  readonly adopted: readonly number[]
+  readonly clusterId: string
+  /** Newest txn in the replica's log, committed or not. */
+  readonly lastLogged: Zxid
+  readonly lastCommitted: Zxid
+  /** While there is no leader: a text for operators that says which members or events the replica waits for. */
+  readonly waitingFor: string | undefined
+  /** While there is no leader: the voters of this directory whose processes live and do not answer, ascending by id. */
+  readonly stalled: readonly StalledVoter[]
+  /** Newest txn applied to this View's tree. */
+  readonly lastZxid: Zxid
+  readonly digest: Digest
+  /** The number of sessions in the whole ensemble. */
+  readonly sessions: number
+  /** The number of sessions that this thread has. */
+  readonly ownSessions: number
+  /** The number of watches in this thread. Each is a pair of a path and a listener. */
+  readonly watches: number
+  /** The number of all znodes, including the root and the system znodes. */
+  readonly znodes: number
+  readonly ephemerals: number
+  /** Approximate memory of this thread's copy of the state. The replica's thread has another copy of the same size. */
+  readonly bytes: number
+  /** This member's limit on `bytes` (option `maxStateBytes`). Writes are refused by the limit of the leader. */
+  readonly bytesLimit: number
+  /** Why the replica has stopped for good. It then has no role, no leader and no links. */
+  readonly error?: Error
+  /** Wall clock, ms, of the replica's last report; 0 before the first. */
+  readonly at: number
+}
+
+export interface SessionOptions {
+  /**
+   * Session timeout in ms. Default: 10,000. Limited to the range from 500 ms to one day: `session.timeout` has the
+   * actual value.
+   */
+  readonly timeout?: number | undefined
+  /** After an expiry, go on in the next session, as with the option `resume` of `join`. Default: false. */
+  readonly resume?: boolean | undefined
+  /** Aborts the wait for the session. Has no effect once the session is open. */
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The disk of the replica has failed. The replica opens its database again after `delayMs`. */
+export interface DiskRetry {
+  /** Counts the attempts to reopen the database. Starts again at 1 after a period without disk errors. */
+  readonly attempt: number
+  readonly delayMs: number
+  /** The error of the disk. */
+  readonly error: Error
+}
+
+/**
+ * `leader` and `quorum` fire when their value has changed, and never twice for the same value. `status()` already shows
+ * the new value. `close` fires no event. If a listener throws, its error is rethrown later and does not affect the
+ * other listeners.
+ */
+export type ReplicaEvents = {
+  /**
+   * The leader or its epoch has changed. If `leader` is `undefined`, there is no leader now, and `epoch` is the last
+   * known epoch.
+   */
+  leader: (leader: number | undefined, epoch: Epoch) => void
+  /**
+   * `true`: a leader serves this replica, so a quorum follows that leader. `false`: there is no such leader any more.
+   * Fires after `leader`. When a replica stops for good, both events fire.
+   */
+  quorum: (established: boolean) => void
+  /**
+   * This thread and the replica each keep a copy of the state. One copy differed from the leader's state at `zxid`, and
+   * is being replaced. The event fires for each difference. No wrong state is served meanwhile.
+   */
+  divergence: (zxid: Zxid) => void
+  /**
+   * The disk has failed. Until its database is open again, the replica has no state and its sessions are suspended.
+   * After six failures in a row the replica stops for good.
+   */
+  retry: (retry: DiskRetry) => void
+}
+
+/** A voter, as `/zookeeper/config` lists it. */
+export interface Voter {
+  readonly id: number
+  /** `tcp://host:port` or `unix:/path`. Empty for a voter in a shared directory, or if the address is not known. */
+  readonly address: string
+  /** The address at which this member serves clients of ZooKeeper: `port` or `host:port`. */
+  readonly client?: string | undefined
+}
+
+export interface Reconfiguration {
+  /** The new number of voters in a shared directory. It cannot be combined with `add` or `remove`. */
+  readonly size?: number | undefined
+  /**
+   * Addresses of the members to add, by id. Each must already run as an observer. If a member is a voter already, its
+   * address is changed. `client` is the address that clients of ZooKeeper see.
+   */
+  readonly add?:
+    | Readonly<
+        Record<number, string | { readonly address: string; readonly client?: string | undefined }>
+      >
+    | undefined
+  /** Ids of voters to remove. Their replicas stop with `MEMBER_REMOVED`. */
+  readonly remove?: readonly number[] | undefined
+  /** How long to wait, in ms, until the new members are in sync. Default: 30,000. */
+  readonly timeout?: number | undefined
+  /** Aborts the wait. A change that was sent may still take effect. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface ReplicaHandle {
+  status(): Status
+  /** Returns the counters and gauges by name. All names are present from the start. docs/metrics.md describes them. */
+  metrics(): Readonly<Record<string, number>>
+  openSession(options?: SessionOptions): Promise<Session>
+  /**
+   * Returns a port for another thread of this process. There, `join({ port })` gives a session that reads from that
+   * thread's own memory. Transfer the port to the thread; it can be used once. Throws `SESSION_CLOSED` or
+   * `REPLICA_FAILED` when the replica has ended, and `UNIMPLEMENTED` for a replica in memory (`vivarium/testing`).
+   */
+  attach(): MessagePort
+  /**
+   * Adds and removes voters, or changes the `size` of a shared directory. The ensemble serves meanwhile. The changes
+   * are made one after the other, additions first. Resolves with all voters after the last change. If it rejects, the
+   * changes before the refused one have taken effect.
+   *
+   * @throws ZooKeeperError `NEW_CONFIG_NO_QUORUM` if a new member, or a majority of the new voters, is not in sync;
+   *   `RECONFIG_DISABLED` if `add` or `remove` is used on a shared directory, or if a member runs a release that does
+   *   not support reconfiguration.
+   */
+  reconfigure(change: Reconfiguration): Promise<readonly Voter[]>
+  /** Ends the replica and all its sessions. In an attached thread: ends only that thread's sessions. */
+  close(): Promise<void>
+  on<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this
+  off<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this
+}

@@ -1,0 +1,119 @@
+/**
+ * A session object's part of the tree. The session itself shows the whole tree. A namespace shows the subtree of a
+ * path, with names relative to that path. It has the id, lease, order of requests and identities of its session.
+ *
+ * @see org.apache.zookeeper.client.Chroot
+ */
+import type { Identity } from '../../core/protocol/acl.js'
+import type { Outcome, OutcomeResult, RequestBody } from '../../core/protocol/request.js'
+import type { WatchEvent } from '../../core/protocol/watch-event.js'
+import { payloadBytes } from '../../core/tree/size.js'
+import { checkPath } from '../api/arguments.js'
+import { Listeners } from '../api/listeners.js'
+import { refusalError } from '../api/refusal.js'
+import { keepWanted } from './scaffolds.js'
+import type { SessionTarget } from './session-chain.js'
+import type { SessionCore } from './session-core.js'
+import { SESSION_EVENTS } from './session-events.js'
+import type { SessionEvents } from './session-events.js'
+import type { WatchOwner, SessionWatches } from './session-watches.js'
+import type { Requester } from './submission.js'
+
+/** A request of the application. `closeSession` is excluded, because only `close` may request it. */
+export type SubmittedBody = Exclude<RequestBody, { readonly kind: 'closeSession' }>
+
+export class Namespace implements WatchOwner, Requester {
+  readonly target: SessionTarget
+  /** The path of the namespace's root; empty for the whole tree. */
+  readonly prefix: string
+  readonly resumes: boolean
+  readonly isPatient: boolean
+  readonly watches: SessionWatches
+  /**
+   * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the other events belong to the
+   * session, in `target.listeners`.
+   */
+  readonly listeners: Listeners<SessionEvents>
+
+  /** @param twin A namespace with the same target and prefix. The new one shares its watches and listeners. */
+  constructor(target: SessionTarget, prefix = '', isPatient = false, twin?: Namespace) {
+    this.target = target
+    this.prefix = prefix
+    this.resumes = target.resumes
+    this.isPatient = isPatient
+    const shared = prefix === '' ? target : twin
+    this.listeners = shared?.listeners ?? new Listeners<SessionEvents>(SESSION_EVENTS)
+    this.watches = shared?.watches ?? target.watches.of(this)
+  }
+
+  /** The session that takes requests now. If the namespace resumes, it can be another one after each `await`. */
+  get core(): SessionCore {
+    return this.target.core
+  }
+
+  /** Returns the namespace of a subtree of this one. */
+  below(path: unknown): Namespace {
+    const prefix = this.toTreePath(path)
+    if (prefix === '/' || prefix === this.prefix) return this
+    return new Namespace(this.target, prefix, this.isPatient)
+  }
+
+  get auth(): readonly Identity[] {
+    return this.core.auth
+  }
+
+  /**
+   * Converts a path relative to the namespace to the full path in the tree. The path is checked before the prefix is
+   * added, so that no name leads out of a namespace.
+   *
+   * @param sequential The leader will append a number: a trailing slash is valid, and `/` means a child of the root.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or too long together with the prefix.
+   */
+  toTreePath(path: unknown, sequential = false): string {
+    checkPath(path, sequential)
+    if (this.prefix === '') return path
+    const entered = path === '/' && !sequential ? this.prefix : this.prefix + path
+    checkPath(entered, sequential)
+    return entered
+  }
+
+  /** Converts a full path in the tree to a path relative to the namespace. */
+  toClientPath(path: string): string {
+    if (this.prefix === '') return path
+    return path.length === this.prefix.length ? '/' : path.slice(this.prefix.length)
+  }
+
+  onEvent(event: WatchEvent): void {
+    this.listeners.emit('watch', event)
+  }
+
+  /** @throws ZooKeeperError if the session refuses all calls, because it is closing or has ended. */
+  checkOpen(): void {
+    const { refusal } = this.core
+    if (refusal !== undefined) throw refusalError(refusal)
+  }
+
+  /** Submits a request whose paths include the namespace prefix. `convert` must strip the prefix from the result. */
+  submit<T>(
+    body: SubmittedBody,
+    signal: AbortSignal | undefined,
+    convert: (result: OutcomeResult) => T,
+  ): Promise<T> {
+    const bytes = body.kind === 'sync' || body.kind === 'reconfigure' ? 0 : payloadBytes(body)
+    return this.core.submit(body, bytes, signal, convert, this)
+  }
+
+  /** Evaluates a read after the session's earlier requests. `operation` and `path` are for tracing. */
+  read<T>(
+    operation: string,
+    path: string | undefined,
+    evaluate: () => T,
+    signal: AbortSignal | undefined,
+  ): Promise<T> {
+    return this.core.read(operation, path, evaluate, signal, this)
+  }
+
+  onSettled(body: RequestBody, outcome: Outcome): void {
+    keepWanted(this, body, outcome)
+  }
+}

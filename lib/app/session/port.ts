@@ -1,0 +1,30 @@
+/**
+ * The interfaces through which a View reaches its replica and the clock. In production, the port connects two threads,
+ * and the clock is that of the machine. In the simulator and in memory, both are function calls under virtual time. All
+ * code in this folder, except join.ts, must read the time and set timers through `Clock`.
+ */
+import type { ViewInput, ViewOutput } from '../../core/replica/view-message.js'
+
+/** The View's end of the connection to its replica. Messages arrive in order in both directions. */
+export interface ViewPort {
+  /** Sends one batch of outputs. Must not throw, and must not call the receiver before it returns. */
+  send(outputs: readonly ViewOutput[]): void
+  /** Sets the only receiver of inputs. It gets the inputs that arrived earlier too, in order. */
+  receive(handler: (inputs: readonly ViewInput[]) => void): void
+  /** No input is delivered after this call. Idempotent. */
+  close(): void
+}
+
+/** An opaque handle from `Clock.setTimer`. Only the same clock can interpret it. */
+export type TimerHandle = unknown
+
+export interface Clock {
+  /** Monotonic time in ms since an arbitrary moment of this process. */
+  mono(): number
+  /** Wall clock, ms since 1970. */
+  wall(): number
+  /** Calls `fire` once, after at least `delayMs`, and never during this call. */
+  setTimer(delayMs: number, fire: () => void): TimerHandle
+  /** Cancels the timer. Ignores one that has fired. */
+  clearTimer(timer: TimerHandle): void
+}

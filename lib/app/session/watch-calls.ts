@@ -1,0 +1,51 @@
+/** The methods of a session that add and remove watches without reading. They send no request. */
+import type { WatchEvent } from '../../core/protocol/watch-event.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { checkListener, checkOptions, checkSignal } from '../api/arguments.js'
+import type { WatchListener } from '../api/arguments.js'
+import type { Namespace } from './namespace.js'
+import { checkWatchMode, checkWatchType } from './session-watches.js'
+import type { RemoveWatchesOptions, WatchMode, WatchOptions } from './session-watches.js'
+
+export function iterateEvents(
+  namespace: Namespace,
+  path: string,
+  options: WatchOptions | undefined,
+): AsyncIterableIterator<WatchEvent, undefined> {
+  checkOptions(options, ['recursive', 'signal'])
+  checkSignal(options?.signal)
+  const at = namespace.toTreePath(path)
+  namespace.checkOpen()
+  options?.signal?.throwIfAborted()
+  const mode = options?.recursive === true ? 'persistentRecursive' : 'persistent'
+  return namespace.watches.iterate(at, mode, options?.signal)
+}
+
+export function addWatch(
+  namespace: Namespace,
+  path: string,
+  mode: WatchMode,
+  listener: WatchListener,
+): void {
+  const at = namespace.toTreePath(path)
+  checkWatchMode(mode)
+  checkListener(listener)
+  namespace.checkOpen()
+  namespace.watches.add(at, mode, listener)
+}
+
+export function removeWatches(
+  namespace: Namespace,
+  path: string,
+  listener: WatchListener | undefined,
+  options: RemoveWatchesOptions | undefined,
+): void {
+  const at = namespace.toTreePath(path)
+  if (listener !== undefined) checkListener(listener)
+  checkOptions(options, ['type'])
+  checkWatchType(options?.type)
+  namespace.checkOpen()
+  const { lastZxid } = namespace.core.localState.tree
+  if (namespace.watches.remove(at, listener, options?.type ?? 'any', lastZxid)) return
+  throw new ZooKeeperError('NO_WATCHER', `no such watch on ${path}`, { path })
+}

@@ -1,0 +1,129 @@
+/** Backup and restore of an ensemble, for applications and for the command `vivarium`. */
+import type { Backup, BackupOptions } from './write-backup.js'
+import type { CheckedBackup, RestoreOptions, Restored } from './restore.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { TOKEN_MAX, isToken } from '../../core/protocol/zxid.js'
+import {
+  badArguments,
+  checkDuration,
+  checkOptions,
+  checkSignal,
+  describe,
+} from '../api/arguments.js'
+import type { ReplicaHandle } from '../session/handle.js'
+
+/** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
+const directories = new WeakMap<ReplicaHandle, string>()
+
+export function bindDirectory(replica: ReplicaHandle, dir: string): void {
+  directories.set(replica, dir)
+}
+
+/** `undefined` for a replica in memory. */
+export function directoryOf(replica: ReplicaHandle): string | undefined {
+  return directories.get(replica)
+}
+
+/**
+ * Writes the whole state at one zxid into a file. The ensemble accepts writes meanwhile. The file gets its name only
+ * when it is complete and on the disk. It then replaces an older file of that name.
+ *
+ * @param from  A session or the directory of an ensemble. For a session, its own replica is read. If no replica runs in
+ *   the directory, the files of the replica with the newest log are read.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+ * @throws ZooKeeperError `UNIMPLEMENTED` if the session's replica is in memory.
+ * @throws ZooKeeperError `STORAGE` if there is no database, or a file cannot be read or written.
+ * @throws ZooKeeperError `DAMAGED` if the database is damaged.
+ * @throws ZooKeeperError `SLOT_TAKEN` if no replica answers, but a process has a database open.
+ * @throws ZooKeeperError `CONNECTION_LOSS` if the replica stops answering, or does not catch up with the others.
+ * @throws `signal.reason` if the signal is aborted.
+ */
+export async function backup(
+  from: string | { readonly replica: ReplicaHandle },
+  file: string,
+  options: BackupOptions = {},
+): Promise<Backup> {
+  checkOptions(options, ['id', 'signal', 'onProgress', 'timeout', 'onWait'])
+  if (options.timeout !== undefined) checkDuration('timeout', options.timeout, 1, 2 ** 31 - 1)
+  checkSignal(options.signal)
+  checkText('file', file)
+  const { backupDirectory } = await import('./write-backup.js')
+  if (typeof from === 'string') return backupDirectory(from, file, options)
+  const replica = typeof from === 'object' && from !== null ? from.replica : undefined
+  const status = replica?.status()
+  if (replica === undefined || status === undefined) {
+    throw badArguments(`backup needs a session or a directory, not ${describe(from)}`)
+  }
+  const dir = directories.get(replica)
+  if (dir === undefined)
+    throw new ZooKeeperError(
+      'UNIMPLEMENTED',
+      'cannot back up an in-memory replica: it has no files',
+    )
+  return backupDirectory(dir, file, { ...options, id: status.id })
+}
+
+/**
+ * Makes a new ensemble from a backup: one database for each of its voters, in a directory without databases. The
+ * ensemble has all znodes except the ephemerals, and no sessions. Its cluster id is new, so members of the old ensemble
+ * refuse it. A failed call leaves no new database.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid.
+ * @throws ZooKeeperError `NOT_EMPTY` if the directory contains an ensemble.
+ * @throws ZooKeeperError `SLOT_TAKEN` if a living process uses the directory.
+ * @throws ZooKeeperError `DAMAGED` if the file is not an intact backup.
+ * @throws ZooKeeperError `NEWER_FORMAT` or `OLDER_FORMAT` if this release cannot read the format of the backup.
+ * @throws ZooKeeperError `STORAGE` if a file cannot be read or written.
+ * @throws `signal.reason` if the signal is aborted.
+ */
+export async function restore(
+  file: string,
+  dir: string,
+  options: RestoreOptions = {},
+): Promise<Restored> {
+  checkRestoreOptions(file, options)
+  checkText('dir', dir)
+  const { restoreBackup } = await import('./restore.js')
+  return restoreBackup(file, dir, options)
+}
+
+/**
+ * Reads a whole backup and verifies its digest. Writes nothing. Throws like `restore` if an argument is invalid, the
+ * file cannot be used, or the signal is aborted.
+ */
+export async function checkBackup(
+  file: string,
+  options: RestoreOptions = {},
+): Promise<CheckedBackup> {
+  checkRestoreOptions(file, options)
+  const { checkBackup: check } = await import('./restore.js')
+  return check(file, options)
+}
+
+function checkRestoreOptions(file: string, options: RestoreOptions): void {
+  checkText('file', file)
+  checkOptions(options, ['voterIds', 'afterToken', 'signal', 'onProgress'])
+  checkSignal(options.signal)
+  checkToken(options.afterToken)
+  const { voterIds } = options
+  if (voterIds === undefined) return
+  const isList = Array.isArray(voterIds) && voterIds.length > 0
+  if (isList && voterIds.every((id, index) => isNext(id, voterIds[index - 1]))) return
+  throw badArguments("option 'voterIds' must be a list of ids from 1 to 65535, ascending")
+}
+
+function checkToken(token: unknown): void {
+  if (token === undefined || isToken(token)) return
+  throw badArguments(
+    `option 'afterToken' must be an integer from 0 to ${TOKEN_MAX}, not ${describe(token)}`,
+  )
+}
+
+function isNext(id: unknown, before: number = 0): boolean {
+  return Number.isInteger(id) && Number(id) > before && Number(id) < 0x1_0000
+}
+
+function checkText(name: string, value: unknown): void {
+  if (typeof value === 'string' && value !== '') return
+  throw badArguments(`'${name}' must be a path, not ${describe(value)}`)
+}

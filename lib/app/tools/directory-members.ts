@@ -1,0 +1,74 @@
+/** Lets a process learn about the other members of its directory, and tell them about its own application. */
+import { randomUUID } from 'node:crypto'
+import { openNoteChannel } from '../../shell/thread/application-note.js'
+import type { PostedNote } from '../../shell/thread/application-note.js'
+import type { QueryClient } from './query-client.js'
+import type { StatusAnswer } from '../../shell/directory/query-message.js'
+import { onAbort } from '../api/abort.js'
+import { directoryOf } from './backup.js'
+import type { ReplicaHandle } from '../session/handle.js'
+
+export interface DirectoryMember {
+  readonly id: number
+  /** `undefined` if the member's process lives, but has not answered. */
+  readonly status: StatusAnswer | undefined
+}
+
+/**
+ * Asks each replica that runs in the directory of `replica`, also itself. Never rejects. A replica in memory has no
+ * directory, and gets an empty list.
+ *
+ * @param signal Ends the wait for the answers that are missing.
+ */
+export async function askDirectory(
+  replica: ReplicaHandle,
+  signal: AbortSignal,
+): Promise<readonly DirectoryMember[]> {
+  const dir = directoryOf(replica)
+  if (dir === undefined) return []
+  try {
+    const { LiveDirectory } = await import('./query-client.js')
+    const live = await LiveDirectory.open(dir)
+    const asking = Promise.all(live.replicas.map(ask))
+    const stop = onAbort(signal, () => {
+      for (const client of live.replicas) client.close()
+    })
+    if (signal.aborted) for (const client of live.replicas) client.close()
+    const members = await asking
+    stop()
+    live.close()
+    return members
+  } catch {
+    // The directory was moved, or this process has no free file descriptor.
+    return []
+  }
+}
+
+async function ask(client: QueryClient): Promise<DirectoryMember> {
+  const answer = await client.ask({ ask: 'status', withNote: true }).catch(() => undefined)
+  return { id: client.id, status: answer && 'status' in answer ? answer.status : undefined }
+}
+
+export interface NoteWriter {
+  /** Replaces the `note` in the status of this member. It must be a JSON value. */
+  write(note: unknown): void
+  close(): void
+}
+
+/** @returns `undefined` for a replica in memory. */
+export function openNoteWriter(replica: ReplicaHandle): NoteWriter | undefined {
+  const dir = directoryOf(replica)
+  if (dir === undefined) return undefined
+  const channel = openNoteChannel(dir, replica.status().id)
+  const writer = randomUUID()
+  let isOpen = true
+  const write = (note: unknown): void => {
+    if (isOpen) channel.postMessage({ writer, note } satisfies PostedNote)
+  }
+  const close = (): void => {
+    write(undefined)
+    isOpen = false
+    channel.close()
+  }
+  return { write, close }
+}

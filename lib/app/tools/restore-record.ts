@@ -1,0 +1,70 @@
+/**
+ * The file `restored.json` records with which epoch a restore or recovery began in a directory. The next one of the
+ * same data looks for such files nearby, where operators move a directory aside, and begins after them.
+ *
+ * Ensembles with the same data are a *family*: their cluster ids have the same last digits.
+ */
+import { createHash, randomBytes } from 'node:crypto'
+import { closeSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Epoch } from '../../core/protocol/zxid.js'
+import { openNewFile } from '../../shell/storage/file-access.js'
+
+export const RESTORE_RECORD = 'restored.json'
+const RECORD_BYTES_MAX = 1000
+const ID_DIGITS = 32
+const FAMILY_DIGITS = 8
+
+/** Returns a new cluster id in the family of `clusterId`. */
+export function successorIdOf(clusterId: string): string {
+  return randomBytes((ID_DIGITS - FAMILY_DIGITS) / 2).toString('hex') + familyOf(clusterId)
+}
+
+export function recordRestore(dir: string, clusterId: string, epoch: Epoch): void {
+  const path = join(dir, RESTORE_RECORD)
+  rmSync(path, { force: true })
+  const file = openNewFile(path)
+  try {
+    writeFileSync(file, `${JSON.stringify({ clusterId, epoch })}\n`, { flush: true })
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** Returns the greatest recorded epoch of the family in `dir`, and in the directories in it and beside it; else 0. */
+export function recordedEpochNear(dir: string, clusterId: string): Epoch {
+  const family = familyOf(clusterId)
+  let greatest = 0
+  for (const place of [dir, ...entriesOf(dir), ...entriesOf(dirname(dir))])
+    greatest = Math.max(greatest, epochIn(join(place, RESTORE_RECORD), family))
+  return greatest
+}
+
+function familyOf(clusterId: string): string {
+  // A backup that was converted from other files may have any text as its cluster id.
+  const isOwn = clusterId.length === ID_DIGITS && /^[\da-f]+$/.test(clusterId)
+  const digits = isOwn ? clusterId : createHash('sha256').update(clusterId).digest('hex')
+  return digits.slice(-FAMILY_DIGITS)
+}
+
+function entriesOf(dir: string): string[] {
+  try {
+    return readdirSync(dir).map((name) => join(dir, name))
+  } catch {
+    // This user may not list the directory.
+    return []
+  }
+}
+
+function epochIn(path: string, family: string): Epoch {
+  try {
+    const found = statSync(path, { throwIfNoEntry: false })
+    if (found?.isFile() !== true || found.size > RECORD_BYTES_MAX) return 0
+    const { clusterId, epoch } = JSON.parse(readFileSync(path, 'utf8')) as Record<string, unknown>
+    const isRelated = typeof clusterId === 'string' && familyOf(clusterId) === family
+    return isRelated && Number.isSafeInteger(epoch) ? Number(epoch) : 0
+  } catch {
+    // The file belongs to another program or user.
+    return 0
+  }
+}

@@ -1,0 +1,337 @@
+/** Makes the databases of a new ensemble from a backup. */
+import { existsSync, readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { InvariantError } from '../../core/base/assert.js'
+import { isError, reasonOf } from '../../core/base/kind.js'
+import { SNAPSHOT_SLICE_BYTES } from '../../core/base/limits.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { epochOf, makeZxid } from '../../core/protocol/zxid.js'
+import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
+import type { Write } from '../../core/replica/effect.js'
+import { firstEpoch } from '../../core/replica/first-epoch.js'
+import type { Recovered } from '../../core/replica/load.js'
+import { Restoration } from '../../core/replica/restoration.js'
+import { readBackup } from '../../shell/storage/backup-file.js'
+import type { BackupEnd, BackupOrigin } from '../../shell/storage/backup-format.js'
+import { walPathOf } from '../../shell/storage/database-file.js'
+import { SlotLock } from '../../shell/storage/slot-lock.js'
+import { SqliteStorage } from '../../shell/storage/sqlite-storage.js'
+import { performance, setImmediate, wallMs } from '../../shell/time/real-time.js'
+import { coded } from './write-backup.js'
+import { claimDirectory } from '../../shell/directory/claim.js'
+import { makeDirectory } from '../../shell/directory/data-directory.js'
+import {
+  checkNoRecovery,
+  incompleteIn,
+  isInhabited,
+  markComplete,
+  markIncomplete,
+} from '../../shell/directory/ensemble-file.js'
+import { recordRestore, recordedEpochNear, successorIdOf } from './restore-record.js'
+
+/** The event loop runs at least this often, unless a single step takes longer. */
+const TURN_MS = 20
+/** The number of snapshot slices in one transaction. */
+const SLICES_PER_WRITE = 16
+
+export interface RestoreOptions {
+  /** Ids of the new ensemble's voters, ascending. Default: those of the old one. */
+  readonly voterIds?: readonly number[] | undefined
+  /** The greatest fencing token that was seen anywhere. All tokens of the new ensemble are greater. */
+  readonly afterToken?: Zxid | undefined
+  /** Called with the number of bytes that were read, and the size of the backup. */
+  readonly onProgress?: ((read: number, size: number) => void) | undefined
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The state in a backup. */
+export interface CheckedBackup {
+  readonly path: string
+  readonly bytes: number
+  /** The ensemble from which the backup was taken. */
+  readonly origin: BackupOrigin
+  readonly zxid: Zxid
+  readonly digest: number
+  readonly znodes: number
+  readonly ephemerals: number
+  readonly sessions: number
+}
+
+export interface Restored extends CheckedBackup {
+  readonly clusterId: string
+  readonly voterIds: readonly number[]
+  /** All fencing tokens of the new ensemble are greater than this one. */
+  readonly tokensAbove: Zxid
+}
+
+/** The member from whose files a recovery has made the backup. */
+export interface Survivor {
+  readonly dir: string
+  readonly acceptedEpoch: Epoch
+}
+
+/** The identity and the epoch with which the new ensemble begins. */
+interface Beginning {
+  readonly clusterId: string
+  readonly epoch: Epoch
+}
+
+type Loaded = CheckedBackup & { readonly restoration: Restoration }
+
+/**
+ * Reads a whole backup and verifies the digest of its state.
+ *
+ * @throws ZooKeeperError DAMAGED if the file is not an intact backup.
+ * @throws ZooKeeperError NEWER_FORMAT or OLDER_FORMAT if the backup has another format version.
+ * @throws ZooKeeperError STORAGE if the file cannot be read.
+ */
+export async function checkBackup(file: string, options: RestoreOptions): Promise<CheckedBackup> {
+  const { restoration: _, ...checked } = await load(file, options)
+  return checked
+}
+
+/**
+ * Creates a database for each voter in a directory without an ensemble. The new ensemble has its own id, so members of
+ * the old one refuse it. A failure leaves no new database.
+ *
+ * @throws ZooKeeperError NOT_EMPTY if `dir` contains a database already.
+ * @throws ZooKeeperError SLOT_TAKEN if a running process uses `dir`.
+ * @throws ZooKeeperError STORAGE if a database cannot be written.
+ * @throws The error of `checkBackup` if the backup cannot be used.
+ */
+export async function restoreBackup(
+  file: string,
+  dir: string,
+  options: RestoreOptions,
+  survivor?: Survivor,
+): Promise<Restored> {
+  if (existsSync(dir)) checkEmpty(makeDirectory(dir))
+  const { restoration, ...checked } = await load(file, options)
+  const real = makeDirectory(dir)
+  const release = claimDirectory(real)
+  try {
+    checkUnused(real)
+    const voterIds = options.voterIds ?? checked.origin.voterIds
+    const { clusterId: formerId, time } = checked.origin
+    const wall = wallMs()
+    const epoch = firstEpoch({
+      epoch: Math.max(epochOf(checked.zxid), survivor?.acceptedEpoch ?? 0),
+      ageMs: wall - (survivor === undefined ? time : (restoration.lastTime ?? time)),
+      isRecovery: survivor !== undefined,
+      earlierEpoch: recordedEpochNear(survivor?.dir ?? real, formerId),
+      afterToken: options.afterToken,
+    })
+    restoration.endSessions(wall, epoch)
+    const clusterId = successorIdOf(formerId)
+    await writeDatabases(real, voterIds, restoration.tree, { clusterId, epoch }, options.signal)
+    return { ...checked, clusterId, voterIds, tokensAbove: makeZxid(epoch, 0) }
+  } catch (error) {
+    throw coded(error)
+  } finally {
+    release()
+  }
+}
+
+/** Throws NOT_EMPTY if the directory contains a database, unless an interrupted restore left that database. */
+function checkEmpty(dir: string): void {
+  checkNoRecovery(dir)
+  const incomplete = incompleteIn(dir)
+  const found = readdirSync(dir).find((name) => {
+    const id = databaseIdOf(name)
+    return !Number.isNaN(id) && !incomplete.includes(id)
+  })
+  if (found === undefined) return
+  const message = `${dir} contains an ensemble already: ${found} exists. To replace it, end all its members and move the directory aside`
+  throw new ZooKeeperError('NOT_EMPTY', message)
+}
+
+/** Throws if a replica still runs in `dir`. Even if its database was deleted, that replica holds its lock. */
+function checkUnused(dir: string): void {
+  if (!isInhabited(dir)) return
+  throw new ZooKeeperError(
+    'SLOT_TAKEN',
+    `cannot restore into ${dir} while a running process uses it: stop that process first`,
+  )
+}
+
+async function load(file: string, { onProgress, signal }: RestoreOptions): Promise<Loaded> {
+  const restoration = new Restoration()
+  const turns = new Turns()
+  let origin: BackupOrigin | undefined
+  let end: BackupEnd | undefined
+  let bytes = 0
+  try {
+    for (const { part, read, size } of readBackup(file)) {
+      bytes = size
+      if (part.kind === 'about') origin = part.origin
+      else if (part.kind === 'znodes') restoration.znodes(part.nodes)
+      else if (part.kind === 'tail') restoration.tail(part.tail)
+      else if (part.kind === 'log') restoration.log(part.entries)
+      else end = part.end
+      onProgress?.(read, size)
+      signal?.throwIfAborted()
+      await turns.next()
+    }
+  } catch (error) {
+    if (error instanceof InvariantError || isDivergence(error)) {
+      throw damaged(file, reasonOf(error))
+    }
+    throw coded(error)
+  }
+  const { tree } = restoration
+  if (origin === undefined || end === undefined)
+    throw damaged(file, 'the header or the end record of the backup is missing')
+  if (tree.isFuzzy || tree.lastZxid !== end.zxid || tree.digest !== end.digest) {
+    throw damaged(file, 'the restored state does not match the digest stored in the backup')
+  }
+  let ephemerals = 0
+  for (const session of tree.sessions.values()) ephemerals += session.ephemerals.size
+  const { zxid, digest } = end
+  const counts = { znodes: tree.size, ephemerals, sessions: tree.sessions.size }
+  return { path: file, bytes, origin, zxid, digest, ...counts, restoration }
+}
+
+function isDivergence(error: unknown): boolean {
+  return isError(error) && error.name === 'DivergenceError'
+}
+
+function damaged(file: string, reason: string): ZooKeeperError {
+  return new ZooKeeperError('DAMAGED', `${file} is damaged: ${reason}`)
+}
+
+interface NewDatabase {
+  readonly id: number
+  readonly path: string
+  readonly storage: SqliteStorage
+  readonly opened: Recovered
+}
+
+/**
+ * Writes the databases. Meanwhile the directory is marked as incomplete, so that no replica starts on partly written
+ * data. The files of an interrupted restore are replaced.
+ */
+async function writeDatabases(
+  dir: string,
+  voterIds: readonly number[],
+  tree: Restoration['tree'],
+  beginning: Beginning,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const ids = [...new Set([...voterIds, ...incompleteIn(dir)])]
+  const locks = new Map(ids.map((id) => [id, new SlotLock(join(dir, `${id}.lock`))]))
+  const databases: NewDatabase[] = []
+  try {
+    for (const lock of locks.values()) lock.acquire()
+    // A replica may have created a database since the first check. With the locks held, that cannot happen again.
+    checkEmpty(dir)
+    try {
+      markIncomplete(dir, ids)
+      removeDatabases(dir, ids)
+      for (const id of voterIds) databases.push(createDatabase(dir, id, voterIds, locks.get(id)))
+      await fill(databases, tree, beginning, signal)
+      recordRestore(dir, beginning.clusterId, beginning.epoch)
+      // Voters with the ids 1 to N can share the directory. N is then recorded as its size, so that a process with
+      // another `size` option is refused.
+      const areSlots = voterIds.every((id) => id <= voterIds.length)
+      markComplete(dir, areSlots ? voterIds.length : undefined)
+    } catch (error) {
+      for (const { storage } of databases) storage.close()
+      removeDatabases(dir, ids)
+      markComplete(dir)
+      throw error
+    }
+  } finally {
+    for (const lock of locks.values()) lock.release()
+  }
+}
+
+function createDatabase(
+  dir: string,
+  id: number,
+  voterIds: readonly number[],
+  lock: SlotLock | undefined,
+): NewDatabase {
+  const path = join(dir, `${id}.db`)
+  const identity = { replicaId: id, voterIds }
+  const storage = new SqliteStorage({ path, lockPath: join(dir, `${id}.lock`), lock, identity })
+  return { id, path, storage, opened: storage.open() }
+}
+
+/** Deletes databases and all files that belong to them, also temporary ones. */
+function removeDatabases(dir: string, ids: readonly number[]): void {
+  for (const name of readdirSync(dir)) {
+    if (ids.includes(databaseIdOf(name))) rmSync(join(dir, name), { force: true })
+  }
+}
+
+/** Returns the id of the replica to whose database a file belongs; `NaN` for other files. */
+function databaseIdOf(name: string): number {
+  return Number(/^(\d+)\.db/.exec(name)?.[1])
+}
+
+/** Writes the same state into all databases and closes them. */
+async function fill(
+  databases: readonly NewDatabase[],
+  tree: Restoration['tree'],
+  { clusterId, epoch }: Beginning,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const voters = databases.map(({ id, opened }) => {
+    const { meta, incarnation, incarnationKey } = opened
+    return { replica: id, databaseId: meta.databaseId, incarnation, incarnationKey }
+  })
+  const registry = { asOf: tree.lastZxid, voters }
+  for (const { path, storage, opened } of databases) {
+    await writeState(storage, tree, opened.nextSnapshot, signal)
+    const { databaseId } = opened.meta
+    const epochs = { acceptedEpoch: epoch, currentEpoch: epoch }
+    const meta = { clusterId, databaseId, voter: true, ...epochs, registry }
+    storage.write([{ kind: 'meta', meta }])
+    storage.close()
+    checkWalMerged(path)
+  }
+}
+
+/** Throws if the write-ahead log still exists. Closing merges that log into the database, unless the disk is full. */
+function checkWalMerged(path: string): void {
+  if (!existsSync(walPathOf(path))) return
+  throw new ZooKeeperError(
+    'STORAGE',
+    `the restored database ${path} could not be written completely: make room on its disk, then restore again`,
+  )
+}
+
+/** Writes the state in the same way as a member stores a leader's snapshot. */
+async function writeState(
+  storage: SqliteStorage,
+  tree: Restoration['tree'],
+  snapshot: number,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const turns = new Turns()
+  const start = tree.lastZxid
+  const walk = tree.walk(start)
+  storage.write([{ kind: 'resetLog', base: start }])
+  for (let writes: Write[] = []; !walk.done; writes = []) {
+    while (!walk.done && writes.length < SLICES_PER_WRITE) {
+      const nodes = walk.next(SNAPSHOT_SLICE_BYTES)
+      if (nodes.length > 0) writes.push({ kind: 'snapshotNodes', snapshot, nodes })
+      await turns.next()
+    }
+    signal?.throwIfAborted()
+    if (writes.length > 0) storage.write(writes)
+    storage.maintain(TURN_MS)
+  }
+  storage.write([{ kind: 'snapshotComplete', snapshot, tail: tree.tail(start) }])
+}
+
+/** Lets the event loop run between the steps of long work. */
+class Turns {
+  #since = performance.now()
+
+  async next(): Promise<void> {
+    if (performance.now() - this.#since < TURN_MS) return
+    await new Promise((resolve) => setImmediate(resolve))
+    this.#since = performance.now()
+  }
+}

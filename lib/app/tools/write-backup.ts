@@ -1,0 +1,175 @@
+/**
+ * Writes the state of a directory's replicas into one file. It reads from a running replica or, if none runs, from the
+ * files.
+ */
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import { BackupWriter, writeBackupSync } from '../../shell/storage/backup-file.js'
+import type { WrittenBackup } from '../../shell/storage/backup-file.js'
+import type { BackupPart } from '../../shell/storage/backup-format.js'
+import { votersIn } from '../../shell/storage/recovery.js'
+import type { Contents } from '../../shell/storage/recovery.js'
+import { StorageError } from '../../shell/storage/storage-error.js'
+import { performance, setTimeout, wallMs } from '../../shell/time/real-time.js'
+import { decidedIn, readNewest, realDirectory } from './inspect.js'
+import { LiveDirectory, REPORT_AFTER_MS, TIMEOUT_MS_DEFAULT } from './query-client.js'
+import type { Patience, QueryClient } from './query-client.js'
+import type { StatusAnswer } from '../../shell/directory/query-message.js'
+
+const PAUSE_MS = 20
+
+export interface BackupOptions extends Patience {
+  /** Id of the replica to read. Default: one that does not lead. */
+  readonly id?: number | undefined
+  readonly signal?: AbortSignal | undefined
+  /** Called with the number of bytes written so far. */
+  readonly onProgress?: ((bytes: number) => void) | undefined
+}
+
+export interface Backup extends WrittenBackup {
+  /** Id of the replica that was read. */
+  readonly id: number
+  /** True if the state comes from the files of a replica that was not running. */
+  readonly isStopped: boolean
+  /** All txns up to this zxid are decided. Later ones in the backup may never have been decided. */
+  readonly decided: Zxid
+}
+
+/**
+ * Writes a backup. If replicas run, it contains everything that was committed in this directory before the call. A
+ * failure leaves no partial file.
+ *
+ * @throws ZooKeeperError STORAGE if `dir` has no readable database, or the backup cannot be written completely.
+ * @throws ZooKeeperError SLOT_TAKEN if a living process holds a database but accepts no queries.
+ * @throws ZooKeeperError DAMAGED if the stopped replica's database is damaged.
+ * @throws ZooKeeperError CONNECTION_LOSS if the running replica does not answer, or does not catch up in time.
+ * @throws `signal.reason` if the signal aborts.
+ */
+export async function backupDirectory(
+  dir: string,
+  file: string,
+  options: BackupOptions = {},
+): Promise<Backup> {
+  options.signal?.throwIfAborted()
+  const real = realDirectory(dir)
+  const live = await LiveDirectory.open(real, options)
+  try {
+    const chosen = await choose(live.replicas, options)
+    if (chosen !== undefined) return await backupLive(chosen, file, options)
+  } finally {
+    live.close()
+  }
+  return readNewest(real, options.id, ({ id }, contents) => {
+    const written = withCodes(() => writeBackupSync(file, partsOf(contents)))
+    return { ...written, id, isStopped: true, decided: decidedIn(contents) }
+  })
+}
+
+/**
+ * Chooses a running replica, and waits until it has everything that any replica of the directory has committed.
+ *
+ * @returns `undefined` if no replica runs, or if `id` names one that does not run.
+ */
+async function choose(
+  clients: readonly QueryClient[],
+  options: BackupOptions,
+): Promise<QueryClient | undefined> {
+  const { id } = options
+  const found = await Promise.all(
+    clients.map(async (client) => ({ client, status: await statusOf(client) })),
+  )
+  const newest = Math.max(0, ...found.map(({ status }) => status?.lastCommitted ?? 0))
+  const usable = found.filter(({ client }) => id === undefined || client.id === id)
+  const [best] = usable.sort((a, b) => rankOf(b.status) - rankOf(a.status))
+  if (best === undefined) return undefined
+  await catchUp(best.client, newest, options)
+  return best.client
+}
+
+/** Waits until the state of the replica contains the txn `newest`. */
+async function catchUp(
+  client: QueryClient,
+  newest: Zxid,
+  { timeout = TIMEOUT_MS_DEFAULT, onWait, signal }: BackupOptions,
+): Promise<void> {
+  const since = performance.now()
+  let isReported = false
+  while (((await statusOf(client))?.state?.zxid ?? -1) < newest) {
+    const waitedMs = performance.now() - since
+    if (client.silence !== undefined || waitedMs > timeout) {
+      const late = `replica ${client.id} did not catch up with the other replicas within ${timeout} ms`
+      const message = `${client.silence?.reason ?? late}, so no backup was made`
+      throw new ZooKeeperError('CONNECTION_LOSS', message)
+    }
+    if (!isReported && waitedMs > REPORT_AFTER_MS) {
+      isReported = true
+      onWait?.(`replica ${client.id} to catch up with the other replicas`)
+    }
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+    signal?.throwIfAborted()
+  }
+}
+
+/** Asks a replica for its status. Returns `undefined` while it loads its database, or if it has just ended. */
+export async function statusOf(client: QueryClient): Promise<StatusAnswer | undefined> {
+  try {
+    const answer = await client.ask({ ask: 'status' })
+    return 'status' in answer ? answer.status : undefined
+  } catch {
+    return undefined
+  }
+}
+
+/** The replica with the highest rank is read. The leader ranks below its learners, because it has the most work. */
+function rankOf(status: StatusAnswer | undefined): number {
+  if (status?.state === undefined) return 0
+  if (!status.established) return 1
+  return status.role === 'leading' ? 2 : 3
+}
+
+async function backupLive(
+  client: QueryClient,
+  file: string,
+  { signal, onProgress }: BackupOptions,
+): Promise<Backup> {
+  const writer = withCodes(() => new BackupWriter(file))
+  try {
+    for await (const bytes of client.backup()) {
+      signal?.throwIfAborted()
+      await writer.take(bytes)
+      onProgress?.(writer.size)
+    }
+    signal?.throwIfAborted()
+    const written = await writer.finish()
+    return { ...written, id: client.id, isStopped: false, decided: written.zxid }
+  } catch (error) {
+    writer.discard()
+    throw coded(error)
+  }
+}
+
+function* partsOf(contents: Contents): Generator<BackupPart> {
+  const { meta, snapshot, entries, position } = contents
+  const { clusterId } = meta.meta
+  yield { kind: 'about', origin: { clusterId, voterIds: votersIn(contents), time: wallMs() } }
+  for (const nodes of snapshot?.nodes ?? []) yield { kind: 'znodes', nodes }
+  if (snapshot !== undefined) yield { kind: 'tail', tail: snapshot.tail }
+  const start = snapshot?.tail.start ?? 0
+  for (const entry of entries) if (entry.zxid > start) yield { kind: 'log', entries: [entry] }
+  const digest = entries.at(-1)?.txn.digest ?? snapshot?.tail.digest ?? 0
+  yield { kind: 'end', end: { zxid: position.last, digest } }
+}
+
+/** Converts an error of the storage to a `ZooKeeperError`. */
+export function coded(error: unknown): unknown {
+  if (!(error instanceof StorageError)) return error
+  return new ZooKeeperError(error.code, error.message, { cause: error })
+}
+
+function withCodes<T>(run: () => T): T {
+  try {
+    return run()
+  } catch (error) {
+    throw coded(error)
+  }
+}

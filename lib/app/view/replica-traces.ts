@@ -1,0 +1,46 @@
+/**
+ * The channels `vivarium:election`, `vivarium:snapshot` and `vivarium:fsync` of `node:diagnostics_channel`. The
+ * replica's thread measures the durations, and the application's thread publishes them.
+ *
+ * The replica reports only the kinds of events that have subscribers. The View checks for subscribers at intervals, so
+ * the first events after a subscription may be missed.
+ */
+import { channel } from 'node:diagnostics_channel'
+import type {
+  ElectionTrace,
+  FsyncTrace,
+  SnapshotTrace,
+  Trace,
+  TraceKind,
+} from '../../core/replica/view-message.js'
+
+const CHANNELS = {
+  election: channel('vivarium:election'),
+  snapshot: channel('vivarium:snapshot'),
+  fsync: channel('vivarium:fsync'),
+}
+const KINDS: readonly TraceKind[] = ['election', 'snapshot', 'fsync']
+
+/** The messages of the channels: the data of the event, and the id of the replica. */
+export type ElectionMessage = Omit<ElectionTrace, 'kind'> & { readonly replica: number }
+export type SnapshotMessage = Omit<SnapshotTrace, 'kind'> & { readonly replica: number }
+export type FsyncMessage = Omit<FsyncTrace, 'kind'> & { readonly replica: number }
+
+export class ReplicaTraces {
+  /** The kinds of trace events that the replica currently reports. */
+  #reportedKinds: readonly TraceKind[] = []
+
+  /** @returns The kinds that the replica must report from now on; `undefined` if they have not changed. */
+  change(): readonly TraceKind[] | undefined {
+    const isSame = KINDS.every(
+      (kind) => CHANNELS[kind].hasSubscribers === this.#reportedKinds.includes(kind),
+    )
+    if (isSame) return undefined
+    this.#reportedKinds = KINDS.filter((kind) => CHANNELS[kind].hasSubscribers)
+    return this.#reportedKinds
+  }
+
+  publish(replica: number, traces: readonly Trace[]): void {
+    for (const { kind, ...facts } of traces) CHANNELS[kind].publish({ replica, ...facts })
+  }
+}

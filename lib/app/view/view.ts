@@ -1,0 +1,434 @@
+/**
+ * The copy of the state in the application's thread. It applies the committed txns from its replica one by one. For
+ * each txn it fires watches, then settles requests, then evaluates the reads that waited for those requests (promises
+ * P4 and P5 in docs/promises.md).
+ *
+ * The replica does everything that depends on a leader, such as sending requests again after an election. A View never
+ * throws into its caller. If it detects a broken invariant, its sessions end as `failed`.
+ */
+import { unreachable } from '../../core/base/assert.js'
+import { isError } from '../../core/base/kind.js'
+import { SESSIONS_PER_VIEW_MAX, SESSIONS_RESERVED } from '../../core/base/limits.js'
+import type { Attachment } from '../../core/protocol/request.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
+import type { SnapshotTail } from '../../core/tree/record.js'
+import type { Positioned } from '../../core/tree/tree.js'
+import { Deferred } from '../api/deferred.js'
+import { checkBoolean, checkDuration, checkOptions, checkSignal } from '../api/arguments.js'
+import type { ReplicaHandle, DiskRetry, SessionOptions, Status } from '../session/handle.js'
+import {
+  SESSION_TIMEOUT_MS_DEFAULT,
+  SESSION_TIMEOUT_MS_MAX,
+  SESSION_TIMEOUT_MS_MIN,
+} from '../api/lease.js'
+import { Jobs } from '../session/jobs.js'
+import { LocalState } from '../session/local-state.js'
+import { Namespace } from '../session/namespace.js'
+import { callerFor } from '../session/pending-sessions.js'
+import { Outbox } from './outbox.js'
+import type { Clock, ViewPort } from '../session/port.js'
+import { Heartbeats } from './heartbeats.js'
+import { CLOSED, LEADERLESS, outcomeUnknown, refusalError, replicaFailed } from '../api/refusal.js'
+import type { Refusal } from '../api/refusal.js'
+import type { RemoteCore } from './gateway-session.js'
+import { notifyWatchers } from '../session/session-watches.js'
+import { ReplicaTraces } from './replica-traces.js'
+import { Session } from '../session/session.js'
+import { SessionChain } from '../session/session-chain.js'
+import type { OnClose } from '../session/session-chain.js'
+import { failureCause, statusOf } from './status.js'
+import type { Caller, SessionHost, ViewSession } from '../session/session-host.js'
+import { ViewSessions } from './session-table.js'
+
+export interface ViewOptions {
+  readonly port: ViewPort
+  readonly clock: Clock
+  /** Shared memory. Element 0 becomes nonzero when the replica has stopped. */
+  readonly gone?: Int32Array | undefined
+  /** If true, the View answers asynchronous reads and opens sessions even without a leader. */
+  readonly readOnly?: boolean | undefined
+  /** `user:hash` of the superuser. A session that proves this identity may do everything. */
+  readonly superDigest?: string | undefined
+  /** Called with each status of the replica. None of the callbacks in these options may throw. */
+  readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
+  /** Called when the state of this View or of its replica differs from the leader's. That state is being replaced. */
+  readonly onDivergence?: ((zxid: Zxid) => void) | undefined
+  /** The replica's disk has failed. The replica opens its database again after the delay. */
+  readonly onRetry?: ((retry: DiskRetry) => void) | undefined
+  /** The replica has stopped for good, or this View has failed. All sessions are in the state `failed` already. */
+  readonly onFailure?: ((error: Error) => void) | undefined
+}
+
+/** The replica of a session, and the cleanup to run when the session is closed. */
+export interface SessionOwner {
+  readonly replica: ReplicaHandle
+  /**
+   * Called once by the session's `close`. `close` resolves only after the session has ended and the promise of
+   * `onClose` has resolved.
+   */
+  readonly onClose?: OnClose | undefined
+  /** Called by the session's `drain`. Returns true if all sessions of the View will end with this one. */
+  readonly onLeave?: (() => boolean) | undefined
+}
+
+export class View implements SessionHost {
+  readonly clock: Clock
+  readonly localState: LocalState = new LocalState()
+  readonly isReadOnly: boolean
+  readonly superDigest: string | undefined
+  readonly jobs: Jobs = new Jobs()
+  bytesInFlight = 0
+  readonly #options: ViewOptions
+  readonly #sessions = new ViewSessions(
+    (core) => {
+      this.#heartbeats.onOpened(core)
+      // Send an output soon, to tell the replica that this View has applied the txn of the new session. The replica
+      // keeps the `createSession` request until that output arrives.
+      this.flushLater()
+    },
+    (requests) => this.#outbox.request(requests),
+  )
+  /** Sessions with unsent requests. */
+  readonly #unsent = new Set<ViewSession>()
+  readonly #heartbeats: Heartbeats
+  readonly #outbox: Outbox
+  readonly #traces = new ReplicaTraces()
+  #status: ReplicaStatus | undefined
+  #statusAt = 0
+  /** True while a leader serves the replica, even if this View has not applied all committed txns yet. */
+  #hasLeader = false
+  /** False until this View can have a session. */
+  #mayBeRead: boolean
+  #isDiverged = false
+  /** Why all calls are refused: the View was closed or has failed. `undefined` while the View is open. */
+  #refusal: Refusal | undefined
+  #error: Error | undefined
+
+  constructor(options: ViewOptions) {
+    this.#options = options
+    this.clock = options.clock
+    this.isReadOnly = options.readOnly === true
+    this.#mayBeRead = this.isReadOnly
+    this.superDigest = options.superDigest
+    this.#outbox = new Outbox(
+      options.port,
+      (outbox) => this.#collect(outbox),
+      (error) => this.#failWith(error),
+    )
+    this.#heartbeats = new Heartbeats(options.clock, this.#sessions.own, (heartbeat, sessions) => {
+      this.#outbox.push({ kind: 'heartbeat', heartbeat, sessions })
+    })
+    options.port.receive((inputs) => this.#onInputs(inputs))
+  }
+
+  get isEstablished(): boolean {
+    return this.#status?.established === true
+  }
+
+  get isDiverged(): boolean {
+    return this.#isDiverged
+  }
+
+  get isGone(): boolean {
+    const { gone } = this.#options
+    return gone !== undefined && Atomics.load(gone, 0) !== 0
+  }
+
+  /** The number of this View's sessions that have not ended. */
+  get sessionCount(): number {
+    return this.#sessions.own.size
+  }
+
+  /** The number of requested sessions and unsettled requests. */
+  get pending(): number {
+    return this.#sessions.pending
+  }
+
+  get isOver(): boolean {
+    return this.#refusal !== undefined
+  }
+
+  status(): Status {
+    return statusOf(this, this.#status, this.#statusAt, this.#error)
+  }
+
+  /**
+   * Requests a session. Resolves once the txn that creates it is applied here; with `readOnly`, once the replica
+   * has recovered its local state. Waits without limit unless the signal is aborted.
+   */
+  openSession(options: SessionOptions | undefined, owner: SessionOwner): Promise<Session> {
+    try {
+      checkOptions(options, ['timeout', 'resume', 'signal'])
+      checkBoolean('resume', options?.resume)
+      checkSignal(options?.signal)
+      const asked = options?.timeout ?? SESSION_TIMEOUT_MS_DEFAULT
+      checkDuration('timeout', asked, 1, Number.MAX_SAFE_INTEGER)
+      const timeoutMs = Math.min(
+        Math.max(Math.ceil(asked), SESSION_TIMEOUT_MS_MIN),
+        SESSION_TIMEOUT_MS_MAX,
+      )
+      if (this.#refusal !== undefined) throw refusalError(this.#refusal)
+      options?.signal?.throwIfAborted()
+      this.#checkSessionLimit(SESSIONS_PER_VIEW_MAX)
+      return this.#open(timeoutMs, options, owner)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  /** Closes every session. Resolves when all have ended, or when the timeout has passed. */
+  async closeSessions(timeoutMs: number): Promise<void> {
+    this.jobs.close()
+    const closing = [...this.#sessions.own.values()].map((core) => core.close(timeoutMs))
+    await Promise.all(closing)
+  }
+
+  /** Ends all sessions at once, sends nothing more and stops the timer. Idempotent. */
+  close(): void {
+    this.#endAll('closed', CLOSED, outcomeUnknown('the replica was closed'))
+  }
+
+  /** The replica has stopped for good: ends all sessions as `failed`. Idempotent; has no effect after `close`. */
+  fail(error: Error): void {
+    if (this.#refusal !== undefined) return
+    this.#error = error
+    const pending = outcomeUnknown('the replica has stopped', error)
+    this.#endAll('failed', replicaFailed(error), pending)
+    this.#options.onFailure?.(error)
+  }
+
+  flushLater(core?: ViewSession): void {
+    if (core !== undefined) this.#unsent.add(core)
+    this.#outbox.flushLater()
+  }
+
+  forget(core: ViewSession): void {
+    this.#sessions.forget(core)
+    this.#heartbeats.stopIfIdle()
+  }
+
+  /**
+   * Creates a session for a remote client or, with `attach`, takes over an existing session from another connection.
+   * The session outlives this View.
+   *
+   * @throws ZooKeeperError `CONNECTION_LOSS` without a leader, or while the View's state is being repaired.
+   * @throws ZooKeeperError `OVERLOADED` if the View has too many sessions.
+   * @throws ZooKeeperError `SESSION_CLOSED` or `REPLICA_FAILED` if the View has ended.
+   * @throws ZooKeeperError `SESSION_EXPIRED` if the session to attach has ended.
+   * @throws ZooKeeperError `SESSION_MOVED` if another connection attached the session first.
+   */
+  async openRemote(core: RemoteCore, attach?: Attachment): Promise<RemoteCore> {
+    if (this.#refusal !== undefined) throw refusalError(this.#refusal)
+    if (!this.isEstablished || this.#isDiverged) throw refusalError(LEADERLESS)
+    // Remote clients get a lower limit, so that their abandoned sessions cannot keep this process from opening its own.
+    this.#checkSessionLimit(SESSIONS_PER_VIEW_MAX - SESSIONS_RESERVED)
+    const answer = new Deferred<RemoteCore>()
+    const caller = callerFor(answer, core)
+    this.#sessions.requested.add({ core, caller, password: core.password, attach })
+    this.flushLater()
+    return answer.promise
+  }
+
+  #checkSessionLimit(max: number): void {
+    if (this.#sessions.size < max) return
+    throw new ZooKeeperError('OVERLOADED', `too many sessions: the limit is ${max}`)
+  }
+
+  request(core: ViewSession, caller: Caller): void {
+    const refusal = this.#refusal
+    if (refusal !== undefined) return caller.rejectQuietly(refusalError(refusal))
+    this.#sessions.requested.add({ core, caller })
+    if (this.isReadOnly && this.localState.isLoaded) caller.resolve()
+    this.flushLater()
+  }
+
+  #open(
+    timeoutMs: number,
+    options: SessionOptions | undefined,
+    owner: SessionOwner,
+  ): Promise<Session> {
+    const { first }: SessionChain = new SessionChain(this, {
+      timeoutMs,
+      resumes: options?.resume === true,
+      onResume: () => first.listeners.emit('resume', session.current),
+      onClose: owner.onClose,
+      onLeave: owner.onLeave,
+    })
+    const session: Session = new Session(new Namespace(first), owner.replica)
+    const answer = new Deferred<Session>(options?.signal, (reason) => {
+      this.#sessions.requested.abandon(first.core)
+      answer.reject(reason)
+    })
+    this.request(first.core, callerFor(answer, session))
+    return answer.promise
+  }
+
+  /** Collects everything that can be sent now. */
+  #collect(outbox: Outbox): void {
+    const { lastZxid, digest } = this.localState.tree
+    outbox.giveCredit(lastZxid, digest)
+    this.#reportTraceSubscribers()
+    for (const core of this.#unsent) outbox.request(core.takeRequests())
+    this.#unsent.clear()
+    // Sessions are requested only when there is a leader. A session's first lease starts when the request is sent, so
+    // the lease could run out during the wait for a leader.
+    const { identity, requested } = this.#sessions
+    if (identity === undefined || !this.#hasLeader) return
+    this.#mayBeRead = true
+    outbox.request(requested.take(identity, this.#heartbeats.now()))
+  }
+
+  /**
+   * Tells the replica which trace channels have subscribers, if that has changed. The replica traces only for those.
+   */
+  #reportTraceSubscribers(): void {
+    const on = this.#traces.change()
+    if (on !== undefined) this.#outbox.push({ kind: 'trace', on })
+  }
+
+  #onInputs(inputs: readonly ViewInput[]): void {
+    try {
+      for (const input of inputs) {
+        if (this.#refusal !== undefined) return
+        this.#onInput(input)
+      }
+      this.#heartbeats.tickIfDue()
+    } catch (error) {
+      this.#failWith(error)
+    }
+  }
+
+  #failWith(error: unknown): void {
+    this.fail(isError(error) ? error : new Error(String(error)))
+  }
+
+  #onInput(input: ViewInput): void {
+    switch (input.kind) {
+      case 'attached':
+        this.#sessions.identify(input)
+        return this.flushLater()
+      case 'snapshotBegin':
+        // A start must not need memory for two states.
+        if (!this.#mayBeRead) this.localState.drop()
+        this.localState.beginSnapshot()
+        return this.#outbox.countInput()
+      case 'snapshotNodes':
+        this.localState.loadSnapshot(input.nodes)
+        return this.#outbox.countInput()
+      case 'snapshotTxns':
+        this.localState.replaySnapshot(input.tail, input.entries)
+        return this.#outbox.countInput()
+      case 'snapshotEnd':
+        this.#onSnapshotEnd(input.tail, input.entries)
+        return this.#outbox.countInput()
+      case 'txns':
+        for (const entry of input.entries) this.#onTxn(entry)
+        return this.#outbox.countInput()
+      case 'served':
+        this.#hasLeader = true
+        return this.#outbox.flush()
+      case 'creditWanted':
+        return this.flushLater()
+      case 'lease':
+        return this.#heartbeats.confirm(input.sessions)
+      case 'status':
+        return this.#onStatus(input.status)
+      case 'divergence':
+        return this.#options.onDivergence?.(input.zxid)
+      case 'retry': {
+        const { attempt, delayMs, reason } = input
+        return this.#options.onRetry?.({ attempt, delayMs, error: failureCause('STORAGE', reason) })
+      }
+      case 'trace':
+        return this.#traces.publish(this.#status?.id ?? 0, input.traces)
+      case 'failed':
+        return this.fail(failureCause(input.code, input.reason))
+      default:
+        return unreachable(input)
+    }
+  }
+
+  #onTxn(entry: Positioned): void {
+    // After a divergence, txns cannot be applied until the snapshot has arrived. `#refusal` is set if a listener has
+    // closed the View during this batch.
+    if (this.#isDiverged || this.#refusal !== undefined) return
+    // A replica that has reloaded its state from disk resends txns that this View has already applied.
+    if (entry.zxid <= this.localState.tree.lastZxid) return
+    const { origin } = entry.txn
+    const isOwn = origin !== undefined && this.#sessions.own.has(origin.session)
+    const applied = this.localState.apply(entry, isOwn)
+    if (applied === undefined) {
+      this.#onDivergence(entry)
+      return
+    }
+    this.localState.fire(applied.changes, entry.zxid)
+    this.#sessions.onTxn(entry, applied)
+  }
+
+  /**
+   * Handles a committed txn that could not be applied, and asks for a snapshot. The txn's watches still fire. The
+   * snapshot will contain the outcome of the txn's request.
+   */
+  #onDivergence(entry: Positioned): void {
+    this.#outbox.push({ kind: 'diverged', zxid: entry.zxid })
+    this.#markDiverged()
+    this.localState.fireTxn(entry)
+    for (const core of this.#sessions.own.values()) core.refresh()
+    this.#options.onDivergence?.(entry.zxid)
+  }
+
+  #markDiverged(): void {
+    this.#isDiverged = true
+    for (const core of this.#sessions.readers()) {
+      core.refreshRefusal()
+      core.failReads()
+    }
+  }
+
+  #onSnapshotEnd(tail: SnapshotTail, entries: readonly Positioned[]): void {
+    const firings = this.localState.endSnapshot(tail, entries)
+    if (firings === undefined) {
+      this.#outbox.push({ kind: 'diverged', zxid: tail.end })
+      this.#markDiverged()
+      for (const core of this.#sessions.own.values()) core.refresh()
+      this.#options.onDivergence?.(tail.end)
+      return
+    }
+    this.#isDiverged = false
+    for (const core of this.#sessions.readers()) core.refreshRefusal()
+    for (const listener of Array.from(this.localState.onSnapshot)) listener()
+    notifyWatchers(firings)
+    this.#sessions.onSnapshot(this.localState.tree)
+    if (this.isReadOnly) this.#sessions.requested.answerAll()
+    for (const core of this.#sessions.own.values()) core.refresh()
+  }
+
+  #onStatus(status: ReplicaStatus): void {
+    const before = this.#status
+    this.#status = status
+    this.#hasLeader = status.established
+    this.#statusAt = this.clock.wall()
+    if (status.established !== (before?.established === true)) {
+      // Heartbeats that were sent without a leader are lost, so a new leader needs one at once.
+      if (status.established) this.#heartbeats.sendSoon()
+      else for (const core of this.#sessions.own.values()) core.failReads()
+      for (const core of this.#sessions.own.values()) core.refresh()
+      this.flushLater()
+    }
+    this.#options.onStatus?.(status)
+    this.#reportTraceSubscribers()
+  }
+
+  #endAll(state: 'closed' | 'failed', refusal: Refusal, pending: ZooKeeperError): void {
+    if (this.#refusal?.code === 'SESSION_CLOSED') return
+    this.#refusal = refusal
+    this.#heartbeats.stop()
+    this.#outbox.stop()
+    const waiting = this.#sessions.requested.drain(refusalError(refusal))
+    for (const core of [...this.#sessions.own.values(), ...waiting])
+      core.end(state, refusal, pending)
+    this.#options.port.close()
+  }
+}

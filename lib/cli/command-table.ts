@@ -1,0 +1,372 @@
+/**
+ * The table of all commands: their usage, and the file with their code. That file is loaded only when the command runs.
+ */
+import { CONNECT_DEFAULT } from './connect-string.js'
+import { JSON_OPTION } from './command.js'
+import type { Command, OptionTable } from './command.js'
+import { lockCommand } from './lock-usage.js'
+import { movingCommands } from './moving-usage.js'
+
+const CONNECT: OptionTable = {
+  connect: {
+    value: 'HOST:PORT,…[/PATH]',
+    help: `servers to try, and a root for all paths (${CONNECT_DEFAULT})`,
+  },
+  timeout: {
+    value: 'MS',
+    help: 'longest wait (5000; with --dir 30000, except for status and top)',
+  },
+  'tls-ca': { value: 'FILE', help: 'use TLS; the authority of the servers’ certificates' },
+  'tls-cert': { value: 'FILE', help: 'certificate to show to servers that ask for one' },
+  'tls-key': { value: 'FILE', help: 'its key' },
+}
+
+const CLIENT: OptionTable = {
+  ...CONNECT,
+  auth: { value: 'SCHEME:AUTH', isList: true, help: 'credentials, as in digest:user:password' },
+}
+
+const FILES: OptionTable = {
+  dir: {
+    value: 'DIR',
+    help: 'read the replicas of this directory, not a server',
+  },
+  id: { value: 'N', help: 'with --dir: this replica (else the one with the newest state)' },
+}
+
+const SESSION: OptionTable = {
+  dir: { value: 'DIR', help: 'join the replicas that run in this directory, not a server' },
+  'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members, if they have one' },
+}
+
+const LIVE: OptionTable = {
+  dir: { value: 'DIR', help: 'ask the replicas that run in this directory, not servers' },
+}
+
+const AFTER_TOKEN: OptionTable = {
+  'after-token': { value: 'N', help: 'the greatest fencing token seen; new ones will be greater' },
+}
+
+const GATEWAY: OptionTable = {
+  'client-port': { value: 'PORT', help: 'where clients connect (2181); 0 lets the system choose' },
+  'client-address': { value: 'ADDRESS', help: 'address that clients connect to (127.0.0.1)' },
+  'session-timeout': { value: 'MIN-MAX', help: 'ms that clients may ask for (4000-40000)' },
+  'four-letter-words': { value: 'A,B|*', help: 'words to answer, besides srvr and isro' },
+  'login-file': {
+    value: 'FILE',
+    help: 'passwords of SASL logins, in the format of ZooKeeper’s servers',
+  },
+  'require-auth': {
+    value: 'A,B',
+    help: 'serve only clients that proved one of: ip, digest, sasl, x509',
+  },
+  'read-only': { help: 'let clients read without a leader, if they ask for that' },
+  'enforce-quota': { help: 'also enforce hard quotas that ZooKeeper’s tools have set' },
+  'super-digest': { value: 'USER:HASH', help: 'the superuser: user:base64(sha1(user:password))' },
+}
+
+const SERVE: OptionTable = {
+  dir: {
+    value: 'DIR',
+    help: 'directory of its files; processes that share it form an ensemble',
+  },
+  size: { value: 'N', help: 'how many processes of the directory vote (1)' },
+  'max-state-mib': { value: 'N', help: 'limit on the state (what fits into the memory)' },
+  id: { value: 'N', help: 'with --listen and --peers: the id of this member' },
+  listen: { value: 'ADDRESS', help: 'address for the other members, as in tcp://10.0.0.1:2888' },
+  peers: { value: 'ID=ADDRESS,…', help: 'all voting members, this one included' },
+  ...GATEWAY,
+  'admin-port': { value: 'PORT', help: 'serve health, metrics and a console over HTTP' },
+  'admin-address': { value: 'ADDRESS', help: 'address of that port (127.0.0.1)' },
+  'admin-token-file': {
+    value: 'FILE',
+    help: 'file with the token that the console asks for',
+  },
+  'admin-write': { help: 'let the console create, change and delete znodes' },
+  'tls-cert': { value: 'FILE', help: 'use TLS for clients, and for members on other machines' },
+  'tls-key': { value: 'FILE', help: 'the key of that certificate' },
+  'tls-ca': { value: 'FILE', help: 'authority of the certificates of members and clients' },
+  'tls-crl': { value: 'FILE', help: 'list of revoked certificates' },
+  'tls-client-auth': { value: 'need|none', help: 'whether clients must show certificates (need)' },
+  'tls-allow-plain': { help: 'also accept members and clients without TLS' },
+  'secret-file': { value: 'FILE', help: 'file with the secret that members prove to each other' },
+  timeout: { value: 'MS', help: 'longest wait for the other members at the start (no limit)' },
+  'strict-addresses': { help: 'refuse to give a running member another address than its own' },
+  observer: { help: 'follow without a vote; --peers then names the voters only' },
+  insecure: { help: 'accept members over a network without a secret or TLS' },
+  ...JSON_OPTION,
+}
+
+export const COMMANDS: readonly Command[] = [
+  {
+    name: 'serve',
+    usage: '--dir DIR [--size N] [options]\n       vivarium serve zoo.cfg [options]',
+    summary: 'run a replica that ZooKeeper’s clients can connect to',
+    details: `It stays in the foreground, and prints a line when it serves clients. SIGTERM and SIGINT end it
+cleanly. The sessions of clients continue at other members. Options for clients override a zoo.cfg.`,
+    options: SERVE,
+    words: [0, 1],
+    run: async (given, words, output) => {
+      const { serve } = await import('./serve/serve.js')
+      return serve(given, words, output)
+    },
+  },
+  {
+    name: 'status',
+    usage: '[options]',
+    summary: 'show the leader, and the state of each server of a list',
+    options: {
+      ...CONNECT,
+      ...LIVE,
+      all: { help: 'also show the answer to mntr, where it is allowed' },
+      ...JSON_OPTION,
+    },
+    words: [0, 0],
+    run: async (given, _words, output) => {
+      const { status } = await import('./commands/status.js')
+      return status(given, output)
+    },
+  },
+  {
+    name: 'member',
+    usage:
+      'list [options]\n       vivarium member add ID=ADDRESS[;CLIENTPORT] … [options]\n       vivarium member remove ID … [options]\n       vivarium member size N [--dir DIR] [options]',
+    summary: 'show, add or remove the members that vote',
+    details: `The ensemble serves meanwhile. Start a new member first, with serve --observer and the present
+members in --peers. A removed member stops. For processes that share a directory, size N changes
+how many of them vote. Members may be changed only by the superuser (serve --super-digest), users
+with permission to write /zookeeper/config, and users with access to the shared directory.`,
+    options: {
+      ...CLIENT,
+      dir: {
+        value: 'DIR',
+        help: 'with list and size: ask the replicas that run in this directory',
+      },
+      ...JSON_OPTION,
+    },
+    words: [1, 64],
+    run: async (given, words, output) => {
+      const { member } = await import('./commands/member.js')
+      return member(given, words, output)
+    },
+  },
+  {
+    name: 'recover',
+    usage: '--dir DIR --id N --lost ID,ID,…',
+    summary: 'make a new ensemble from one member, if a majority is lost for good',
+    details: `LAST RESORT: acknowledged writes may be lost. The member must be stopped. It becomes the only
+voter of a new ensemble, which has all its znodes except ephemerals. Use the survivor with the
+newest log (vivarium inspect). If a majority of the members is left, start them instead: nothing
+is lost then.`,
+    options: {
+      dir: { value: 'DIR', help: 'directory of the member that is left' },
+      id: { value: 'N', help: 'its id' },
+      lost: { value: 'ID,…', help: 'all members whose disks are lost for good' },
+      ...AFTER_TOKEN,
+      ...JSON_OPTION,
+    },
+    words: [0, 0],
+    run: async (given, words, output) => {
+      const { recoverMember } = await import('./commands/recover.js')
+      return recoverMember(given, words, output)
+    },
+  },
+  {
+    name: 'top',
+    usage: '[options]',
+    summary: 'show members and writes a second, until interrupted',
+    details: 'Prints once with --json, or if the output is not a terminal.',
+    options: {
+      ...CONNECT,
+      ...LIVE,
+      interval: { value: 'MS', help: 'time between two updates (1000)' },
+      once: { help: 'end after one interval' },
+      ...JSON_OPTION,
+    },
+    words: [0, 0],
+    run: async (given, _words, output) => {
+      const { top } = await import('./commands/top.js')
+      return top(given, output)
+    },
+  },
+  {
+    name: 'ls',
+    usage: '[options] [PATH]',
+    summary: 'list the children of a znode',
+    options: {
+      recursive: { short: 'R', help: 'the znode and everything below it, as paths' },
+      stat: { short: 's', help: 'with version, size, children, time and owner' },
+      ...CLIENT,
+      ...FILES,
+      ...JSON_OPTION,
+    },
+    words: [0, 1],
+    run: async (given, words, output) => {
+      const { ls } = await import('./commands/read.js')
+      return ls(given, words, output)
+    },
+  },
+  {
+    name: 'get',
+    usage: '[options] PATH',
+    summary: 'print the data of a znode',
+    options: {
+      stat: { short: 's', help: 'and its stat' },
+      encoding: { value: 'NAME', help: 'utf8, hex, base64, or raw: the bytes and nothing else' },
+      ...CLIENT,
+      ...FILES,
+      ...JSON_OPTION,
+    },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { get } = await import('./commands/read.js')
+      return get(given, words, output)
+    },
+  },
+  {
+    name: 'stat',
+    usage: '[options] PATH',
+    summary: 'print the stat of a znode',
+    options: { ...CLIENT, ...FILES, ...JSON_OPTION },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { stat } = await import('./commands/read.js')
+      return stat(given, words, output)
+    },
+  },
+  {
+    name: 'create',
+    usage: '[options] PATH [DATA|-]',
+    summary: 'create a znode',
+    details: 'Prints the path. - reads the data from standard input.',
+    options: {
+      ephemeral: { short: 'e', help: 'deleted when this command ends: needs --hold' },
+      sequential: { short: 's', help: 'append a number to its name' },
+      container: { short: 'c', help: 'deleted when its last child is gone' },
+      ttl: {
+        short: 't',
+        value: 'MS',
+        help: 'deleted after this time without children and without new data',
+      },
+      acl: { value: 'ACL', help: 'as in world:anyone:r,auth::cdrwa' },
+      hold: { help: 'keep the session until interrupted' },
+      ...CLIENT,
+      ...SESSION,
+      ...JSON_OPTION,
+    },
+    words: [1, 2],
+    run: async (given, words, output) => {
+      const { create } = await import('./commands/write.js')
+      return create(given, words, output)
+    },
+  },
+  {
+    name: 'set',
+    usage: '[options] PATH DATA|-',
+    summary: 'set the data of a znode',
+    details: '- reads the data from standard input.',
+    options: {
+      version: { short: 'v', value: 'N', help: 'only if this is its version' },
+      stat: { short: 's', help: 'print its stat afterwards' },
+      ...CLIENT,
+      ...SESSION,
+      ...JSON_OPTION,
+    },
+    words: [2, 2],
+    run: async (given, words, output) => {
+      const { set } = await import('./commands/write.js')
+      return set(given, words, output)
+    },
+  },
+  {
+    name: 'rm',
+    usage: '[options] PATH',
+    summary: 'delete a znode',
+    options: {
+      recursive: { short: 'r', help: 'also delete everything below it' },
+      version: { short: 'v', value: 'N', help: 'only if this is its version' },
+      ...CLIENT,
+      ...SESSION,
+      ...JSON_OPTION,
+    },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { rm } = await import('./commands/write.js')
+      return rm(given, words, output)
+    },
+  },
+  {
+    name: 'watch',
+    usage: '[options] PATH',
+    summary: 'print the events of a znode, until interrupted',
+    options: {
+      recursive: { short: 'r', help: 'also watch everything below the znode' },
+      count: { value: 'N', help: 'end after this many events' },
+      ...CLIENT,
+      ...SESSION,
+      ...JSON_OPTION,
+    },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { watch } = await import('./commands/watch.js')
+      return watch(given, words, output)
+    },
+  },
+  lockCommand({ ...CLIENT, ...SESSION, ...JSON_OPTION }),
+  ...movingCommands(CLIENT, FILES),
+  {
+    name: 'backup',
+    usage: '--dir DIR [options] FILE',
+    summary: 'write the whole state into a file, while writes go on',
+    details: `The replicas of DIR may run or not. FILE appears when it is complete, and replaces an older one.`,
+    options: {
+      dir: { value: 'DIR', help: 'directory of the replicas, on their machine' },
+      id: { value: 'N', help: 'read this replica (else one that does not lead)' },
+      timeout: { value: 'MS', help: 'longest wait for a replica (30000)' },
+      connect: { value: 'HOST:PORT', help: 'refused: a server has no consistent snapshot' },
+      ...JSON_OPTION,
+    },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { writeBackup } = await import('./commands/backup.js')
+      return writeBackup(given, words, output)
+    },
+  },
+  {
+    name: 'restore',
+    usage: '--dir DIR [options] FILE\n       vivarium restore --check FILE',
+    summary: 'make a new ensemble from a backup',
+    details: `DIR gets a database for each voter, and must not hold an ensemble. Start the replicas afterwards.`,
+    options: {
+      dir: { value: 'DIR', help: 'directory of the new ensemble' },
+      size: { value: 'N', help: 'number of voters (as in the backup)' },
+      voters: { value: 'ID,…', help: 'or the ids of its members, if they are listed' },
+      ...AFTER_TOKEN,
+      check: { help: 'only read the backup and compare its digest' },
+      ...JSON_OPTION,
+    },
+    words: [1, 1],
+    run: async (given, words, output) => {
+      const { restoreBackup } = await import('./commands/backup.js')
+      return restoreBackup(given, words, output)
+    },
+  },
+  {
+    name: 'inspect',
+    usage: '--dir DIR [options]',
+    summary: 'inspect the files of stopped replicas',
+    details: `Nothing is changed: the files are copied (to where temporary files go), and the copy is read. The
+database of a running replica is not read.`,
+    options: {
+      dir: { value: 'DIR', help: 'directory of the files' },
+      id: { value: 'N', help: 'this replica only' },
+      deep: { help: 'load the snapshot, apply the log, and compare the digest at each txn' },
+      ...JSON_OPTION,
+    },
+    words: [0, 0],
+    run: async (given, _words, output) => {
+      const { inspect } = await import('./commands/inspect.js')
+      return inspect(given, output)
+    },
+  },
+]

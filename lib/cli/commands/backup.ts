@@ -1,0 +1,175 @@
+/** `vivarium backup` and `vivarium restore`. */
+import type { CheckedBackup } from '../../app/tools/restore.js'
+import { backup, checkBackup, restore } from '../../app/tools/backup.js'
+import { afterTokenOf } from '../after-token.js'
+import { integerOf, isSet, textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { Interruption } from '../interruption.js'
+import { EXIT, Failure, usageFailure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import type { Output } from '../output.js'
+import { fields } from '../table.js'
+import { timeText } from '../times.js'
+import { DIRECTORY_MS, waitOf } from '../wait.js'
+import { hexText } from '../znode-text.js'
+
+const NO_SERVER =
+  'there is no backup over --connect, because ZooKeeper’s protocol has no consistent snapshot: ' +
+  'run vivarium backup --dir DIRECTORY FILE on the machine of a member (vivarium export can read a server)'
+
+/** The digest of a backup's last txn is printed with this many hexadecimal digits. */
+const DIGEST_DIGITS = 13
+
+export async function writeBackup(
+  given: Given,
+  [file = '']: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  if (given['connect'] !== undefined) throw usageFailure(NO_SERVER)
+  const dir = textOf(given, 'dir')
+  if (dir === undefined) throw usageFailure('backup needs --dir DIRECTORY')
+  const idText = textOf(given, 'id')
+  const id = idText === undefined ? undefined : integerOf('--id', idText)
+  const wait = waitOf(given, DIRECTORY_MS)
+  const since = performance.now()
+  return unlessInterrupted(async (signal, progress) => {
+    const onProgress = (bytes: number): void => progress.show(`${mebibytes(bytes)} written`)
+    const made = await backup(dir, file, { id, signal, onProgress, ...wait })
+    progress.end()
+    if (made.zxid > made.decided) {
+      output.note(`txns after ${hexText(made.decided)} may never have been decided`)
+    }
+    const seconds = Math.round(performance.now() - since) / 1000
+    output.result({ ...made, seconds }, () => {
+      return fields([
+        ['file', made.path],
+        ['bytes', made.bytes],
+        ['zxid', hexText(made.zxid)],
+        ['digest', digestText(made.digest)],
+        ['read from', `replica ${made.id}${made.isStopped ? ', which does not run' : ''}`],
+        ['seconds', seconds],
+      ])
+    })
+  })
+}
+
+/** Runs `work` with a signal that SIGINT or SIGTERM aborts. After an abort, `work` must clean up and end. */
+async function unlessInterrupted(
+  work: (signal: AbortSignal, progress: Progress) => Promise<void>,
+): Promise<ExitCode> {
+  const progress = new Progress()
+  const interruption = new Interruption()
+  const { signal } = interruption
+  try {
+    await work(signal, progress)
+    return EXIT.ok
+  } catch (error) {
+    if (!signal.aborted) throw error
+    throw new Failure(EXIT.refused, 'INTERRUPTED', 'interrupted: nothing was written', error)
+  } finally {
+    progress.end()
+    interruption.stop()
+  }
+}
+
+export async function restoreBackup(
+  given: Given,
+  [file = '']: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const dir = textOf(given, 'dir')
+  const isCheck = isSet(given, 'check')
+  if ((dir === undefined) !== isCheck)
+    throw usageFailure('restore needs --dir DIRECTORY, or --check')
+  const voterIds = votersIn(given)
+  const afterToken = afterTokenOf(given)
+  return unlessInterrupted(async (signal, progress) => {
+    const onProgress = (read: number, size: number): void => {
+      progress.show(read < size ? `${mebibytes(read)} of ${mebibytes(size)} read` : 'writing')
+    }
+    if (dir === undefined) {
+      const checked = await checkBackup(file, { signal, onProgress })
+      progress.end()
+      return output.result(checked, () => fields(fieldsOf(checked)))
+    }
+    const restored = await restore(file, dir, { voterIds, afterToken, signal, onProgress })
+    progress.end()
+    output.result({ ...restored, dir }, () => {
+      const { clusterId, tokensAbove } = restored
+      const voters = restored.voterIds.join(', ')
+      return fields([
+        ...fieldsOf(restored),
+        ['new cluster', clusterId],
+        ['voters', voters],
+        ['tokens above', tokensAbove],
+      ])
+    })
+  })
+}
+
+/** Returns the voter ids from `--voters` or `--size`. `undefined` means: keep the voters that the backup lists. */
+function votersIn(given: Given): readonly number[] | undefined {
+  const [size, voters] = [textOf(given, 'size'), textOf(given, 'voters')]
+  if (size !== undefined && voters !== undefined)
+    throw usageFailure('--size cannot be used with --voters')
+  if (voters !== undefined) {
+    return voters
+      .split(',')
+      .map((id) => integerOf('--voters', id.trim()))
+      .sort((a, b) => a - b)
+  }
+  if (size === undefined) return undefined
+  return Array.from({ length: integerOf('--size', size) }, (_, index) => index + 1)
+}
+
+function fieldsOf(backup: CheckedBackup): (readonly [string, string | number])[] {
+  const { path, bytes, origin, znodes, ephemerals, sessions, zxid, digest } = backup
+  return [
+    ['file', path],
+    ['bytes', bytes],
+    ['taken', timeText(origin.time)],
+    ['of cluster', origin.clusterId],
+    ['znodes', znodes],
+    ['ephemerals', ephemerals],
+    ['sessions', sessions],
+    ['zxid', hexText(zxid)],
+    ['digest', digestText(digest)],
+  ]
+}
+
+function digestText(digest: number): string {
+  return digest.toString(16).padStart(DIGEST_DIGITS, '0')
+}
+
+const PAUSE_MS = 200
+const MIB = 1024 * 1024
+
+/**
+ * Shows the progress of long work on a terminal: one line on standard error, which is replaced again and again and
+ * removed at the end.
+ */
+class Progress {
+  readonly #isShown: boolean
+  #at = 0
+  #width = 0
+
+  constructor() {
+    this.#isShown = process.stderr.isTTY
+  }
+
+  show(text: string): void {
+    if (!this.#isShown || performance.now() - this.#at < PAUSE_MS) return
+    this.#at = performance.now()
+    process.stderr.write(`\r${text.padEnd(this.#width)}`)
+    this.#width = text.length
+  }
+
+  end(): void {
+    if (this.#width > 0) process.stderr.write(`\r${' '.repeat(this.#width)}\r`)
+    this.#width = 0
+  }
+}
+
+function mebibytes(bytes: number): string {
+  return `${(bytes / MIB).toFixed(1)} MiB`
+}

@@ -1,0 +1,45 @@
+/** `vivarium recover`: makes a new ensemble from one surviving voter. */
+import { recover } from '../../app/tools/recover.js'
+import { afterTokenOf } from '../after-token.js'
+import { textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { EXIT, usageFailure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import type { Output } from '../output.js'
+import { fields } from '../table.js'
+import { hexText } from '../znode-text.js'
+
+const WARNING = `Writes that only the lost members had are gone, although they were acknowledged. A listed member
+must now be its own only peer. Never start a member on another machine with its old files: end it,
+move its directory aside, then start it as an observer and add it.`
+
+export async function recoverMember(
+  given: Given,
+  _words: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const dir = textOf(given, 'dir')
+  if (dir === undefined) throw usageFailure('recover needs --dir and --id')
+  const id = idOf(textOf(given, 'id') ?? '', '--id with one id, as in --id 1')
+  const words = (textOf(given, 'lost') ?? '').split(',')
+  const lost = words.map((word) => idOf(word, '--lost with ids, as in --lost 2,3'))
+  const recovery = await recover(dir, id, lost, afterTokenOf(given))
+  output.result(recovery, () => {
+    const { clusterId, zxid, znodes, tokensAbove, former } = recovery
+    const facts = fields([
+      ['only voter', id],
+      ['new cluster', clusterId],
+      ['newest txn', hexText(zxid)],
+      ['znodes', znodes],
+      ['tokens above', tokensAbove],
+      ['former files', former],
+    ])
+    return `${facts}\n${WARNING}\n`
+  })
+  return EXIT.ok
+}
+
+function idOf(word: string, needed: string): number {
+  if (/^\d{1,5}$/.test(word.trim())) return Number(word)
+  throw usageFailure(`recover needs ${needed}`)
+}

@@ -1,0 +1,194 @@
+/** `vivarium status`: shows the state of each server of a list, or of the replicas in a directory. */
+import { isSet, textOf } from '../command.js'
+import type { Given } from '../command.js'
+import type { Server } from '../connect-string.js'
+import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import { membersOf, memberTable, openLive } from './member-table.js'
+import type { Output } from '../output.js'
+import { openSocket, targetsOf } from '../source/server-socket.js'
+import type { ClientTls } from '../source/server-socket.js'
+import { table } from '../table.js'
+import { ANSWER_MS, NOTE_AFTER_MS, waitOf } from '../wait.js'
+
+interface ServerStatus {
+  readonly server: string
+  /** `leader`, `follower`, `standalone` …; `not serving`, `no answer`, or `unknown` for an unexpected answer. */
+  readonly mode: string
+  readonly zxid?: string | undefined
+  readonly znodes?: number | undefined
+  readonly connections?: number | undefined
+  readonly outstanding?: number | undefined
+  /** The shortest, average and longest time of a request in ms. */
+  readonly latency?: string | undefined
+  readonly version?: string | undefined
+  readonly error?: { readonly code: string; readonly message: string }
+  /** The answer to `mntr`, if the server allows it. */
+  readonly metrics?: Readonly<Record<string, string>>
+}
+
+export async function status(given: Given, output: Output): Promise<ExitCode> {
+  const dir = textOf(given, 'dir')
+  if (dir !== undefined) return directoryStatus(dir, given, output)
+  const { servers, tls } = targetsOf(given)
+  const { timeout, onWait } = waitOf(given, ANSWER_MS)
+  const found = await Promise.all(
+    servers.map((server) => {
+      const timer = setTimeout(() => onWait(`an answer of ${server.name}`), NOTE_AFTER_MS)
+      return statusOf(server, timeout, tls).finally(() => clearTimeout(timer))
+    }),
+  )
+  if (output.isJson) for (const each of found) output.result(each, () => '')
+  else output.result(undefined, () => textOfAll(found, isSet(given, 'all')))
+  if (found.every(({ error }) => error !== undefined)) return EXIT.unreachable
+  return found.every(isServing) ? EXIT.ok : EXIT.refused
+}
+
+/** Shows the replicas that run in a directory. */
+async function directoryStatus(dir: string, given: Given, output: Output): Promise<ExitCode> {
+  if (given['connect'] !== undefined) throw usageFailure('--dir cannot be used with --connect')
+  const live = await openLive(dir, waitOf(given, ANSWER_MS))
+  try {
+    const statuses = await live.statuses()
+    const silent = live.silent()
+    for (const { reason } of silent) output.note(reason)
+    if (output.isJson) for (const each of statuses) output.result(each, () => '')
+    else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
+    const isWell = silent.length === 0 && statuses.every(({ established }) => established)
+    return isWell ? EXIT.ok : EXIT.refused
+  } finally {
+    live.close()
+  }
+}
+
+function isServing({ error, mode }: ServerStatus): boolean {
+  return error === undefined && mode !== NOT_SERVING && mode !== 'read-only'
+}
+
+const NOT_SERVING = 'not serving'
+
+export async function statusOf(
+  server: Server,
+  timeoutMs: number,
+  tls?: ClientTls,
+): Promise<ServerStatus> {
+  const { name } = server
+  try {
+    const answer = await askWord(server, 'srvr', timeoutMs, tls)
+    const said = linesOf(answer)
+    const mode = said.get('Mode')
+    if (mode === undefined) return unclear(name, answer)
+    const numberOf = (line: string): number | undefined => {
+      const value = said.get(line)
+      return value === undefined ? undefined : Number(value)
+    }
+    return {
+      server: name,
+      mode,
+      zxid: said.get('Zxid'),
+      znodes: numberOf('Node count'),
+      connections: numberOf('Connections'),
+      outstanding: numberOf('Outstanding'),
+      latency: said.get('Latency min/avg/max'),
+      version: said.get('Zookeeper version')?.replace(/,.*$/, ''),
+      ...(await metricsOf(server, timeoutMs, tls)),
+    }
+  } catch (error) {
+    const { code, message } = failureOf(error)
+    return { server: name, mode: 'no answer', error: { code, message } }
+  }
+}
+
+function unclear(server: string, answer: string): ServerStatus {
+  if (answer.includes('not currently serving')) return { server, mode: NOT_SERVING }
+  const message = answer.split('\n')[0] ?? ''
+  return {
+    server,
+    mode: 'unknown',
+    error: { code: 'BAD_ANSWER', message: `${server}: ${message}` },
+  }
+}
+
+/** Returns the answer to `mntr` as `metrics`; an empty object if the server does not allow `mntr`, as is usual. */
+async function metricsOf(
+  server: Server,
+  timeoutMs: number,
+  tls: ClientTls | undefined,
+): Promise<Pick<ServerStatus, 'metrics'>> {
+  const said = linesOf(await askWord(server, 'mntr', timeoutMs, tls))
+  return said.has('zk_version') ? { metrics: Object.fromEntries(said) } : {}
+}
+
+function textOfAll(found: readonly ServerStatus[], withMetrics: boolean): string {
+  const titles = ['SERVER', 'MODE', 'ZXID', 'ZNODES', 'CONNECTIONS', 'LATENCY', 'VERSION']
+  const rows = found.map(({ server, mode, zxid, znodes, connections, latency, version, error }) => [
+    server,
+    mode,
+    zxid ?? '-',
+    znodes ?? '-',
+    connections ?? '-',
+    latency ?? '-',
+    version ?? error?.code ?? '-',
+  ])
+  const parts = [table(titles, rows)]
+  for (const { server, metrics } of found) {
+    if (!withMetrics || metrics === undefined) continue
+    parts.push(table([server, ''], Object.entries(metrics)))
+  }
+  return parts.join('\n')
+}
+
+/** The maximum size of a server's answer to a four-letter word. */
+const ANSWER_BYTES_MAX = 16 * 1024 * 1024
+
+/**
+ * Sends one of ZooKeeper's four-letter words. Resolves with the whole answer, when the server has closed the
+ * connection.
+ *
+ * @throws Failure if the connection fails, or the answer is empty, too long or late.
+ */
+function askWord(
+  { host, port, name }: Server,
+  word: string,
+  timeoutMs: number,
+  tls: ClientTls | undefined,
+): Promise<string> {
+  return new Promise((resolve, reject) => {
+    const socket = openSocket(host, port, tls, () => socket.write(word))
+    const chunks: Buffer[] = []
+    let bytes = 0
+    const fail = (code: string, why: string): void => {
+      socket.destroy()
+      reject(new Failure(EXIT.unreachable, code, `${name}: ${why}`))
+    }
+    const timer = setTimeout(() => fail('ETIMEDOUT', `no answer within ${timeoutMs} ms`), timeoutMs)
+    socket.on('data', (chunk) => {
+      bytes += chunk.length
+      chunks.push(chunk)
+      if (bytes > ANSWER_BYTES_MAX) fail('BAD_ANSWER', 'the answer is too long')
+    })
+    // `on` and not `once`, because a TLS socket may have several errors. After some of them it stays open.
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      // If the server has sent an answer, an error is ignored: the server may close the connection before it has read
+      // all bytes.
+      if (bytes === 0) fail(error.code ?? 'FAILED', error.message)
+      else socket.destroy()
+    })
+    socket.once('close', () => {
+      clearTimeout(timer)
+      const answer = Buffer.concat(chunks).toString()
+      if (answer === '') fail('ECONNRESET', 'the connection was closed without an answer')
+      else resolve(answer)
+    })
+  })
+}
+
+/** Parses lines of the forms `Name: value` and `name<tab>value`. Skips all others. */
+function linesOf(answer: string): ReadonlyMap<string, string> {
+  const values = new Map<string, string>()
+  for (const line of answer.split('\n')) {
+    const match = /^([^:\t]+)(?::\s|\t)(.*)$/.exec(line)
+    if (match?.[1] !== undefined) values.set(match[1].trim(), (match[2] ?? '').trim())
+  }
+  return values
+}

@@ -1,0 +1,127 @@
+/** `vivarium top`: shows the members and the writes per second, and refreshes them at an interval. */
+import { epochOf } from '../../core/protocol/zxid.js'
+import { onAbort } from '../../app/api/abort.js'
+import { isSet, textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { Interruption } from '../interruption.js'
+import { EXIT, Failure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import { memberTable, membersOf, openLive } from './member-table.js'
+import type { MemberState } from './member-table.js'
+import type { Output } from '../output.js'
+import { targetsOf } from '../source/server-socket.js'
+import { statusOf } from './status.js'
+import { durationOf } from '../times.js'
+import { ANSWER_MS, waitOf } from '../wait.js'
+import type { Wait } from '../wait.js'
+
+/** The modes of a server that has not answered, or not as a server of ZooKeeper. */
+const SILENT_MODES: readonly string[] = ['no answer', 'unknown']
+
+interface Source {
+  members(): Promise<readonly MemberState[]>
+  close(): void
+}
+
+interface Sample {
+  readonly at: number
+  readonly members: readonly MemberState[]
+}
+
+export async function top(given: Given, output: Output): Promise<ExitCode> {
+  const intervalMs = durationOf('--interval', textOf(given, 'interval') ?? '1000')
+  const source = await sourceOf(given)
+  const interruption = new Interruption()
+  try {
+    const isOnce = output.isJson || isSet(given, 'once') || !process.stdout.isTTY
+    let before = await sampleOf(source)
+    let hasAnswered = false
+    while (!interruption.signal.aborted) {
+      await pause(intervalMs, interruption.signal)
+      const now = await sampleOf(source)
+      const writesPerSecond = rateOf(before, now)
+      const { members } = now
+      if (!isOnce) output.clearScreen()
+      output.result({ writesPerSecond, members }, () => {
+        const rate = writesPerSecond === null ? 'unknown' : String(writesPerSecond)
+        return `writes a second: ${rate}\n\n${memberTable(members)}`
+      })
+      before = now
+      hasAnswered ||= members.some(({ mode }) => !SILENT_MODES.includes(mode))
+      // Once a member has answered, the display goes on through an outage.
+      if (isOnce || !hasAnswered) break
+    }
+    if (hasAnswered || interruption.signal.aborted) return EXIT.ok
+    const names = before.members.map(({ member }) => member).join(', ')
+    throw new Failure(
+      EXIT.unreachable,
+      'CONNECTION_LOSS',
+      `no member answers${names && `: ${names}`}`,
+    )
+  } finally {
+    interruption.stop()
+    source.close()
+  }
+}
+
+async function sourceOf(given: Given): Promise<Source> {
+  const dir = textOf(given, 'dir')
+  if (dir !== undefined) return directorySource(dir, waitOf(given, ANSWER_MS))
+  const { servers, tls } = targetsOf(given)
+  const timeoutMs = durationOf('--timeout', textOf(given, 'timeout') ?? '5000')
+  return {
+    members: async () => {
+      const found = await Promise.all(servers.map((server) => statusOf(server, timeoutMs, tls)))
+      return found.map(({ server, mode, zxid, znodes }) => {
+        return { member: server, mode, zxid: zxid === undefined ? undefined : Number(zxid), znodes }
+      })
+    },
+    close: () => undefined,
+  }
+}
+
+async function directorySource(dir: string, wait: Wait): Promise<Source> {
+  let live = await openLive(dir, wait)
+  return {
+    members: async () => {
+      const members = membersOf(await live.statuses(), live.silent())
+      // The connection to a silent replica has ended. A new one shows when its process continues.
+      if (live.silent().length > 0) {
+        live.close()
+        live = await openLive(dir, wait)
+      }
+      return members
+    },
+    close: () => live.close(),
+  }
+}
+
+async function sampleOf(source: Source): Promise<Sample> {
+  const members = await source.members()
+  return { at: performance.now(), members }
+}
+
+/**
+ * Returns the writes per second between two samples. Each write increases the newest zxid by one. Returns `null` if the
+ * epoch has changed in between.
+ */
+function rateOf(before: Sample, now: Sample): number | null {
+  const [from, to] = [before, now].map(({ members }) => {
+    return Math.max(0, ...members.map(({ zxid }) => zxid ?? 0))
+  })
+  if (from === undefined || to === undefined) return null
+  if (epochOf(from) !== epochOf(to)) return null
+  return Math.round(((to - from) * 1000) / (now.at - before.at))
+}
+
+function pause(ms: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      clearTimeout(timer)
+      stop()
+      resolve()
+    }
+    const timer = setTimeout(end, ms)
+    const stop = onAbort(signal, end)
+  })
+}

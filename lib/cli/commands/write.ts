@@ -1,0 +1,180 @@
+/** `vivarium create`, `set` and `rm`. */
+import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
+import type { WireAcl } from '../../shell/jute/records.js'
+import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
+import type { ZooKeeperClient } from '../source/connection.js'
+import { isSet, standardInput, textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { Interruption } from '../interruption.js'
+import { EXIT, failureOf, usageFailure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import { ReconnectingClient } from '../source/reconnecting-client.js'
+import type { Output } from '../output.js'
+import { walk } from './read.js'
+import { openRemote } from '../source/server.js'
+import type { Remote } from '../source/server.js'
+import { durationOf } from '../times.js'
+import { statJson, statText } from '../znode-text.js'
+
+/** The number of deletions that are sent at once. */
+const DELETES_AT_ONCE = 256
+/** Far more than a znode of Vivarium holds, because `jute.maxbuffer` of Apache ZooKeeper may be greater. */
+const INPUT_BYTES_MAX: number = 64 * 2 ** 20
+
+export async function create(
+  given: Given,
+  [path = '', text]: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const wish = createFlagsOf(given)
+  const data = text === undefined ? undefined : await dataOf(text)
+  // With the option `hold`, signals are handled before the znode is created, so that an early signal still closes the
+  // session and leaves no ephemeral behind.
+  const interruption = isSet(given, 'hold') ? new Interruption() : undefined
+  const remote = await openRemote(given)
+  // The reconnect callback is empty, because an ephemeral belongs to the session and survives a lost connection.
+  const lasting = new ReconnectingClient(remote, async () => undefined)
+  try {
+    const made = await send(remote.client, wish, remote.toServer(path), data)
+    const shown = remote.toUser(made.path)
+    output.result({ path: shown, stat: statJson(made.stat) }, () => `${shown}\n`)
+    if (interruption !== undefined) await Promise.race([interruption.asked(), lasting.lost()])
+  } finally {
+    interruption?.stop()
+    await lasting.end()
+  }
+  return EXIT.ok
+}
+
+interface CreateFlags {
+  readonly kind: 'create2' | 'createContainer' | 'createTTL'
+  readonly flags: number
+  readonly ttlMs: number
+  readonly acl: readonly WireAcl[]
+}
+
+function createFlagsOf(given: Given): CreateFlags {
+  const acl = parseAcl(textOf(given, 'acl') ?? OPEN_ACL_TEXT)
+  if (given['dir'] !== undefined && acl.some(({ scheme }) => scheme === 'auth')) {
+    throw usageFailure("an ACL with the scheme 'auth' needs --connect and --auth")
+  }
+  const [isEphemeral, isSequential] = [isSet(given, 'ephemeral'), isSet(given, 'sequential')]
+  const ttl = textOf(given, 'ttl')
+  const isContainer = isSet(given, 'container')
+  if (isContainer && (isEphemeral || isSequential || ttl !== undefined)) {
+    throw usageFailure('--container cannot be used with --ephemeral, --sequential or --ttl')
+  }
+  if (isEphemeral && ttl !== undefined) throw usageFailure('--ephemeral does not go with --ttl')
+  if (isEphemeral && !isSet(given, 'hold')) {
+    throw usageFailure(
+      '--ephemeral needs --hold, because the znode is deleted when this command exits; --hold keeps it until you interrupt the command',
+    )
+  }
+  if (isContainer) return { kind: 'createContainer', flags: CREATE_FLAGS.container, ttlMs: 0, acl }
+  if (ttl !== undefined) {
+    const { persistentTTL, persistentSequentialTTL } = CREATE_FLAGS
+    const flags = isSequential ? persistentSequentialTTL : persistentTTL
+    return { kind: 'createTTL', flags, ttlMs: durationOf('--ttl', ttl), acl }
+  }
+  const { ephemeral, persistentSequential } = CREATE_FLAGS
+  const flags = (isEphemeral ? ephemeral : 0) | (isSequential ? persistentSequential : 0)
+  return { kind: 'create2', flags, ttlMs: 0, acl }
+}
+
+async function send(
+  client: ZooKeeperClient,
+  { kind, flags, ttlMs, acl }: CreateFlags,
+  path: string,
+  data: Uint8Array | undefined,
+): Promise<Made> {
+  if (kind === 'createTTL') {
+    return (await client.request({ kind, path, data, acl, flags, ttl: ttlMs })).body
+  }
+  return (await client.request({ kind, path, data, acl, flags })).body
+}
+
+type Made = { readonly path: string; readonly stat: Parameters<typeof statJson>[0] }
+
+export async function set(
+  given: Given,
+  [path = '', text = '']: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const version = versionOf(given)
+  const data = await dataOf(text)
+  return withRemote(given, async ({ client, toServer }) => {
+    const { body } = await client.request({ kind: 'setData', path: toServer(path), data, version })
+    const value = { path, stat: statJson(body.stat) }
+    output.result(value, () => (isSet(given, 'stat') ? statText(body.stat) : ''))
+  })
+}
+
+export async function rm(
+  given: Given,
+  [path = '']: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const version = versionOf(given)
+  const isDeep = isSet(given, 'recursive')
+  if (isDeep && version !== -1) throw usageFailure('--recursive does not go with --version')
+  return withRemote(given, async (remote) => {
+    const { client, toServer } = remote
+    if (isDeep && toServer(path) === '/')
+      throw usageFailure(
+        'rm -r / is refused, because it would delete the whole tree; name a subtree',
+      )
+    if (!isDeep) await client.request({ kind: 'delete', path: toServer(path), version })
+    const deleted = isDeep ? await removeAll(remote, path) : 1
+    output.result({ path, deleted }, () => '')
+  })
+}
+
+/** Deletes a subtree, children before their parents. The requests of one connection take effect in order. */
+async function removeAll(remote: Remote, path: string): Promise<number> {
+  const paths: string[] = []
+  for await (const each of walk(remote, path)) paths.push(each.path)
+  paths.reverse()
+  let deleted = 0
+  for (let at = 0; at < paths.length; at += DELETES_AT_ONCE) {
+    const some = paths.slice(at, at + DELETES_AT_ONCE)
+    const results = await Promise.all(some.map((each) => removeOne(remote, each)))
+    deleted += results.filter(Boolean).length
+  }
+  return deleted
+}
+
+/** @returns false if the znode was already deleted. */
+async function removeOne({ client, toServer }: Remote, path: string): Promise<boolean> {
+  try {
+    await client.request({ kind: 'delete', path: toServer(path), version: -1 })
+    return true
+  } catch (error) {
+    if (failureOf(error).code === 'NO_NODE') return false
+    throw error
+  }
+}
+
+async function withRemote(
+  given: Given,
+  work: (remote: Remote) => Promise<void>,
+): Promise<ExitCode> {
+  const remote = await openRemote(given)
+  try {
+    await work(remote)
+  } finally {
+    await remote.close()
+  }
+  return EXIT.ok
+}
+
+function versionOf(given: Given): number {
+  const text = textOf(given, 'version') ?? '-1'
+  const version = /^-?\d{1,10}$/.test(text) ? Number(text) : NaN
+  if ((version | 0) === version) return version
+  throw usageFailure(`--version ${text}: expected a 32-bit integer`)
+}
+
+/** Returns the data of an argument: its text, or all of standard input for `-`. */
+async function dataOf(text: string): Promise<Uint8Array> {
+  return text === '-' ? standardInput(INPUT_BYTES_MAX) : Buffer.from(text)
+}

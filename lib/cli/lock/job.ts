@@ -1,0 +1,94 @@
+/**
+ * The processes of a command that runs in a Unix session of its own. On Linux these are the processes of that session
+ * and their descendants. Without /proc they are the processes of the command's group.
+ */
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { codeOf } from '../../core/base/kind.js'
+
+interface ProcessRow {
+  readonly pid: number
+  readonly parent: number
+  readonly group: number
+  readonly session: number
+  readonly startTime: string
+}
+
+/** Indexes of fields in /proc/<pid>/stat, counted after the command. */
+const FIELD = { state: 0, parent: 1, group: 2, session: 3, threads: 17, startTime: 19 } as const
+
+export class Job {
+  readonly #leader: number
+  /** The start times of the processes that were found, by pid. So a process stays known when its parent ends. */
+  #known: ReadonlyMap<number, string> = new Map()
+
+  /** @param leader The pid of the command, which is also the id of its group and of its session. */
+  constructor(leader: number) {
+    this.#leader = leader
+  }
+
+  get isRunning(): boolean {
+    const found = this.#find()
+    return found === undefined ? send(-this.#leader, 0) : found.length > 0
+  }
+
+  /** Sends the signal to each process once. */
+  signal(signal: NodeJS.Signals): void {
+    const found = this.#find() ?? []
+    send(-this.#leader, signal)
+    for (const { pid, group } of found) if (group !== this.#leader) send(pid, signal)
+  }
+
+  #find(): readonly ProcessRow[] | undefined {
+    const all = livingProcesses()
+    if (all === undefined) return undefined
+    const found = all.filter(({ pid, session, startTime }) => {
+      return session === this.#leader || this.#known.get(pid) === startTime
+    })
+    const members = new Set(found)
+    // The loop also visits the members that it adds.
+    for (const { pid } of members) for (const row of all) if (row.parent === pid) members.add(row)
+    this.#known = new Map([...members].map(({ pid, startTime }) => [pid, startTime]))
+    return [...members]
+  }
+}
+
+/** @returns false if there is no such process or group. */
+function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+  try {
+    return process.kill(pid, signal)
+  } catch (error) {
+    return codeOf(error) !== 'ESRCH'
+  }
+}
+
+/** @returns `undefined` without /proc, or if it belongs to another pid namespace. */
+function livingProcesses(): readonly ProcessRow[] | undefined {
+  try {
+    if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
+    return readdirSync('/proc').flatMap((name) => (/^\d+$/.test(name) ? rowsOf(name) : []))
+  } catch {
+    return undefined
+  }
+}
+
+/** Returns no row for a process that has ended. */
+function rowsOf(pid: string): readonly ProcessRow[] {
+  let text: string
+  try {
+    text = readFileSync(`/proc/${pid}/stat`, 'latin1')
+  } catch {
+    return []
+  }
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  // A process also has the state Z if only its first thread has ended.
+  if (/^[ZX]$/.test(fields[FIELD.state] ?? '') && Number(fields[FIELD.threads]) <= 1) return []
+  return [
+    {
+      pid: Number(pid),
+      parent: Number(fields[FIELD.parent]),
+      group: Number(fields[FIELD.group]),
+      session: Number(fields[FIELD.session]),
+      startTime: fields[FIELD.startTime] ?? '',
+    },
+  ]
+}

@@ -1,0 +1,126 @@
+/**
+ * One contender for a lock, over ZooKeeper's protocol. It has the znodes of the recipe `Lock`, so the two exclude each
+ * other. Its session survives the end of this process until its timeout, so the guard has time to end the command.
+ */
+import { CREATE_FLAGS, WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { LABEL } from '../../recipes/common/znode-names.js'
+import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
+import { ClientError } from '../source/connection.js'
+import type { ZooKeeperClient } from '../source/connection.js'
+import { failureOf } from '../failure.js'
+
+const CONTENDER = new RegExp(`${LABEL.lock}(\\d{10,})$`)
+const EPHEMERAL_SEQUENTIAL = CREATE_FLAGS.ephemeral | CREATE_FLAGS.persistentSequential
+const OPEN = parseAcl(OPEN_ACL_TEXT)
+
+export interface LockPosition {
+  /** The fencing token: the czxid of the contender's znode. */
+  readonly token: string
+  /** The names of the contenders before this one, the holder first. Empty if this one holds the lock. */
+  readonly before: readonly string[]
+}
+
+export class LockContender {
+  readonly #path: string
+  #own: string | undefined
+  /** True once a create was sent. If its answer was lost, it may have taken effect. */
+  #hasAsked: boolean = false
+  #isFirst: boolean = false
+
+  constructor(path: string) {
+    this.#path = path
+  }
+
+  /**
+   * Enters the queue if necessary, sends one heartbeat, and watches the znodes whose deletion matters. After a lost
+   * connection it can be called again with the next one.
+   *
+   * @throws ClientError `NO_NODE` if the contender's znode was deleted, or another error of a request.
+   */
+  async look(client: ZooKeeperClient): Promise<LockPosition> {
+    this.#own ??= await this.#enter(client)
+    const path = this.#own
+    const operations = [{ kind: 'check', path, version: -1 }] as const
+    const [result] = (await client.request({ kind: 'multi', operations })).body.results
+    if (result?.kind === 'error' && result.err !== WIRE_ERROR.NO_NODE) {
+      throw new ClientError(result.err, `${path} cannot be checked (${result.err})`, path)
+    }
+    const before = this.#isFirst ? [] : await this.#watchPrevious(client, nameOf(path))
+    const czxid = await watched(client, path)
+    if (czxid === undefined) throw new ClientError(WIRE_ERROR.NO_NODE, `${path} was deleted`, path)
+    this.#isFirst = before.length === 0
+    return { token: czxid, before }
+  }
+
+  async #watchPrevious(client: ZooKeeperClient, own: string): Promise<readonly string[]> {
+    for (;;) {
+      const before = (await this.#names(client))
+        .filter((name) => numberOf(name) < numberOf(own))
+        .sort((a, b) => numberOf(a) - numberOf(b))
+      const previous = before.at(-1)
+      if (previous === undefined) return before
+      if ((await watched(client, joinPath(this.#path, previous))) !== undefined) return before
+    }
+  }
+
+  async #enter(client: ZooKeeperClient): Promise<string> {
+    const label = `${client.session.id}-${LABEL.lock}`
+    if (this.#hasAsked) {
+      await client.request({ kind: 'sync', path: this.#path })
+      const found = (await this.#names(client)).find((name) => name.startsWith(label))
+      if (found !== undefined) return joinPath(this.#path, found)
+    }
+    this.#hasAsked = true
+    return createWithParents(client, joinPath(this.#path, label), EPHEMERAL_SEQUENTIAL)
+  }
+
+  async #names(client: ZooKeeperClient): Promise<readonly string[]> {
+    try {
+      const { body } = await client.request({
+        kind: 'getChildren2',
+        path: this.#path,
+        watch: false,
+      })
+      return body.children
+    } catch (error) {
+      if (failureOf(error).code === 'NO_NODE') return []
+      throw error
+    }
+  }
+}
+
+/** The sequence number of a contender; NaN for any other znode. */
+function numberOf(name: string): number {
+  return Number(CONTENDER.exec(name)?.[1])
+}
+
+/** Watches a znode, and returns its czxid; `undefined` if it does not exist. */
+async function watched(client: ZooKeeperClient, path: string): Promise<string | undefined> {
+  try {
+    return String((await client.request({ kind: 'exists', path, watch: true })).body.stat.czxid)
+  } catch (error) {
+    if (failureOf(error).code === 'NO_NODE') return undefined
+    throw error
+  }
+}
+
+/** Missing parents become containers, which the ensemble deletes when they are empty. Returns the new path. */
+async function createWithParents(
+  client: ZooKeeperClient,
+  path: string,
+  flags: number,
+): Promise<string> {
+  const kind = flags === CREATE_FLAGS.container ? 'createContainer' : 'create2'
+  for (;;) {
+    try {
+      const data = new Uint8Array(0)
+      return (await client.request({ kind, path, data, acl: OPEN, flags })).body.path
+    } catch (error) {
+      const { code } = failureOf(error)
+      if (code === 'NODE_EXISTS' && kind === 'createContainer') return path
+      if (code !== 'NO_NODE' || path === '/') throw error
+    }
+    await createWithParents(client, parentOf(path), CREATE_FLAGS.container)
+  }
+}

@@ -1,0 +1,110 @@
+/**
+ * The guard: a process between `vivarium lock` and its command. It starts the command, and ends it before the lease of
+ * the lock ends. So the command does not outlast the lock if `vivarium` is killed or stopped.
+ */
+import { spawn } from 'node:child_process'
+import { constants } from 'node:os'
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import type { Moment } from '../../app/api/lease.js'
+import type { GuardOrder, GuardReport, RunOrder } from './guarded-command.js'
+import { Job } from './job.js'
+import { later, msUntil, now } from './lock-lease.js'
+
+/** The interval of the checks. It is well below the shortest margin of a lease. */
+const CHECK_MS = 20
+/** The interval at which the guard looks for processes that the command has left behind. */
+const LINGER_CHECK_MS = 200
+
+class Guard {
+  readonly #job: Job
+  readonly #graceMs: number
+  readonly #timer: NodeJS.Timeout = setInterval(() => this.#check(), CHECK_MS)
+  #end: Moment
+  /** True once the command was told to end. The lease is then not extended any more. */
+  #isEnding: boolean = false
+
+  constructor(pid: number, { end, graceMs }: RunOrder) {
+    this.#job = new Job(pid)
+    this.#end = end
+    this.#graceMs = graceMs
+  }
+
+  extend(end: Moment): void {
+    if (!this.#isEnding) this.#end = end
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    // A stopped command must not continue after the lease.
+    this.#check()
+    this.#job.signal(signal)
+  }
+
+  /** Sends SIGTERM now, and SIGKILL after the grace period or at the end of the lease. */
+  stop(): void {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    if (msUntil(this.#end) > this.#graceMs) this.#end = later(now(), this.#graceMs)
+    if (msUntil(this.#end) > 0) this.#job.signal('SIGTERM')
+  }
+
+  /** Reports the end when the last process of the command has ended. */
+  onExit(exitCode: number, isFirst: boolean = true): void {
+    if (this.#job.isRunning) {
+      if (isFirst && !this.#isEnding) report({ kind: 'lingering' })
+      setTimeout(() => this.onExit(exitCode, false), LINGER_CHECK_MS)
+      return
+    }
+    clearInterval(this.#timer)
+    finish(this.#isEnding ? { kind: 'lapsed' } : { kind: 'ended', exitCode })
+  }
+
+  #check(): void {
+    const leftMs = msUntil(this.#end)
+    if (leftMs <= this.#graceMs) this.stop()
+    if (leftMs <= 0) this.#job.signal('SIGKILL')
+  }
+}
+
+let guard: Guard | undefined
+
+function run(order: RunOrder): void {
+  if (msUntil(order.end) <= order.graceMs) return finish({ kind: 'lapsed' })
+  const [file = '', ...args] = order.words
+  const onError = (error: unknown): void => {
+    finish({ kind: 'failed', code: codeOf(error) ?? 'FAILED', reason: reasonOf(error) })
+  }
+  try {
+    const child = spawn(file, args, { env: order.env, stdio: 'inherit', detached: true })
+    child.once('error', onError)
+    if (child.pid === undefined) return
+    report({ kind: 'started', pid: child.pid })
+    guard = new Guard(child.pid, order)
+    child.once('exit', (code, signal) => {
+      guard?.onExit(signal === null ? (code ?? 1) : 128 + constants.signals[signal])
+    })
+  } catch (error) {
+    onError(error)
+  }
+}
+
+/** If `vivarium` has ended, the callback gets the error, and the guard goes on. */
+function report(message: GuardReport, then: () => void = () => undefined): void {
+  process.send?.(message, then)
+}
+
+function finish(message: GuardReport): void {
+  report(message, () => process.exit())
+}
+
+// With this name, the guard survives when all processes named `node` or `vivarium` are killed.
+process.title = 'lock-guard'
+// A service manager sends such signals to all processes at once. The guard must be the last to end.
+for (const signal of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2']) {
+  process.on(signal, () => undefined)
+}
+process.on('disconnect', () => guard?.stop())
+process.on('message', (order: GuardOrder) => {
+  if (order.kind === 'run') run(order)
+  else if (order.kind === 'lease') guard?.extend(order.end)
+  else guard?.signal(order.signal)
+})

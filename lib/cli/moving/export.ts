@@ -1,0 +1,187 @@
+/** `vivarium export`: prints a subtree as JSON, one line for each znode. */
+import { isUtf8 } from 'node:buffer'
+import type { WireStat } from '../../shell/jute/records.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { CONTAINER, KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
+import { OPEN_ACL_TEXT, aclTexts } from '../acl-text.js'
+import { isSet, textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { withoutChroot } from '../connect-string.js'
+import { EXIT, Failure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import type { Output } from '../output.js'
+import { QUOTA_PATH, readQuotas } from './quota-znodes.js'
+import type { QuotaLine } from './quota-znodes.js'
+import { chunksOf, unlessGone } from '../commands/read.js'
+import { sequenceOf, subtreeOf } from './subtree.js'
+import { sequenceAfter } from './tree-lines.js'
+import type { Numbers, TreeLine } from './tree-lines.js'
+import { openReader } from '../source/znode-reader.js'
+import type { ZnodeReader } from '../source/znode-reader.js'
+
+/** The path of ZooKeeper's own znodes. They are not exported, because they cannot be created. */
+const SYSTEM = '/zookeeper'
+
+interface Listing {
+  readonly path: string
+  readonly children: readonly string[]
+  readonly stat: WireStat
+}
+
+/** A znode with the fields of its line that do not depend on its children. */
+interface Content {
+  readonly listing: Listing
+  readonly fields: Omit<TreeLine, 'path'>
+  readonly stat: WireStat
+  readonly isScaffold: boolean
+}
+
+export async function exportTree(
+  options: Given,
+  [path = '/']: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const { given, root } = subtreeOf(options, path)
+  const reader = await openReader(given, output)
+  const isServer = textOf(given, 'dir') === undefined
+  const run = new Export(reader, output, root, { isServer, isPlain: isSet(given, 'plain') })
+  try {
+    await run.printAll()
+  } finally {
+    await reader.close()
+  }
+  if (run.ephemerals > 0) output.note(`${run.ephemerals} ephemeral znodes are left out`)
+  if (isServer) {
+    output.note(
+      'a server does not tell which znodes are containers or have a time to live: --dir does',
+    )
+  }
+  return EXIT.ok
+}
+
+class Export {
+  ephemerals: number = 0
+  readonly #reader: ZnodeReader
+  readonly #output: Output
+  readonly #root: string
+  readonly #isServer: boolean
+  readonly #isPlain: boolean
+  /** The quotas that are not printed yet. */
+  #quotas: Map<string, QuotaLine> = new Map()
+
+  constructor(
+    reader: ZnodeReader,
+    output: Output,
+    root: string,
+    { isServer, isPlain }: { readonly isServer: boolean; readonly isPlain: boolean },
+  ) {
+    this.#reader = reader
+    this.#output = output
+    this.#root = root
+    this.#isServer = isServer
+    this.#isPlain = isPlain
+  }
+
+  async printAll(): Promise<void> {
+    const root = this.#root
+    const listing = { path: root, ...(await this.#reader.children(root)) }
+    if (!this.#isPlain) {
+      const onHidden = (): void =>
+        this.#output.note(`quotas are left out: ${QUOTA_PATH} may not be read`)
+      this.#quotas = new Map((await unlessGone(readQuotas(this.#reader), onHidden))?.quotas)
+    }
+    await this.#print(this.#exported([listing]))
+    for (const path of this.#quotas.keys()) {
+      if (root !== '/' && !path.startsWith(`${root}/`)) continue
+      this.#output.note(`the quota of ${path} is left out, because that znode is not exported`)
+    }
+  }
+
+  async #print(listings: readonly Listing[]): Promise<void> {
+    for (const some of chunksOf(listings)) {
+      for (const content of await Promise.all(some.map((each) => unlessGone(this.#read(each))))) {
+        if (content === undefined) continue
+        const children = await this.#childrenOf(content.listing)
+        const line = this.#lineOf(content, children)
+        this.#output.result(line, () => `${JSON.stringify(line)}\n`)
+        await this.#print(children)
+      }
+    }
+  }
+
+  async #childrenOf({ path: parent, children }: Listing): Promise<readonly Listing[]> {
+    const found: Listing[] = []
+    const paths = children.toSorted().map((name) => joinPath(parent, name))
+    for (const some of chunksOf(paths.filter((path) => path !== SYSTEM))) {
+      const reads = some.map(async (path) => ({ path, ...(await this.#reader.children(path)) }))
+      for (const listing of await Promise.all(reads.map((read) => unlessGone(read)))) {
+        if (listing !== undefined) found.push(listing)
+      }
+    }
+    return this.#exported(found)
+  }
+
+  #exported(listings: readonly Listing[]): readonly Listing[] {
+    const own = listings.filter(({ path }) => !`${path}/`.startsWith(`${SYSTEM}/`))
+    const persistent = own.filter(({ stat }) => stat.ephemeralOwner === 0)
+    this.ephemerals += own.length - persistent.length
+    return persistent
+  }
+
+  async #read(listing: Listing): Promise<Content> {
+    const { path } = listing
+    const [{ data, stat }, { acl, retention = KEPT }] = await Promise.all([
+      this.#reader.data(path),
+      this.#reader.settings(path),
+    ])
+    if (this.#isServer && acl.some(({ scheme, id }) => scheme === 'digest' && id.endsWith(':x'))) {
+      const message = `the ACL of ${path} is hidden: add --auth with a user who may change it`
+      throw new Failure(EXIT.refused, 'NO_AUTH', message)
+    }
+    const texts = aclTexts(acl)
+    const isOpen = texts.length === 1 && texts[0] === OPEN_ACL_TEXT
+    const fields = {
+      ...dataFields(data),
+      ...(isOpen ? {} : { acl: texts }),
+      ...(retention === CONTAINER ? { container: true } : {}),
+      ...(retention > 0 && retention !== SCAFFOLD ? { ttl: retention } : {}),
+    }
+    // A scaffold has become a plain znode once the application has set its data or its ACL.
+    const isScaffold = retention === SCAFFOLD && stat.version === 0 && stat.aversion === 0
+    return { listing, fields, stat, isScaffold }
+  }
+
+  #lineOf({ listing, fields, stat, isScaffold }: Content, children: readonly Listing[]): TreeLine {
+    const path = withoutChroot(this.#root === '/' ? '' : this.#root, listing.path)
+    if (this.#isPlain) return { path, ...fields }
+    const quota = this.#quotas.get(listing.path)
+    this.#quotas.delete(listing.path)
+    if (this.#isServer && (quota?.hardCount ?? quota?.hardBytes) !== undefined) {
+      this.#output.note(
+        `a server does not tell whether the quota of ${listing.path} holds without enforceQuota: --dir does`,
+      )
+    }
+    const numbers = numbersOf(stat, sequenceOf(listing.stat), children)
+    return { path, ...fields, ...(isScaffold ? { scaffold: true } : {}), ...numbers, quota }
+  }
+}
+
+function numbersOf(
+  { version, aversion }: WireStat,
+  sequence: number,
+  children: readonly Listing[],
+): Numbers {
+  const names = children.map(({ path }) => nameOf(path))
+  const isImplied = sequence === names.length && sequenceAfter(names) <= sequence
+  return {
+    version: version === 0 ? undefined : version,
+    aclVersion: aversion === 0 ? undefined : aversion,
+    sequence: isImplied ? undefined : sequence,
+  }
+}
+
+function dataFields(data: Uint8Array | undefined): Pick<TreeLine, 'data' | 'base64'> {
+  if (data === undefined) return {}
+  const bytes = Buffer.from(data)
+  return isUtf8(bytes) ? { data: bytes.toString() } : { base64: bytes.toString('base64') }
+}

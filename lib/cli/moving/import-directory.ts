@@ -1,0 +1,109 @@
+/**
+ * Lets `import` write to the replicas of a directory. For that it joins their ensemble without a vote. This target
+ * may change everything, because access to the directory gives access to all data.
+ */
+import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { WireAcl } from '../../shell/jute/records.js'
+import { bodyOf } from '../../gateway/writes.js'
+import { PERMS } from '../../core/protocol/acl.js'
+import { ERRNO } from '../../core/protocol/error-code.js'
+import type { RequestBody } from '../../core/protocol/request.js'
+import { isValidAcl } from '../../app/api/acl.js'
+import { SUPERUSER } from '../../app/api/auth.js'
+import { remoteSessions } from '../../app/view/gateway-sessions.js'
+import type { RemoteSession } from '../../app/view/gateway-port.js'
+import type { Session } from '../../app/session/session.js'
+import { ClientError } from '../source/connection.js'
+import type { Given } from '../command.js'
+import { joinDirectory } from '../source/directory-session.js'
+import type { Write } from './import-requests.js'
+import { refusalOf } from './import-target.js'
+import type { Target } from './import-target.js'
+
+const SESSION_TIMEOUT_MS = 60_000
+
+export class DirectoryTarget implements Target {
+  readonly #dir: string
+  readonly #given: Given
+  /** The functions that reject the unsettled requests. */
+  readonly #unsettled: Set<(error: Error) => void> = new Set()
+  #session: Session | undefined
+  #writer: RemoteSession | undefined
+
+  constructor(dir: string, given: Given) {
+    this.#dir = dir
+    this.#given = given
+  }
+
+  /**
+   * The writes use a session like that of a gateway's client, which takes the same requests as a server. Without a
+   * gateway between, they outlast an election, and no limit on a frame applies.
+   */
+  async open(): Promise<void> {
+    const session = await joinDirectory(this.#dir, {}, this.#given)
+    this.#session = session
+    const onEnd = (): void => this.#end()
+    const client = { auth: [SUPERUSER], onEvent: () => undefined, onEnd }
+    this.#writer = await remoteSessions(session.replica).open(SESSION_TIMEOUT_MS, client)
+    session.on('state', () => session.state === 'closed' && onEnd())
+  }
+
+  send(request: Write): Promise<void> {
+    return this.#submit(bodyOf(request))
+  }
+
+  async takesAcl(acl: readonly WireAcl[]): Promise<boolean> {
+    return isValidAcl(acl)
+  }
+
+  async takesTtl(): Promise<boolean> {
+    return true
+  }
+
+  async takesRequestOf(): Promise<boolean> {
+    return true
+  }
+
+  async mayAt(): Promise<boolean> {
+    return true
+  }
+
+  async mayWith(): Promise<boolean> {
+    return true
+  }
+
+  async ownEntry(): Promise<WireAcl> {
+    return { perms: PERMS.ALL, ...SUPERUSER }
+  }
+
+  async close(): Promise<void> {
+    // If this fails, the session ends after its timeout.
+    await this.#submit({ kind: 'closeSession' }).catch(() => undefined)
+    await this.#session?.close()
+  }
+
+  #submit(body: RequestBody): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const writer = this.#writer
+      if (writer === undefined) return reject(this.#loss())
+      this.#unsettled.add(reject)
+      writer.touch()
+      writer.request(body, (outcome) => {
+        this.#unsettled.delete(reject)
+        if (outcome.kind === 'ok') resolve()
+        else reject(refusalOf(ERRNO[outcome.code]))
+      })
+    })
+  }
+
+  #end(): void {
+    this.#writer?.detach()
+    this.#writer = undefined
+    for (const reject of this.#unsettled) reject(this.#loss())
+    this.#unsettled.clear()
+  }
+
+  #loss(): ClientError {
+    return new ClientError(WIRE_ERROR.CONNECTION_LOSS, `no leader in ${this.#dir} answers`)
+  }
+}

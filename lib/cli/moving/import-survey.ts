@@ -1,0 +1,126 @@
+/** Places the znodes of a file in the target's tree, and reads what is there already. */
+import type { WireAcl, WireStat } from '../../shell/jute/records.js'
+import { parentOf } from '../../core/protocol/path.js'
+import type { Retention } from '../../core/protocol/retention.js'
+import { underChroot } from '../connect-string.js'
+import { EXIT, Failure, failureOf } from '../failure.js'
+import { chunksOf } from '../commands/read.js'
+import { checkedPath, cut } from './tree-lines.js'
+import type { WantedZnode } from './tree-lines.js'
+import type { ZnodeReader } from '../source/znode-reader.js'
+
+export interface FoundZnode {
+  readonly stat: WireStat
+  readonly hasSameData: boolean
+  readonly acl: readonly WireAcl[]
+  /** A server does not tell it. */
+  readonly retention: Retention | undefined
+}
+
+export interface Placed {
+  /** The path in the whole tree. */
+  readonly path: string
+  readonly wanted: WantedZnode
+  readonly found: FoundZnode | undefined
+  /** Its children in the file. */
+  readonly children: Placed[]
+}
+
+export interface Survey {
+  /** All znodes in the order of the file. */
+  readonly all: ReadonlyMap<string, Placed>
+  /** The znodes whose parents are not in the file. A znode comes after those above it. */
+  readonly tops: readonly Placed[]
+}
+
+/** @throws Failure with the place of the first znode that cannot be read, or cannot exist. */
+export async function survey(
+  reader: ZnodeReader,
+  root: string,
+  znodes: readonly WantedZnode[],
+): Promise<Survey> {
+  const pathOf = ({ place, path }: WantedZnode): string => {
+    return checkedPath(place, underChroot(root === '/' ? '' : root, path))
+  }
+  const all = new Map<string, Placed>()
+  for (const some of chunksOf(znodes.map((wanted) => ({ path: pathOf(wanted), wanted })))) {
+    const placed = some.map(async ({ path, wanted }) => {
+      return { path, wanted, found: await find(reader, path, wanted), children: [] }
+    })
+    for (const each of await inOrder(placed)) all.set(each.path, each)
+  }
+  const tops: Placed[] = []
+  const owners = new Map<string, WireStat['ephemeralOwner'] | undefined>()
+  for (const each of all.values()) {
+    const parentPath = parentOf(each.path)
+    const parent = each.path === '/' ? undefined : all.get(parentPath)
+    ;(parent?.children ?? tops).push(each)
+    if (each.found !== undefined) continue
+    if (parent !== undefined) owners.set(parentPath, parent.found?.stat.ephemeralOwner ?? 0)
+    else if (!owners.has(parentPath)) owners.set(parentPath, await ownerOf(reader, parentPath))
+    checkParent(each, owners.get(parentPath))
+  }
+  return { all, tops: tops.sort((a, b) => a.path.split('/').length - b.path.split('/').length) }
+}
+
+/** Like `Promise.all`, but rejects with the error of the first item, and not with the earliest error. */
+export async function inOrder<T>(promises: readonly Promise<T>[]): Promise<readonly T[]> {
+  return (await Promise.allSettled(promises)).map((result) => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+}
+
+export function refusalAt({ place }: WantedZnode, code: string, message: string): Failure {
+  return new Failure(EXIT.refused, code, `${place}: ${message}`)
+}
+
+async function find(
+  reader: ZnodeReader,
+  path: string,
+  wanted: WantedZnode,
+): Promise<FoundZnode | undefined> {
+  try {
+    const [{ data, stat }, { acl, retention }] = await Promise.all([
+      reader.data(path),
+      reader.settings(path),
+    ])
+    const hasSameData = Buffer.compare(data ?? Buffer.of(), wanted.data ?? Buffer.of()) === 0
+    return { stat, hasSameData, acl, retention }
+  } catch (error) {
+    const { code } = failureOf(error)
+    if (code === 'NO_NODE') return undefined
+    if (code !== 'NO_AUTH') throw error
+    throw refusalAt(
+      wanted,
+      code,
+      `${cut(path)} exists and may not be read: add --auth, or use --dir`,
+    )
+  }
+}
+
+/** The session that owns a znode, or 0; `undefined` if the znode is missing. */
+async function ownerOf(
+  reader: ZnodeReader,
+  path: string,
+): Promise<WireStat['ephemeralOwner'] | undefined> {
+  try {
+    return (await reader.stat(path)).ephemeralOwner
+  } catch (error) {
+    const { code } = failureOf(error)
+    if (code === 'NO_NODE') return undefined
+    if (code === 'NO_AUTH') return 0
+    throw error
+  }
+}
+
+function checkParent(
+  { path, wanted }: Placed,
+  owner: WireStat['ephemeralOwner'] | undefined,
+): void {
+  if (owner === 0) return
+  const parent = `${cut(parentOf(path))}, the parent of ${cut(path)},`
+  if (owner === undefined)
+    throw refusalAt(wanted, 'NO_NODE', `${parent} neither exists nor is in the file`)
+  throw refusalAt(wanted, 'NO_CHILDREN_FOR_EPHEMERALS', `${parent} is ephemeral`)
+}

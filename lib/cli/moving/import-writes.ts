@@ -1,0 +1,90 @@
+/** Sends the requests of an import, and reports each change that it has made, also if it fails. */
+import { EXIT, Failure, failureOf } from '../failure.js'
+import type { Write } from './import-requests.js'
+import type { Placed } from './import-survey.js'
+import { isUnanswered } from './import-target.js'
+import type { Target } from './import-target.js'
+import type { Step } from './import-znode.js'
+
+/** The limits on the requests that are sent at once. An operation of a multi counts like a request. */
+const OPERATIONS_AT_ONCE = 2000
+const REQUESTS_AT_ONCE = 256
+const BYTES_AT_ONCE = 4 * 1024 * 1024
+
+export interface Report {
+  /** The step has changed its znode. */
+  made(step: Step): void
+  /** The step got no answer. */
+  unknown(step: Step): void
+  /** The import has stopped, and this znode still has a temporary ACL. */
+  leftOpen(znode: Placed): void
+}
+
+interface Sent {
+  readonly step: Step
+  readonly request: Write
+}
+
+/** @throws Failure with the place of the first step that failed, or INTERRUPTED. */
+export async function writeSteps(
+  target: Target,
+  steps: readonly Step[],
+  report: Report,
+  signal: AbortSignal,
+): Promise<void> {
+  const open = new Set<Placed>()
+  let reported: Step | undefined
+  let failure: Failure | undefined
+  for (const batch of batchesOf(steps)) {
+    if (signal.aborted)
+      failure ??= new Failure(EXIT.refused, 'INTERRUPTED', 'the import was interrupted')
+    if (failure !== undefined) break
+    const errors = await Promise.all(
+      batch.map(({ request }) => target.send(request).then(() => undefined, failureOf)),
+    )
+    for (const [index, { step, request }] of batch.entries()) {
+      const error = errors[index]
+      failure ??= error && failureAt(step, error)
+      if (error !== undefined && !isUnanswered(error.code)) continue
+      if (step.opens === true) open.add(step.znode)
+      const closes = request.kind === 'setACL' && request.acl === step.znode.wanted.acl
+      if (closes && error === undefined) open.delete(step.znode)
+      if (step !== reported) report[error === undefined ? 'made' : 'unknown'](step)
+      reported = step
+    }
+  }
+  for (const znode of open) report.leftOpen(znode)
+  if (failure !== undefined) throw failure
+}
+
+function failureAt({ znode }: Step, { exitCode, code, message, cause }: Failure): Failure {
+  return new Failure(exitCode, code, `${znode.wanted.place}: ${message}`, cause)
+}
+
+function* batchesOf(steps: readonly Step[]): Generator<readonly Sent[]> {
+  let batch: Sent[] = []
+  let [operations, bytes] = [0, 0]
+  for (const step of steps) {
+    for (const request of step.requests()) {
+      const isFull =
+        batch.length >= REQUESTS_AT_ONCE ||
+        operations >= OPERATIONS_AT_ONCE ||
+        bytes >= BYTES_AT_ONCE
+      if (isFull || mustWait(step, batch.at(-1)?.step)) {
+        yield batch
+        ;[batch, operations, bytes] = [[], 0, 0]
+      }
+      batch.push({ step, request })
+      operations += request.kind === 'multi' ? request.operations.length : 1
+      bytes += step.znode.wanted.data?.length ?? 0
+    }
+  }
+  yield batch
+}
+
+/** An ACL is replaced only after the steps of its subtree have succeeded. So the next import can repeat them. */
+function mustWait(step: Step, previous: Step | undefined): boolean {
+  if (step.closes !== true || previous === undefined || previous === step) return false
+  const { path } = step.znode
+  return path === '/' || `${previous.znode.path}/`.startsWith(`${path}/`)
+}

@@ -1,0 +1,74 @@
+/** Reads and sets the quotas of a tree by its znodes below `/zookeeper/quota`, as ZooKeeper's tools do. */
+import type { WriteOperation } from '../../shell/jute/operations.js'
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { dataOfLimits, limitsOfData } from '../../app/session/quota.js'
+import type { QuotaLimits } from '../../app/session/quota.js'
+import { unlessGone, walk } from '../commands/read.js'
+import type { ZnodeReader } from '../source/znode-reader.js'
+
+export const QUOTA_PATH = '/zookeeper/quota'
+const LIMITS = 'zookeeper_limits'
+const STATS = 'zookeeper_stats'
+/** The server replaces this by the usage. */
+const NO_USAGE = Buffer.from('count=0,bytes=0')
+
+export interface QuotaLine extends QuotaLimits {
+  /** True if `setQuota` has set the quota. Its hard limits then hold also without `enforceQuota`. A server does not tell it. */
+  readonly enforced?: boolean | undefined
+}
+
+export interface QuotaZnodes {
+  /** The quotas, by the path that they limit. */
+  readonly quotas: ReadonlyMap<string, QuotaLine>
+  /** The paths of all znodes from {@link QUOTA_PATH} down. */
+  readonly paths: ReadonlySet<string>
+}
+
+/** @throws NO_AUTH if a znode of a quota may not be read. */
+export async function readQuotas(reader: ZnodeReader): Promise<QuotaZnodes> {
+  const [quotas, paths] = [new Map<string, QuotaLine>(), new Set<string>()]
+  for await (const { path } of walk(reader, QUOTA_PATH)) {
+    paths.add(path)
+    const parent = parentOf(path)
+    if (nameOf(path) !== LIMITS || parent === QUOTA_PATH) continue
+    const stats = `${parent}/${STATS}`
+    const [limits, usage, settings] = await Promise.all([
+      unlessGone(reader.data(path)),
+      unlessGone(reader.stat(stats)),
+      unlessGone(reader.settings(stats)),
+    ])
+    if (limits === undefined) continue
+    // Only a directory shows the stored data of that znode, as it shows its retention. A server shows the usage.
+    const enforced = settings?.retention === undefined ? undefined : usage?.dataLength === 0
+    quotas.set(parent.slice(QUOTA_PATH.length), { ...limitsOfData(limits.data), enforced })
+  }
+  return { quotas, paths }
+}
+
+export function isSameQuota(wanted: QuotaLine, found: QuotaLine | undefined): boolean {
+  if (found === undefined || found.enforced === (wanted.enforced !== true)) return false
+  return Buffer.compare(dataOfLimits(wanted), dataOfLimits(found)) === 0
+}
+
+/** @param paths The znodes that exist. Those that the operations create are added. */
+export function quotaOperations(
+  root: string,
+  quota: QuotaLine,
+  paths: Set<string>,
+): WriteOperation[] {
+  const put = (path: string, data: Uint8Array | undefined): WriteOperation => {
+    if (paths.has(path)) return { kind: 'setData', path, data, version: -1 }
+    paths.add(path)
+    return { kind: 'create', path, data, acl: OPEN_ACL, flags: 0 }
+  }
+  const folder = QUOTA_PATH + root
+  const missing: string[] = []
+  for (let path = folder; path !== QUOTA_PATH && !paths.has(path); path = parentOf(path))
+    missing.unshift(path)
+  return [
+    ...missing.map((path) => put(path, undefined)),
+    put(`${folder}/${LIMITS}`, dataOfLimits(quota)),
+    put(`${folder}/${STATS}`, quota.enforced === true ? undefined : NO_USAGE),
+  ]
+}

@@ -1,0 +1,246 @@
+/** Reads and checks the lines of an exported subtree. Errors name the file and the number of the line. */
+import { reasonOf } from '../../core/base/kind.js'
+import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
+import type { WireAcl } from '../../shell/jute/records.js'
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import { CONTAINER, KEPT, SCAFFOLD, TTL_MS_MAX } from '../../core/protocol/retention.js'
+import type { Retention } from '../../core/protocol/retention.js'
+import { checkPath } from '../../app/api/arguments.js'
+import { parseAclEntry } from '../acl-text.js'
+import { EXIT, Failure } from '../failure.js'
+import type { QuotaLine } from './quota-znodes.js'
+import { linesOf } from '../text-lines.js'
+import type { Chunks } from '../text-lines.js'
+
+/** What a znode has counted. A line has no number that its import gives anyway. */
+export interface Numbers {
+  readonly version?: number | undefined
+  readonly aclVersion?: number | undefined
+  /** The number of the next sequential child. */
+  readonly sequence?: number | undefined
+}
+
+/** One znode. Its path is relative to the root of the export. */
+export interface TreeLine extends Numbers {
+  readonly path: string
+  /** The data as UTF-8 text. If the znode has no data, this field and `base64` are absent. */
+  readonly data?: string
+  readonly base64?: string
+  /** The ACL, in the form of `vivarium create --acl`. If it is absent, everybody may do everything. */
+  readonly acl?: readonly string[]
+  readonly container?: boolean
+  /** The time to live in ms. */
+  readonly ttl?: number
+  /** True for a parent that a recipe has created, and that is deleted when it is empty. */
+  readonly scaffold?: boolean
+  readonly quota?: QuotaLine | undefined
+}
+
+export interface WantedZnode extends Numbers {
+  /** The file and the number of the line, for messages. */
+  readonly place: string
+  readonly path: string
+  readonly data: Uint8Array | undefined
+  readonly acl: readonly WireAcl[]
+  readonly retention: Retention
+  readonly quota?: QuotaLine | undefined
+}
+
+type Fields = Partial<Record<string, unknown>>
+
+const NAMES = ['path', 'data', 'base64', 'acl', 'container', 'ttl', 'scaffold', 'quota']
+const NUMBERS = ['version', 'aclVersion', 'sequence']
+const LIMITS = ['count', 'bytes', 'hardCount', 'hardBytes']
+/** JSON needs up to six bytes for one byte of data. One more MiB is for the other fields. */
+const LINE_BYTES_MAX = 6 * REQUEST_BYTES_MAX + 1024 * 1024
+/** The most brackets and commas in a line. Each value takes far more memory than its text. */
+const VALUES_MAX = 10_000
+/** Ten digits with leading zeros. After further digits they need more zeros, because they may be the end of a hash. */
+const SEQUENTIAL = /(?:(?<!\d)00\d{8}|000000\d{4})$/
+/** A message shows at most this many characters of the input. */
+const SHOWN_UNITS_MAX = 200
+
+/**
+ * Parses the lines. Stops reading at the first wrong one.
+ *
+ * @param name  The name of the file, for messages.
+ * @throws Failure (usage) BAD_DATA for the first wrong line.
+ */
+export async function parseTree(name: string, chunks: Chunks): Promise<readonly WantedZnode[]> {
+  const found = new Map<string, WantedZnode>()
+  let number = 0
+  for await (const line of linesOf(chunks, LINE_BYTES_MAX)) {
+    number += 1
+    const place = `${name}:${number}`
+    if ('problem' in line) throw badLine(place, line.problem)
+    // This also removes a byte order mark.
+    const text = line.text.trim()
+    if (text === '') continue
+    const znode = parseLine(place, text)
+    const earlier = found.get(znode.path)
+    if (earlier !== undefined) throw badLine(place, `${znode.path} is also in ${earlier.place}`)
+    found.set(znode.path, znode)
+  }
+  return [...found.values()]
+}
+
+/** Returns the lowest counter that is above all sequence numbers in these names. */
+export function sequenceAfter(names: readonly string[]): number {
+  let next = 0
+  for (const name of names) {
+    if (SEQUENTIAL.test(name)) next = Math.max(next, Number(name.slice(-10)) + 1)
+  }
+  return next
+}
+
+export function badLine(place: string, message: string): Failure {
+  return new Failure(EXIT.usage, 'BAD_DATA', `${place}: ${message.replaceAll(/\p{Cc}/gu, '?')}`)
+}
+
+function parseLine(place: string, line: string): WantedZnode {
+  const fields = fieldsOf(place, valueIn(place, line), [...NAMES, ...NUMBERS])
+  return {
+    place,
+    path: checkedPath(place, fields['path']),
+    data: dataIn(place, fields),
+    acl: aclIn(place, fields['acl']),
+    retention: retentionIn(place, fields),
+    version: integerIn(place, fields, 'version', -(2 ** 31), 2 ** 31 - 1),
+    aclVersion: integerIn(place, fields, 'aclVersion', -(2 ** 31), 2 ** 31 - 1),
+    sequence: integerIn(place, fields, 'sequence', 0, Number.MAX_SAFE_INTEGER),
+    quota: quotaIn(place, fields['quota']),
+  }
+}
+
+function valueIn(place: string, line: string): unknown {
+  if (line.length > VALUES_MAX && hasTooManyValues(line)) {
+    throw badLine(place, `the line has more than ${VALUES_MAX} values; expected one znode`)
+  }
+  try {
+    return JSON.parse(line)
+  } catch (error) {
+    throw badLine(
+      place,
+      `this is not JSON: ${cut(reasonOf(error))}; expected one znode in each line`,
+    )
+  }
+}
+
+function hasTooManyValues(line: string): boolean {
+  let [values, isString] = [0, false]
+  for (let at = 0; at < line.length && values <= VALUES_MAX; at++) {
+    const character = line[at]
+    if (character === '\\') at += 1
+    else if (character === '"') isString = !isString
+    else if (!isString && (character === ',' || character === '[' || character === '{')) values += 1
+  }
+  return values > VALUES_MAX
+}
+
+function fieldsOf(place: string, value: unknown, names: readonly string[]): Fields {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) {
+    throw badLine(place, `expected an object in braces, found ${shown(value)}`)
+  }
+  const unknown = Object.keys(value).find((name) => !names.includes(name))
+  if (unknown === undefined) return { ...value }
+  throw badLine(place, `unknown field ${shown(unknown)}; expected ${names.join(', ')}`)
+}
+
+/** @throws Failure (usage) BAD_DATA if no znode can have this path. */
+export function checkedPath(place: string, path: unknown): string {
+  if (typeof path !== 'string') throw badLine(place, `"path" must be a string, not ${shown(path)}`)
+  try {
+    checkPath(path)
+    return path
+  } catch (error) {
+    throw badLine(place, reasonOf(error))
+  }
+}
+
+function dataIn(place: string, { data, base64 }: Fields): Uint8Array | undefined {
+  if (data !== undefined && base64 !== undefined) throw badLine(place, 'both "data" and "base64"')
+  const given = base64 ?? data
+  if (given === undefined) return undefined
+  if (typeof given !== 'string')
+    throw badLine(place, `the data must be a string, not ${shown(given)}`)
+  const encoding = base64 === undefined ? 'utf8' : 'base64'
+  const size = Buffer.byteLength(given, encoding)
+  if (size > REQUEST_BYTES_MAX) {
+    throw badLine(place, `the data has ${size} bytes; the limit is ${REQUEST_BYTES_MAX}`)
+  }
+  const bytes = Buffer.from(given, encoding)
+  if (bytes.toString(encoding) === given) return bytes
+  throw badLine(
+    place,
+    encoding === 'base64'
+      ? 'wrong base64: the field "base64" must be standard base64 with padding'
+      : '"data" has half of a surrogate pair, which is no text: use "base64"',
+  )
+}
+
+function aclIn(place: string, acl: unknown): readonly WireAcl[] {
+  if (acl === undefined) return OPEN_ACL
+  if (!Array.isArray(acl) || acl.length === 0)
+    throw badLine(place, '"acl" must be a non-empty array')
+  return acl.map((text: unknown) => {
+    const entry = typeof text === 'string' ? parseAclEntry(text) : undefined
+    if (entry !== undefined) return entry
+    throw badLine(place, `"acl": expected "SCHEME:ID:PERMS", found ${shown(text)}`)
+  })
+}
+
+function retentionIn(place: string, fields: Fields): Retention {
+  const [isContainer, isScaffold] = [
+    flagIn(place, fields, 'container'),
+    flagIn(place, fields, 'scaffold'),
+  ]
+  const ttl = integerIn(place, fields, 'ttl', 1, TTL_MS_MAX)
+  if (isContainer && ttl !== undefined) {
+    throw badLine(place, 'a container cannot have a "ttl": remove either "container" or "ttl"')
+  }
+  if (!isScaffold) return isContainer ? CONTAINER : (ttl ?? KEPT)
+  if (!isContainer && ttl === undefined) return SCAFFOLD
+  throw badLine(place, '"scaffold" excludes "container" and "ttl"')
+}
+
+function quotaIn(place: string, quota: unknown): QuotaLine | undefined {
+  if (quota === undefined) return undefined
+  const fields = fieldsOf(place, quota, [...LIMITS, 'enforced'])
+  const [count, bytes, hardCount, hardBytes] = LIMITS.map((name) => {
+    return integerIn(place, fields, name, 0, Number.MAX_SAFE_INTEGER)
+  })
+  return { count, bytes, hardCount, hardBytes, enforced: flagIn(place, fields, 'enforced') }
+}
+
+function flagIn(place: string, fields: Fields, name: string): boolean {
+  const value = fields[name]
+  if (value === undefined || typeof value === 'boolean') return value === true
+  throw badLine(place, `"${name}" must be true or false, not ${shown(value)}`)
+}
+
+function integerIn(
+  place: string,
+  fields: Fields,
+  name: string,
+  min: number,
+  max: number,
+): number | undefined {
+  const value = fields[name]
+  if (value === undefined) return undefined
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
+    return value
+  throw badLine(
+    place,
+    `"${name}" must be a whole number from ${min} to ${max}, not ${shown(value)}`,
+  )
+}
+
+function shown(value: unknown): string {
+  if (typeof value === 'object' && value !== null)
+    return Array.isArray(value) ? 'an array' : 'an object'
+  return typeof value === 'string' ? JSON.stringify(cut(value)) : String(value)
+}
+
+export function cut(text: string): string {
+  return text.length > SHOWN_UNITS_MAX ? `${text.slice(0, SHOWN_UNITS_MAX)}…` : text
+}

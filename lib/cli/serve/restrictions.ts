@@ -1,0 +1,116 @@
+/**
+ * The keys of zoo.cfg that restrict access or encrypt. An operator relies on them, so none may be ignored. For each of
+ * them, vivarium applies the value or refuses to start. A key is also recognized if its letter case is wrong.
+ */
+import { usageFailure } from '../failure.js'
+import type { Property } from './properties.js'
+import { quoted } from './settings.js'
+import { TLS_KEYS } from './tls-keys.js'
+
+/** The keys that vivarium applies (zoo-cfg.ts, tls-keys.ts). */
+const HONOURED: readonly string[] = [
+  'enforce.auth.enabled',
+  'enforce.auth.schemes',
+  'sessionRequireClientSASLAuth',
+  'sasl.serverconfig',
+  ...TLS_KEYS,
+]
+
+interface Rule {
+  readonly keys: RegExp
+  /** The values that are accepted, because vivarium already behaves as they ask. Default: only `false`. */
+  readonly kept?: RegExp
+  readonly why: string
+}
+
+/** For each key, the first matching rule applies. */
+const RULES: readonly Rule[] = [
+  {
+    keys: /^(sslQuorumReloadCertFiles|client\.certReload|ssl\.(quorum\.)?handshakeDetectionTimeoutMillis)$/i,
+    kept: /^/,
+    why: 'changed files are always read',
+  },
+  {
+    keys: /^ssl\.(quorum\.)?protocol$/i,
+    kept: /^TLS(v1\.[23])?$/,
+    why: 'TLS 1.2 and 1.3 are used',
+  },
+  {
+    keys: /^ssl\.(quorum\.)?enabledProtocols$/i,
+    kept: /^TLSv1\.(2,\s*TLSv1\.3|3,\s*TLSv1\.2)$/,
+    why: 'TLS 1.2 and 1.3 are used',
+  },
+  {
+    keys: /^ssl\.quorum\.hostnameVerification$/i,
+    kept: /^true$/i,
+    why: 'members always check that a certificate is for the host of its member',
+  },
+  // Both values are accepted, because only clients use this key: a server does not check its clients' host names.
+  { keys: /^ssl\.hostnameVerification$/i, kept: /^(true|false)$/i, why: 'expected true or false' },
+  { keys: /^ssl\.(quorum\.)?crl$/i, why: 'lists of revoked certificates are given by --tls-crl' },
+  {
+    keys: /^ssl\.authProvider$/i,
+    kept: /^x509$/,
+    why: 'a certificate is an identity of x509 only',
+  },
+  {
+    keys: /^(ssl\..*|X509AuthenticationProvider\..*|fips-mode)$/i,
+    why: 'there is no such setting of TLS here',
+  },
+  {
+    keys: /^quorum\.auth\..*$/i,
+    why: 'members do not log in by SASL, they prove the secret in vivarium.secretFile',
+  },
+  {
+    keys: /^(kerberos\..*|requireKerberosConfig|security\.auth_to_local)$/i,
+    why: 'there are no Kerberos logins',
+  },
+  {
+    keys: /^authProvider(\..*)?$/i,
+    kept: /^org\.apache\.zookeeper\.server\.auth\.(Digest|IP|SASL|X509)AuthenticationProvider$/,
+    why: 'clients can authenticate by ip, digest, sasl and x509 only',
+  },
+  {
+    keys: /^DigestAuthenticationProvider\.enabled$/i,
+    kept: /^true$/i,
+    why: 'clients can always authenticate by digest',
+  },
+  {
+    keys: /^DigestAuthenticationProvider\.digestAlg$/i,
+    kept: /^SHA-?1$/i,
+    why: 'the hash of digest identities is SHA1',
+  },
+  {
+    keys: /^SASLAuthenticationProvider\..*$/i,
+    why: 'the passwords of SASL are those in vivarium.loginFile',
+  },
+  { keys: /^ensembleAuthName$/i, why: 'ensembles have no names here' },
+]
+
+const OFF = /^false$/i
+
+/** @throws Failure that names every line with a value that vivarium cannot apply. */
+export function checkRestrictions(properties: readonly Property[]): void {
+  const refusals = properties.flatMap((property) => {
+    const why = objectionTo(property)
+    return why === undefined ? [] : [`${quoted(property)}: ${why}`]
+  })
+  if (refusals.length > 0) throw usageFailure(refusals.join('; '))
+}
+
+/** True if `checkRestrictions` handles the key. Then no other warning about it is needed. */
+export function isRestriction(key: string): boolean {
+  return HONOURED.includes(key) || RULES.some(({ keys }) => keys.test(key))
+}
+
+function objectionTo({ key, value }: Property): string | undefined {
+  // Removes invisible characters, which a key copied from a web page may contain. Also removes the prefix `zookeeper.`,
+  // which the key has as a Java system property.
+  const name = key.replaceAll(/\p{Cf}/gu, '').replace(/^zookeeper\./i, '')
+  const honoured = HONOURED.find((each) => each.toLowerCase() === name.toLowerCase())
+  if (honoured !== undefined)
+    return honoured === key ? undefined : `the correct spelling is ${honoured}`
+  const rule = RULES.find(({ keys }) => keys.test(name))
+  if (rule === undefined || value === '') return undefined
+  return (rule.kept ?? OFF).test(value) ? undefined : rule.why
+}

@@ -1,0 +1,394 @@
+/**
+ * Makes the options of `join` and of the gateway for `vivarium serve`. They come from the options of the command or
+ * from ZooKeeper's configuration file. Notes for the user are added. This file reads configuration files, and opens no
+ * replica or socket.
+ */
+import { existsSync } from 'node:fs'
+import { join as joinPaths } from 'node:path'
+import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
+import type { GatewayOptions } from '../../gateway/options.js'
+import { isKnownWord } from '../../gateway/words.js'
+import { encodeVoter, parseServer, validateVoter } from '../../core/protocol/voter-list.js'
+import type { ListedServer } from '../../core/protocol/voter-list.js'
+import type { JoinInternals } from '../../app/join/join.js'
+import type { JoinOptions } from '../../app/join/join-options.js'
+import type { AdminPlan } from './admin-server.js'
+import {
+  notesOnAccess,
+  readLogins,
+  readPassphrase,
+  readSecret,
+  readText,
+  readToken,
+} from './config-files.js'
+import { integerOf } from '../command.js'
+import { Failure, failureOf, usageFailure } from '../failure.js'
+import { parsePort } from './server-line.js'
+import type { ServerLine } from './server-line.js'
+import { clientTls, memberTls, tlsBesideFile } from './tls-flags.js'
+import type { TlsFlags } from './tls-flags.js'
+import { notesOnZooKeeperFiles } from '../zookeeper-files.js'
+import { parseZooCfg } from './zoo-cfg.js'
+import type { ZooCfg } from './zoo-cfg.js'
+
+export interface ServePlan {
+  readonly join: JoinOptions
+  readonly gateway: GatewayOptions
+  /** The gateway at the second port, for clients that use TLS. */
+  readonly secureGateway?: GatewayOptions | undefined
+  readonly internals: JoinInternals
+  readonly admin: AdminPlan | undefined
+  /** Notes for the user, one sentence each. They are printed on standard error. */
+  readonly notes: readonly string[]
+}
+
+/**
+ * The interval between two searches for empty container znodes to delete, as in ZooKeeper. It is long, because a client
+ * may leave its container empty for a moment.
+ */
+const CONTAINER_INTERVAL_MS = 60_000
+
+const PEER = /^(\d{1,5})=(tcp:[^\s;]+|\S+)(?:;(\S+))?$/
+
+/** The options of the command as they were given. */
+export interface ServeFlags extends TlsFlags {
+  readonly dir?: string | undefined
+  readonly size?: string | undefined
+  readonly id?: string | undefined
+  readonly listen?: string | undefined
+  readonly peers?: string | undefined
+  readonly 'client-port'?: string | undefined
+  readonly 'client-address'?: string | undefined
+  readonly 'secret-file'?: string | undefined
+  readonly 'admin-port'?: string | undefined
+  readonly 'admin-address'?: string | undefined
+  readonly 'admin-token-file'?: string | undefined
+  readonly 'admin-write'?: boolean | undefined
+  readonly 'session-timeout'?: string | undefined
+  readonly 'four-letter-words'?: string | undefined
+  readonly 'strict-addresses'?: boolean | undefined
+  readonly 'max-state-mib'?: string | undefined
+  readonly 'super-digest'?: string | undefined
+  readonly 'login-file'?: string | undefined
+  readonly 'require-auth'?: string | undefined
+  readonly 'enforce-quota'?: boolean | undefined
+  readonly 'read-only'?: boolean | undefined
+  readonly insecure?: boolean | undefined
+  readonly observer?: boolean | undefined
+}
+
+/** @throws Failure if an option is missing or invalid, or names a file that cannot be used. */
+export function planFromFlags(flags: ServeFlags): ServePlan {
+  if (flags.dir === undefined) {
+    throw usageFailure('serve needs --dir DIRECTORY, or the path of a zoo.cfg')
+  }
+  const { secret, formerSecret, notes } = readSecret(flags['secret-file'])
+  const { servers, ...members } = membersFromFlags(flags)
+  const logins = readLogins(flags['login-file'], 'Server')
+  const tls = clientTls(flags)
+  const administration = adminOf(flags)
+  return {
+    join: {
+      dir: flags.dir,
+      ...members,
+      secret,
+      tls: flags.peers === undefined ? undefined : memberTls(flags),
+      insecure: flags.insecure,
+      ...leaderRulesOf(flags),
+    },
+    gateway: {
+      port: 2181,
+      enforceQuota: false,
+      saslUsers: logins.users,
+      ...gatewayFlags(flags),
+      ...(tls === undefined ? {} : { tls }),
+    },
+    internals: { bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS }, servers, formerSecret },
+    admin: administration.admin,
+    notes: [
+      ...notesOnZooKeeperFiles(flags.dir),
+      ...notes,
+      ...logins.notes,
+      ...administration.notes,
+    ],
+  }
+}
+
+/** @throws Failure if the file cannot be read, a setting or option is invalid, or an option contradicts the file. */
+export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
+  const text = readText(path)
+  try {
+    const { port: clientPort, requiredAuth, maxSessionTimeout } = gatewayFlags(flags)
+    const hasTimeouts = maxSessionTimeout !== undefined
+    const supplied = { dataDir: flags.dir, clientPort, requiredAuth, hasTimeouts, readPassphrase }
+    const config = parseZooCfg(text, readText, supplied)
+    return planOf(config, flags)
+  } catch (error) {
+    const { exitCode, code, message } = failureOf(error)
+    throw new Failure(exitCode, code, `${path}: ${message}`, error)
+  }
+}
+
+function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
+  checkExclusions(config, flags)
+  const own = config.servers.length <= 1 ? config.servers[0] : ownServer(config, flags.id)
+  const { secret, formerSecret, notes } = readSecret(flags['secret-file'] ?? config.secretFile)
+  const { dataDir: dir } = config
+  const { insecure } = flags
+  const { servers, ...members } =
+    own === undefined ? membersFromFlags(flags) : membersOf(own, config)
+  const tls = tlsBesideFile(flags, config.tls)
+  const loginFile = flags['login-file'] ?? config.loginFile
+  if (loginFile === undefined && config.saslLine !== undefined) {
+    throw usageFailure(`${config.saslLine}: vivarium.loginFile must name the file of passwords`)
+  }
+  const logins = readLogins(loginFile, config.loginSection)
+  const administration = adminOf(flags)
+  const { gateway, secureGateway } = withTls(
+    { ...gatewayOf(config, own, flags), saslUsers: logins.users, ...gatewayFlags(flags) },
+    config,
+    own,
+    { tls: tls.clients, host: flags['client-address'] },
+  )
+  const membersTls = members.peers === undefined ? undefined : tls.members()
+  const size = members.peers === undefined ? { size: members.size ?? 1 } : {}
+  const isOnOneAddress = config.listensEverywhere && own?.role === 'observer'
+  return {
+    join: { dir, ...size, ...members, secret, tls: membersTls, insecure, ...leaderRulesOf(flags) },
+    gateway,
+    secureGateway,
+    internals: {
+      bounds: { containerIntervalMs: config.containerIntervalMs ?? CONTAINER_INTERVAL_MS },
+      servers,
+      formerSecret,
+    },
+    admin: administration.admin,
+    notes: [
+      ...config.warnings,
+      ...notes,
+      ...logins.notes,
+      ...administration.notes,
+      ...notesOn(config, gateway),
+      ...(isOnOneAddress ? ['quorumListenOnAllIPs: an observer listens where voters dial it'] : []),
+    ],
+  }
+}
+
+/** Options may supply the directory and the members only if the file lacks them. Another value is probably a mistake. */
+function checkExclusions({ dataDir, servers }: ZooCfg, flags: ServeFlags): void {
+  if (flags.dir !== undefined && flags.dir !== dataDir)
+    throw usageFailure(`--dir and dataDir=${dataDir} exclude each other`)
+  const names = [
+    'size',
+    'listen',
+    'peers',
+    'observer',
+    ...(servers.length > 1 ? [] : ['id' as const]),
+  ] as const
+  const name = names.find((each) => flags[each] !== undefined)
+  if (name !== undefined && servers.length > 0)
+    throw usageFailure(`--${name} and the lines server.N exclude each other`)
+}
+
+function ownServer({ dataDir, servers }: ZooCfg, given: string | undefined): ServerLine {
+  const path = joinPaths(dataDir, 'myid')
+  const isGiven = given !== undefined && !existsSync(path)
+  const text = isGiven ? given : readText(path).trim()
+  if (text !== (given ?? text))
+    throw usageFailure(`--id ${given} contradicts the id ${text} in ${path}`)
+  const own = servers.find(({ id }) => String(id) === text)
+  if (own === undefined)
+    throw usageFailure(
+      `${isGiven ? '--id' : path}: there is no server.${text} line in the configuration for this id`,
+    )
+  return own
+}
+
+type Members = Pick<JoinOptions, 'size' | 'id' | 'listen' | 'peers' | 'observer'> &
+  Pick<JoinInternals, 'servers'>
+
+function membersFromFlags({ size, id, listen, peers, observer }: ServeFlags): Members {
+  const servers = peers === undefined ? undefined : peersOf(peers)
+  return {
+    ...(size === undefined ? {} : { size: integerOf('--size', size) }),
+    id: id === undefined ? undefined : integerOf('--id', id),
+    listen,
+    peers: servers && Object.fromEntries(servers.map((each) => [each.id, each.address])),
+    observer,
+    servers,
+  }
+}
+
+function membersOf(own: ServerLine, { servers, listensEverywhere }: ZooCfg): Members {
+  if (servers.length === 1) return {}
+  const voters = servers.filter(({ role }) => role === 'participant')
+  const peers = Object.fromEntries(voters.map((server) => [server.id, addressOf(server)]))
+  const observer = own.role === 'observer'
+  // An observer listens only on its own address, because the voters dial that address.
+  const isEverywhere = listensEverywhere && !observer
+  const host = own.host.includes(':') ? '::' : '0.0.0.0'
+  const listen = addressOf(isEverywhere ? { ...own, host } : own)
+  return { id: own.id, listen, peers, observer, servers: servers.flatMap(listedOf) }
+}
+
+/** The line of a server for `/zookeeper/config`; none if it cannot be written there. */
+function listedOf(server: ServerLine): ListedServer[] {
+  const { id, electionPort, clientPort = 0, clientAddress = '0.0.0.0', role } = server
+  const client = clientPort === 0 ? undefined : `${bracketed(clientAddress)}:${clientPort}`
+  const listed = {
+    id,
+    address: addressOf(server),
+    electionPort,
+    client,
+    isObserver: role === 'observer',
+  }
+  const parsed = parseServer(encodeVoter(listed))
+  return parsed === undefined ? [] : [parsed]
+}
+
+function addressOf({ host, quorumPort }: Pick<ServerLine, 'host' | 'quorumPort'>): string {
+  return `tcp://${bracketed(host)}:${quorumPort}`
+}
+
+export function bracketed(host: string): string {
+  return host.includes(':') ? `[${host}]` : host
+}
+
+function gatewayOf(config: ZooCfg, own: ServerLine | undefined, flags: ServeFlags): GatewayOptions {
+  const { clientPort, fourLetterWords, frameBytesMax } = config
+  if (clientPort !== undefined && own?.clientPort !== undefined && clientPort !== own.clientPort) {
+    throw usageFailure(
+      `clientPort is ${clientPort}, and server.${own.id} has ${own.clientPort} as its client port; the two must be equal`,
+    )
+  }
+  const port = clientPort ?? own?.clientPort ?? config.tls.securePort ?? gatewayFlags(flags).port
+  if (port === undefined) throw usageFailure('clientPort is not set, and neither is --client-port')
+  return {
+    port,
+    host: config.clientPortAddress ?? own?.clientAddress,
+    tickTime: config.tickTime,
+    minSessionTimeout: config.minSessionTimeout,
+    maxSessionTimeout: config.maxSessionTimeout,
+    maxClientConnections: config.maxClientCnxns,
+    whitelist: fourLetterWords.filter((word) => word === '*' || isKnownWord(word)),
+    superDigest: config.superDigest,
+    requiredAuth: config.requiredAuth,
+    enforceQuota: config.enforceQuota,
+    readOnly: config.readOnly,
+    frameBytesMax:
+      frameBytesMax === undefined ? undefined : Math.min(frameBytesMax, FRAME_BYTES_LIMIT),
+  }
+}
+
+/**
+ * Adds TLS for clients to the gateway's options. If both `clientPort` and
+ * `secureClientPort` are set, the secure port gets a second gateway.
+ */
+function withTls(
+  gateway: GatewayOptions,
+  { clientPort, tls: keys }: ZooCfg,
+  own: ServerLine | undefined,
+  given: Pick<GatewayOptions, 'tls' | 'host'>,
+): Pick<ServePlan, 'gateway' | 'secureGateway'> {
+  const { securePort, secureAddress, isPortUnified } = keys
+  const { tls, host = secureAddress } = given
+  if (tls === undefined) return { gateway }
+  if (securePort === undefined && !isPortUnified) return { gateway: { ...gateway, tls } }
+  const isOnlyPort = (clientPort ?? own?.clientPort) === undefined
+  if (isOnlyPort) return { gateway: { ...gateway, host, tls } }
+  const common = { ...gateway, tls: isPortUnified ? { ...tls, allowPlain: true } : undefined }
+  if (securePort === undefined) return { gateway: common }
+  return { gateway: common, secureGateway: { ...gateway, port: securePort, host, tls } }
+}
+
+function notesOn(config: ZooCfg, { host, port, tls }: GatewayOptions): string[] {
+  const notes: string[] = []
+  const { dataDir, fourLetterWords } = config
+  if (host === undefined) {
+    const key = tls === undefined ? 'clientPortAddress' : 'secureClientPortAddress'
+    notes.push(`clients are served on 127.0.0.1:${port} only: no ${key} (0.0.0.0 is everywhere)`)
+  }
+  notes.push(...notesOnZooKeeperFiles(dataDir))
+  for (const word of fourLetterWords) {
+    if (word !== '*' && !isKnownWord(word)) notes.push(`there is no four-letter word ${word}`)
+  }
+  return notes
+}
+
+/**
+ * Returns the gateway options from the command line. They apply with and without a zoo.cfg.
+ */
+function gatewayFlags(flags: ServeFlags): GatewayOptions {
+  const port = flags['client-port']
+  const host = flags['client-address']
+  const words = flags['four-letter-words']
+  const superDigest = flags['super-digest']
+  const auth = flags['require-auth']
+  return {
+    ...(port === undefined ? {} : { port: portOf('--client-port', port) }),
+    ...(host === undefined ? {} : { host }),
+    ...(words === undefined ? {} : { whitelist: words.split(',').map((word) => word.trim()) }),
+    ...(superDigest === undefined ? {} : { superDigest }),
+    ...timeoutsOf(flags['session-timeout']),
+    ...(auth === undefined ? {} : { requiredAuth: auth.split(',').map((scheme) => scheme.trim()) }),
+    ...(flags['enforce-quota'] === true ? { enforceQuota: true } : {}),
+    ...(flags['read-only'] === true ? { readOnly: true } : {}),
+  }
+}
+
+function leaderRulesOf(flags: ServeFlags): Pick<JoinOptions, 'maxStateBytes' | 'strictAddresses'> {
+  const { 'max-state-mib': mib, 'strict-addresses': strictAddresses } = flags
+  return {
+    ...(mib === undefined ? {} : { maxStateBytes: integerOf('--max-state-mib', mib) * 2 ** 20 }),
+    ...(strictAddresses === undefined ? {} : { strictAddresses }),
+  }
+}
+
+function adminOf(flags: ServeFlags): Pick<ServePlan, 'admin' | 'notes'> {
+  const { 'admin-port': port, 'admin-address': host = '127.0.0.1' } = flags
+  if (port === undefined) {
+    const names = ['admin-address', 'admin-token-file', 'admin-write'] as const
+    const given = names.find((name) => flags[name] !== undefined)
+    if (given !== undefined) throw usageFailure(`--${given} needs --admin-port`)
+    return { admin: undefined, notes: [] }
+  }
+  const tokenFile = flags['admin-token-file']
+  const token = tokenFile === undefined ? undefined : readToken(tokenFile)
+  const write = flags['admin-write']
+  return {
+    admin: { port: portOf('--admin-port', port), host, token, write },
+    notes: tokenFile === undefined ? [] : notesOnAccess(tokenFile),
+  }
+}
+
+/** Parses the session timeouts, `MAX` or `MIN-MAX` in ms. */
+function timeoutsOf(
+  text: string | undefined,
+): Pick<GatewayOptions, 'minSessionTimeout' | 'maxSessionTimeout'> {
+  if (text === undefined) return {}
+  const match = /^(?:(\d{1,9})-)?(\d{1,9})$/.exec(text)
+  if (match === null)
+    throw usageFailure(`--session-timeout ${text}: expected MIN-MAX or MAX, in ms`)
+  const [, least, most] = match
+  const maxSessionTimeout = Number(most)
+  return {
+    minSessionTimeout: least === undefined ? Math.min(4000, maxSessionTimeout) : Number(least),
+    maxSessionTimeout,
+  }
+}
+
+/** Parses `ID=ADDRESS,…`. After a TCP address, `;PORT` or `;HOST:PORT` says where that member serves clients. */
+function peersOf(text: string): ListedServer[] {
+  return text.split(',').map((part) => {
+    const [, id, address, client] = PEER.exec(part.trim()) ?? []
+    const server = { id: Number(id), address: address ?? '', ...(client ? { client } : {}) }
+    if (address !== undefined && (!client || validateVoter(server) === undefined)) return server
+    throw usageFailure(`--peers ${part}: expected ID=ADDRESS, as in 1=tcp://10.0.0.1:2888`)
+  })
+}
+
+export function portOf(name: string, text: string): number {
+  const port = parsePort(text, 0)
+  if (port === undefined) throw usageFailure(`${name} ${text}: expected a port`)
+  return port
+}

@@ -1,0 +1,188 @@
+/**
+ * `vivarium serve`: runs a replica with a gateway in the foreground until it is interrupted.
+ *
+ * The gateway opens as soon as the replica has read its files, so that it answers four-letter words without a leader.
+ * When clients are served, one line is printed on standard output.
+ */
+import type { Gateway } from '../../gateway/gateway.js'
+import { checkOptions } from '../../gateway/options.js'
+import { joinWith } from '../../app/join/join.js'
+import type { Session } from '../../app/session/session.js'
+import type { AdminServer } from './admin-server.js'
+import { textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { Interruption } from '../interruption.js'
+import { EXIT, Failure, failureOf } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import type { Output } from '../output.js'
+import { bracketed, planFromFlags, planFromZooCfg } from './serve-plan.js'
+import type { ServeFlags, ServePlan } from './serve-plan.js'
+import { durationOf } from '../times.js'
+
+/** If there is no leader for this long after the start, a note says which members are missing. */
+const NOTE_AFTER_MS = 3000
+
+/**
+ * The longest wait at shutdown for this command's own session to close. Without a quorum the close cannot finish.
+ * Giving up early is harmless, because the session owns no znodes.
+ */
+const CLOSE_MS_MAX = 200
+
+export async function serve(
+  given: Given,
+  [file]: readonly string[],
+  output: Output,
+): Promise<ExitCode> {
+  const flags = given as ServeFlags
+  const plan = file === undefined ? planFromFlags(flags) : planFromZooCfg(file, flags)
+  // The options of the gateway are checked before anything is created or opened.
+  for (const gateway of [plan.gateway, plan.secureGateway]) checkOptions(gateway)
+  const text = textOf(given, 'timeout')
+  const timeoutMs = text === undefined ? undefined : durationOf('--timeout', text)
+  for (const note of plan.notes) output.note(note)
+  const interruption = new Interruption()
+  try {
+    return await run(plan, output, interruption, timeoutMs)
+  } catch (error) {
+    // An interruption makes a waiting `join` reject. The command then ends without an error.
+    if (interruption.signal.aborted) return EXIT.ok
+    throw explained(error)
+  } finally {
+    interruption.stop()
+  }
+}
+
+async function run(
+  plan: ServePlan,
+  output: Output,
+  interruption: Interruption,
+  timeoutMs: number | undefined,
+): Promise<ExitCode> {
+  // The import is awaited later, so the gateway's module loads while the replica reads its files.
+  const loading = import('../../gateway/index.js')
+  // With `readOnly`, `join` resolves when the files are read. The gateway is then open while the replica waits for the
+  // other members.
+  const options = { ...plan.join, readOnly: true, signal: interruption.signal }
+  const session = await joinWith(options, plan.internals)
+  try {
+    const { serve: open } = await loading
+    const gateway = await open(session.replica, plan.gateway)
+    let secure: Gateway | undefined
+    try {
+      if (plan.secureGateway !== undefined) {
+        secure = await open(session.replica, plan.secureGateway)
+        output.note(`clients with TLS connect to ${bracketed(secure.address)}:${secure.port}`)
+      }
+      const administration = await administered(session, plan, output)
+      try {
+        await Promise.race([
+          served(session, gateway.port, plan, output, interruption),
+          lateStart(session, timeoutMs),
+        ])
+      } finally {
+        administration?.close()
+      }
+    } finally {
+      await Promise.all([gateway.close(), secure?.close()])
+    }
+  } finally {
+    await session.close({ timeout: CLOSE_MS_MAX })
+  }
+  return EXIT.ok
+}
+
+async function administered(
+  session: Session,
+  { admin }: ServePlan,
+  output: Output,
+): Promise<AdminServer | undefined> {
+  if (admin === undefined) return undefined
+  const { openAdmin } = await import('./admin-server.js')
+  const server = await openAdmin(session, admin)
+  output.note(`health, metrics and status on http://${bracketed(admin.host)}:${server.port}`)
+  return server
+}
+
+/**
+ * Prints one line once the replica serves clients, and a note for each disk error that it retries. Resolves when the
+ * command is interrupted. Rejects when the replica fails.
+ */
+function served(
+  session: Session,
+  port: number,
+  plan: ServePlan,
+  output: Output,
+  interruption: Interruption,
+): Promise<void> {
+  const { replica } = session
+  const timer = setTimeout(() => {
+    output.note(`waits for ${replica.status().waitingFor ?? 'the others'}`)
+  }, NOTE_AFTER_MS)
+  replica.on('retry', ({ error, delayMs }) => {
+    output.note(`${error.message} (this process tries again by itself in ${delayMs} ms)`)
+  })
+  return new Promise<void>((resolve, reject) => {
+    let hasSaid = false
+    const check = (current: Session): void => {
+      // `connected` means that the txn that opened this session was applied here, and so were all earlier txns.
+      if (current.state !== 'connected' || hasSaid) return
+      hasSaid = true
+      clearTimeout(timer)
+      say(session, port, plan, output)
+    }
+    const fail = (cause: unknown): void => reject(replica.status().error ?? cause)
+    // Only a living session learns that the replica has failed. So the next session replaces one that has expired.
+    const follow = (current: Session): void => {
+      current.on('state', () => check(current))
+      current.nextSession().then(follow, fail)
+      check(current)
+    }
+    void interruption.asked().then(resolve)
+    follow(session)
+  }).finally(() => clearTimeout(timer))
+}
+
+/** Rejects if the session is not opened in time. Never resolves. */
+function lateStart(session: Session, timeoutMs: number | undefined): Promise<never> {
+  return new Promise((_resolve, reject) => {
+    if (timeoutMs === undefined || session.state === 'connected') return
+    const timer = setTimeout(() => {
+      const message = `has waited ${timeoutMs} ms for ${session.replica.status().waitingFor ?? 'the others'}`
+      reject(new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message))
+    }, timeoutMs).unref()
+    session.on('state', () => session.state === 'connected' && clearTimeout(timer))
+  })
+}
+
+function say({ replica }: Session, port: number, { gateway }: ServePlan, output: Output): void {
+  const { id, role, voters } = replica.status()
+  const { host = '127.0.0.1' } = gateway
+  const ms = Math.round(performance.now())
+  const of = voters.length
+  output.result(
+    { serving: true, id, role, size: of, host, port, pid: process.pid, startMs: ms },
+    () => {
+      const where = `${bracketed(host)}:${port}`
+      const who = role === 'observing' ? `${id}, beside ${of} voters,` : `${id} of ${of}`
+      return `vivarium: replica ${who} serves clients on ${where}, ${role}, ${ms} ms after its start\n`
+    },
+  )
+}
+
+const HINTS: ReadonlyMap<string, string> = new Map([
+  [
+    'INSECURE',
+    'give certificates (--tls-cert), a secret (--secret-file, or vivarium.secretFile in zoo.cfg), or --insecure',
+  ],
+  ['EADDRINUSE', 'give another --client-port or --admin-port; with 0 the system chooses'],
+])
+
+/**
+ * Adds advice to an error. The messages of the library are for programmers, and users of the command need other advice.
+ */
+function explained(error: unknown): unknown {
+  const { exitCode, code, message } = failureOf(error)
+  const hint = HINTS.get(code)
+  if (hint === undefined) return error
+  return new Failure(exitCode, code, `${message}; ${hint}`, error)
+}

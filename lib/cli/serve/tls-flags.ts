@@ -1,0 +1,87 @@
+/** The options `--tls-…` of `vivarium serve`: for links between members, and for clients. */
+import type { TlsOptions } from '../../shell/tls/credentials.js'
+import type { MemberTlsOptions } from '../../app/join/join-options.js'
+import { usageFailure } from '../failure.js'
+import type { TlsKeys } from './tls-keys.js'
+
+export interface TlsFlags {
+  readonly 'tls-cert'?: string | undefined
+  readonly 'tls-key'?: string | undefined
+  readonly 'tls-ca'?: string | undefined
+  readonly 'tls-crl'?: string | undefined
+  readonly 'tls-client-auth'?: string | undefined
+  readonly 'tls-allow-plain'?: boolean | undefined
+}
+
+/** @throws Failure if TLS is used without `--tls-ca`, because members always check each other's certificates. */
+export function memberTls(flags: TlsFlags): MemberTlsOptions | undefined {
+  const tls = tlsOf(flags)
+  if (tls === undefined) return undefined
+  const { ca } = tls
+  if (ca !== undefined) return { ...tls, ca }
+  throw usageFailure('--tls-ca is missing: members check each other’s certificates')
+}
+
+/** Returns the options for clients. Without `ca`, clients need no certificate. */
+export function clientTls(flags: TlsFlags): TlsOptions | undefined {
+  const auth = clientAuthOf(flags) ?? 'need'
+  const tls = tlsOf(flags)
+  if (flags['tls-client-auth'] === 'need' && tls?.ca === undefined) {
+    throw usageFailure('--tls-client-auth need: --tls-ca is missing')
+  }
+  return tls === undefined || auth === 'need' ? tls : { ...tls, ca: undefined, crl: undefined }
+}
+
+/**
+ * Combines the options with the keys of a zoo.cfg. Each option replaces or supplies one key. But `--tls-cert` with
+ * `--tls-key` replaces all keys, unless they lack just the key store.
+ *
+ * @throws Failure if options and keys together are incomplete. So does `members`.
+ */
+export function tlsBesideFile(
+  flags: TlsFlags,
+  keys: TlsKeys,
+): { readonly clients: TlsOptions | undefined; members(): MemberTlsOptions | undefined } {
+  const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca, 'tls-crl': crl } = flags
+  const given = { cert, key, ca, crl, allowPlain: flags['tls-allow-plain'] }
+  const hasPair = cert !== undefined && key !== undefined
+  const hasPort = keys.securePort !== undefined || keys.isPortUnified
+  const isMerged = !hasPair && (hasPort || keys.members !== undefined)
+  const merged = (): TlsOptions | undefined => {
+    return hasPort ? keys.clients({ ...given, auth: clientAuthOf(flags) }) : undefined
+  }
+  const isSupplied = (prefix: 'ssl.' | 'ssl.quorum.'): boolean => {
+    return ca === undefined && keys.hasOnlyTrustStore(prefix)
+  }
+  return {
+    clients: isMerged || (hasPort && isSupplied('ssl.')) ? merged() : clientTls(flags),
+    members: () => {
+      if (isMerged) return keys.members?.(given)
+      return (isSupplied('ssl.quorum.') ? keys.members?.(given) : undefined) ?? memberTls(flags)
+    },
+  }
+}
+
+function clientAuthOf({ 'tls-client-auth': auth }: TlsFlags): 'need' | 'none' | undefined {
+  if (auth === undefined || auth === 'need' || auth === 'none') return auth
+  throw usageFailure(`--tls-client-auth ${auth}: expected need or none`)
+}
+
+function tlsOf(flags: TlsFlags): TlsOptions | undefined {
+  const { 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca, 'tls-crl': crl } = flags
+  if (cert !== undefined && key !== undefined) {
+    return { cert, key, ca, crl, allowPlain: flags['tls-allow-plain'] }
+  }
+  const names = [
+    'tls-cert',
+    'tls-key',
+    'tls-ca',
+    'tls-crl',
+    'tls-client-auth',
+    'tls-allow-plain',
+  ] as const
+  const given = names.find((name) => flags[name] !== undefined)
+  if (given === undefined) return undefined
+  const missing = (['tls-cert', 'tls-key'] as const).filter((name) => flags[name] === undefined)
+  throw usageFailure(`--${given} needs --${missing.join(' and --')}`)
+}

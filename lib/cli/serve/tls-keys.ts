@@ -1,0 +1,160 @@
+/**
+ * Reads the TLS settings of a zoo.cfg: `secureClientPort` and `ssl.*` for clients, `sslQuorum` and `ssl.quorum.*` for
+ * members.
+ *
+ * ZooKeeper reads key stores in several formats. Vivarium reads only PEM files. For other formats, the error message
+ * contains a command that converts the file.
+ *
+ * @see org.apache.zookeeper.common.X509Util
+ */
+import type { TlsOptions } from '../../shell/tls/credentials.js'
+import type { MemberTlsOptions } from '../../app/join/join-options.js'
+import { usageFailure } from '../failure.js'
+import type { Settings } from './settings.js'
+
+export interface TlsKeys {
+  /** `secureClientPort`: the port at which clients must use TLS. */
+  readonly securePort: number | undefined
+  readonly secureAddress: string | undefined
+  /** `client.portUnification`: true if `clientPort` accepts clients both with and without TLS. */
+  readonly isPortUnified: boolean
+  /** Returns the files that `ssl.*` names. @throws Failure if these settings are incomplete or invalid. */
+  readonly clients: (given?: GivenTls) => TlsOptions
+  /**
+   * Returns the files that `ssl.quorum.*` names. The field is `undefined` if members do not use TLS.
+   *
+   * @throws Failure if these settings are incomplete or invalid.
+   */
+  readonly members: ((given?: GivenTls) => MemberTlsOptions) | undefined
+  /** True if the file names the authorities, but no certificate. */
+  hasOnlyTrustStore(prefix: Prefix): boolean
+  /** One warning for each key store that zoo.cfg names without turning on the TLS that would use it. */
+  readonly warnings: readonly string[]
+}
+
+/** Values from the command line. Each takes the place of a key. */
+export interface GivenTls {
+  readonly cert?: string | undefined
+  readonly key?: string | undefined
+  readonly ca?: string | undefined
+  readonly crl?: string | undefined
+  readonly allowPlain?: boolean | undefined
+  readonly auth?: 'need' | 'none' | undefined
+}
+
+/** Reads the password for the key in `keyPath` from the file `path`. */
+export type ReadPassphrase = (path: string, keyPath: string) => string
+
+type Prefix = 'ssl.' | 'ssl.quorum.'
+
+const PARTS = ['location', 'password', 'passwordPath', 'type']
+const STORES = ['keyStore', 'trustStore']
+
+/** The keys that this file reads. restrictions.ts handles the other keys of TLS. */
+export const TLS_KEYS: readonly string[] = [
+  'secureClientPort',
+  'secureClientPortAddress',
+  'client.portUnification',
+  'sslQuorum',
+  'portUnification',
+  ...['ssl.', 'ssl.quorum.'].flatMap((prefix) => [
+    `${prefix}clientAuth`,
+    ...STORES.flatMap((store) => PARTS.map((part) => `${prefix}${store}.${part}`)),
+  ]),
+]
+
+export function tlsKeysOf(
+  settings: Settings,
+  portOf: (key: string) => number | undefined,
+  readPassphrase: ReadPassphrase,
+): TlsKeys {
+  const securePort = portOf('secureClientPort')
+  const secureAddress = settings.text('secureClientPortAddress')
+  if (securePort === undefined && secureAddress !== undefined)
+    throw usageFailure('secureClientPortAddress is set but secureClientPort is not set')
+  const isPortUnified = settings.flag('client.portUnification')
+  const allowPlain = settings.flag('portUnification')
+  const isSecure = settings.flag('sslQuorum') || allowPlain
+  const members = (given: GivenTls = {}): MemberTlsOptions => {
+    const { ca, ...tls } = storesOf(settings, 'ssl.quorum.', readPassphrase, given)
+    if (ca !== undefined) return { allowPlain, ...tls, ca }
+    throw settings.failure(
+      'ssl.quorum.clientAuth',
+      'members always check each other’s certificates, so the value must be "need"',
+    )
+  }
+  const unused: readonly (readonly [Prefix, boolean, string])[] = [
+    ['ssl.', securePort === undefined && !isPortUnified, 'secureClientPort'],
+    ['ssl.quorum.', !isSecure, 'sslQuorum'],
+  ]
+  return {
+    securePort,
+    secureAddress,
+    isPortUnified,
+    clients: (given = {}) => storesOf(settings, 'ssl.', readPassphrase, given),
+    members: isSecure ? members : undefined,
+    hasOnlyTrustStore: (prefix) => {
+      const [own, trusted] = STORES.map((store) => settings.text(`${prefix}${store}.location`))
+      return own === undefined && trusted !== undefined
+    },
+    warnings: unused.flatMap(([prefix, isUnused, key]) => {
+      const location = `${prefix}keyStore.location`
+      if (!isUnused || settings.text(location) === undefined) return []
+      return [`${settings.quote(location)} is ignored: ${key} is not set`]
+    }),
+  }
+}
+
+/** Returns the TLS options from the keys with this prefix. If the result has no `ca`, peers need no certificate. */
+function storesOf(
+  settings: Settings,
+  prefix: Prefix,
+  readPassphrase: ReadPassphrase,
+  given: GivenTls,
+): TlsOptions {
+  const cert = given.cert ?? locationOf(settings, prefix, 'keyStore')
+  const key = given.key ?? locationOf(settings, prefix, 'keyStore')
+  const auth = given.auth ?? settings.text(`${prefix}clientAuth`)?.toLowerCase() ?? 'need'
+  if (auth !== 'need' && auth !== 'none')
+    throw settings.failure(`${prefix}clientAuth`, 'expected need or none')
+  const passwordPath = settings.text(`${prefix}keyStore.passwordPath`)
+  const passphrase =
+    passwordPath === undefined
+      ? settings.text(`${prefix}keyStore.password`)
+      : readPassphrase(passwordPath, key)
+  const { crl, allowPlain } = given
+  const own = { cert, key, passphrase, ...(allowPlain === undefined ? {} : { allowPlain }) }
+  if (auth === 'none') return { ...own, ca: undefined }
+  const ca = given.ca ?? locationOf(settings, prefix, 'trustStore')
+  return { ...own, ca, ...(crl === undefined ? {} : { crl }) }
+}
+
+/** Returns the path of a store. @throws Failure if the path is not set, or the store's type is not PEM. */
+function locationOf(settings: Settings, prefix: Prefix, store: 'keyStore' | 'trustStore'): string {
+  const key = `${prefix}${store}.location`
+  const path = settings.text(key)
+  if (path === undefined) {
+    const instead = store === 'trustStore' ? `, and ${prefix}clientAuth is not none` : ''
+    throw usageFailure(`${key} is not set${instead}`)
+  }
+  const type = (settings.text(`${prefix}${store}.type`) ?? typeOf(path)).toUpperCase()
+  if (type === 'PEM') return path
+  throw settings.failure(key, `only PEM files can be used. ${adviceFor(path, type, store)}`)
+}
+
+/** Returns the type of a store from its file extension, as ZooKeeper does. */
+function typeOf(path: string): string {
+  const [, ending = ''] = /\.(pem|jks|p12|pfx|bcfks)$/i.exec(path) ?? []
+  if (/^(p12|pfx)$/i.test(ending)) return 'PKCS12'
+  return ending === '' ? 'unknown' : ending
+}
+
+function adviceFor(path: string, type: string, store: 'keyStore' | 'trustStore'): string {
+  const base = path.replace(/\.[^./]*$/, '')
+  const part = store === 'keyStore' ? '-nodes' : '-nokeys'
+  const convert = (from: string): string => `openssl pkcs12 -in ${from} ${part} -out ${base}.pem`
+  if (type === 'PKCS12') return `Convert it: ${convert(path)}`
+  if (type !== 'JKS' && type !== 'BCFKS') return 'If this is a PEM file, set its type to PEM'
+  const way = `keytool -importkeystore -srckeystore ${path} -srcstoretype ${type} -destkeystore ${base}.p12 -deststoretype PKCS12`
+  return `Convert it: ${way} && ${convert(`${base}.p12`)}`
+}

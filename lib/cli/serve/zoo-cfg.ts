@@ -1,0 +1,322 @@
+/**
+ * Parses ZooKeeper's configuration file `zoo.cfg` with ZooKeeper's checks. Finds the keys that have no effect in
+ * vivarium. serve-plan.ts uses the result.
+ *
+ * This file does no I/O. If the configuration names a second file, `readFile` reads it.
+ *
+ * @see org.apache.zookeeper.server.quorum.QuorumPeerConfig
+ */
+import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
+import { AUTH_SCHEMES } from '../../core/protocol/acl.js'
+import { usageFailure } from '../failure.js'
+import type { Failure } from '../failure.js'
+import { parseProperties } from './properties.js'
+import type { Property } from './properties.js'
+import { isRestriction, checkRestrictions } from './restrictions.js'
+import { parsePort, parseServerLine } from './server-line.js'
+import type { ServerLine } from './server-line.js'
+import { quoted, Settings } from './settings.js'
+import { tlsKeysOf } from './tls-keys.js'
+import type { ReadPassphrase, TlsKeys } from './tls-keys.js'
+
+export interface ZooCfg {
+  readonly dataDir: string
+  readonly clientPort: number | undefined
+  readonly clientPortAddress: string | undefined
+  readonly tickTime: number | undefined
+  readonly minSessionTimeout: number | undefined
+  readonly maxSessionTimeout: number | undefined
+  readonly maxClientCnxns: number | undefined
+  /** `jute.maxbuffer`: the limit for one frame in bytes. */
+  readonly frameBytesMax: number | undefined
+  /** `znode.container.checkIntervalMs`: the interval in ms between two searches for empty containers. */
+  readonly containerIntervalMs: number | undefined
+  readonly fourLetterWords: readonly string[]
+  readonly superDigest: string | undefined
+  readonly enforceQuota: boolean
+  /** `readonlymode.enabled`: true if clients that ask for read-only mode may read without a leader. */
+  readonly readOnly: boolean
+  /** A client must authenticate with one of these schemes. Empty if no authentication is required. */
+  readonly requiredAuth: readonly string[]
+  /** `vivarium.loginFile`: the JAAS file with the passwords for SASL logins. This key exists only in vivarium. */
+  readonly loginFile: string | undefined
+  readonly loginSection: string
+  /** The line of zoo.cfg that turns on SASL and so requires `loginFile`. Error messages quote it. */
+  readonly saslLine: string | undefined
+  readonly tls: TlsKeys
+  /** The file with the secret that all members share. This key exists only in vivarium. */
+  readonly secretFile: string | undefined
+  /** `quorumListenOnAllIPs`: true if a voter listens for other members on all addresses of its host. */
+  readonly listensEverywhere: boolean
+  /** The members, ascending by id; empty for a single server. */
+  readonly servers: readonly ServerLine[]
+  /** One warning for each setting that vivarium ignores, or applies differently from ZooKeeper. */
+  readonly warnings: readonly string[]
+}
+
+/** What the command supplies if the file lacks it. */
+export interface Supplied {
+  readonly dataDir?: string | undefined
+  readonly clientPort?: number | undefined
+  readonly requiredAuth?: readonly string[] | undefined
+  /** True if both limits of session timeouts are replaced. Then those of the file need not fit each other. */
+  readonly hasTimeouts?: boolean
+  /** Default: the text of the file without its last line break. */
+  readonly readPassphrase?: ReadPassphrase
+}
+
+/** The length of a key with its value. The longest useful value is a path. */
+const PROPERTY_UNITS_MAX = 8192
+const IGNORED_KEYS_SHOWN = 100
+
+/** The keys that cause no "is ignored" warning. The last five have no effect here. */
+const KNOWN: ReadonlySet<string> = new Set([
+  'dataDir',
+  'clientPort',
+  'clientPortAddress',
+  'tickTime',
+  'minSessionTimeout',
+  'maxSessionTimeout',
+  'maxClientCnxns',
+  'jute.maxbuffer',
+  'znode.container.checkIntervalMs',
+  '4lw.commands.whitelist',
+  'DigestAuthenticationProvider.superDigest',
+  'enforceQuota',
+  'readonlymode.enabled',
+  'quorumListenOnAllIPs',
+  'dynamicConfigFile',
+  'vivarium.loginFile',
+  'vivarium.secretFile',
+  'initLimit',
+  'syncLimit',
+  'electionAlg',
+  'standaloneEnabled',
+  'version',
+])
+
+/** Explanations for some of the keys that are ignored. */
+const EXPLAINED: Readonly<Record<string, string>> = {
+  dataLogDir: 'the log is part of the database in dataDir',
+  'admin.enableServer': 'the HTTP server is started by --admin-port',
+  'audit.enable': 'there is no audit log',
+  peerType: 'a member observes if its server line has :observer',
+  reconfigEnabled: 'the superuser may always change the members',
+  skipACL: 'access control lists always hold',
+  superUser: 'the superuser is set by DigestAuthenticationProvider.superDigest',
+}
+
+/**
+ * @param readFile  Reads a file that `dynamicConfigFile` or a `keyStore.passwordPath` key names.
+ * @throws Failure if a setting is missing, invalid or unsupported. The message names the line or the key.
+ */
+export function parseZooCfg(
+  text: string,
+  readFile: (path: string) => string,
+  supplied: Supplied = {},
+): ZooCfg {
+  const properties = propertiesOf(text)
+  checkRestrictions(properties)
+  const settings = new Settings(properties)
+  const dataDir = settings.text('dataDir') ?? supplied.dataDir
+  if (dataDir === undefined) throw usageFailure('dataDir is not set')
+  const servers = serversOf(properties, settings.text('dynamicConfigFile'), readFile)
+  checkLimits(settings, servers)
+  const clientPortAddress = settings.text('clientPortAddress')
+  const clientPort =
+    portOf(settings, 'clientPort') ??
+    (clientPortAddress === undefined ? undefined : supplied.clientPort)
+  if (clientPort === undefined && clientPortAddress !== undefined) {
+    throw usageFailure('clientPortAddress is set but clientPort is not set')
+  }
+  const { readPassphrase = (path: string) => readFile(path).replace(/\r?\n$/, '') } = supplied
+  const tls = tlsKeysOf(settings, (key) => portOf(settings, key), readPassphrase)
+  return {
+    dataDir,
+    clientPort,
+    clientPortAddress,
+    ...timesOf(settings, supplied),
+    maxClientCnxns: settings.integer('maxClientCnxns', 0),
+    frameBytesMax: settings.integer('jute.maxbuffer', 64),
+    containerIntervalMs: settings.integer('znode.container.checkIntervalMs', 1),
+    fourLetterWords: listOf(settings.text('4lw.commands.whitelist')),
+    superDigest: settings.text('DigestAuthenticationProvider.superDigest'),
+    enforceQuota: settings.flag('enforceQuota'),
+    readOnly: settings.flag('readonlymode.enabled'),
+    ...authOf(settings, properties, supplied),
+    tls,
+    secretFile: settings.text('vivarium.secretFile'),
+    listensEverywhere: settings.flag('quorumListenOnAllIPs'),
+    servers,
+    warnings: [
+      ...warningsOf(properties),
+      ...servers.flatMap(serverWarnings),
+      ...frameWarnings(settings),
+      ...tls.warnings,
+    ],
+  }
+}
+
+function propertiesOf(text: string): Property[] {
+  return parseProperties(text).map(({ key, value, line }) => {
+    const length = key.length + value.length
+    if (length > PROPERTY_UNITS_MAX)
+      throw usageFailure(
+        `line ${line} has ${length} characters, and the limit is ${PROPERTY_UNITS_MAX}`,
+      )
+    return { key: key.trim(), value: value.trim(), line }
+  })
+}
+
+/** Returns the required authentication, and the file with the passwords. */
+function authOf(
+  settings: Settings,
+  properties: readonly Property[],
+  supplied: Supplied,
+): Pick<ZooCfg, 'requiredAuth' | 'loginFile' | 'loginSection' | 'saslLine'> {
+  const provider = properties.find(({ value }) => value.endsWith('.SASLAuthenticationProvider'))
+  const requiredAuth = requiredAuthOf(settings, supplied)
+  const saslKey = settings.flag('sessionRequireClientSASLAuth')
+    ? 'sessionRequireClientSASLAuth'
+    : 'enforce.auth.schemes'
+  return {
+    requiredAuth,
+    loginFile: settings.text('vivarium.loginFile'),
+    loginSection: settings.text('sasl.serverconfig') ?? 'Server',
+    saslLine: requiredAuth.includes('sasl')
+      ? settings.quote(saslKey)
+      : provider && quoted(provider),
+  }
+}
+
+function requiredAuthOf(settings: Settings, supplied: Supplied): readonly string[] {
+  if (settings.flag('sessionRequireClientSASLAuth')) return ['sasl']
+  if (!settings.flag('enforce.auth.enabled')) return []
+  const schemes = listOf(settings.text('enforce.auth.schemes'))
+  if (schemes.length === 0) {
+    if (supplied.requiredAuth !== undefined) return supplied.requiredAuth
+    throw settings.failure('enforce.auth.enabled', 'enforce.auth.schemes must name the schemes')
+  }
+  const unknown = schemes.find((scheme) => !AUTH_SCHEMES.includes(scheme))
+  if (unknown === undefined) return schemes
+  throw settings.failure(
+    'enforce.auth.schemes',
+    `'${unknown}' is none of the supported schemes: ${AUTH_SCHEMES.join(', ')}`,
+  )
+}
+
+/**
+ * Returns the servers in the file. If the file names a dynamic configuration file, returns the servers listed there.
+ */
+function serversOf(
+  properties: readonly Property[],
+  dynamicFile: string | undefined,
+  readFile: (path: string) => string,
+): ServerLine[] {
+  const own = properties.filter(isServer)
+  if (dynamicFile === undefined) return parseServers(own)
+  if (own[0] !== undefined) {
+    throw usageFailure(`line ${own[0].line}: ${own[0].key} must be in ${dynamicFile}`)
+  }
+  const dynamic = propertiesOf(readFile(dynamicFile))
+  const stray = dynamic.find(({ key }) => !/^(server|group|weight)\.|^version$/.test(key))
+  if (stray === undefined) return parseServers(dynamic.filter(isServer))
+  throw usageFailure(`${dynamicFile}: ${quoted(stray)}: this file is for servers only`)
+}
+
+function isServer({ key }: Property): boolean {
+  return key.startsWith('server.')
+}
+
+/** Parses the `server.N` lines. If an N is repeated, the last line wins, as for every property. */
+function parseServers(properties: readonly Property[]): ServerLine[] {
+  const lines = new Map<number, ServerLine>()
+  for (const { key, value, line } of properties) {
+    const server = located(line, () => parseServerLine(key, value))
+    lines.set(server.id, server)
+  }
+  return [...lines.values()].sort((a, b) => a.id - b.id)
+}
+
+function located<T>(line: number, parse: () => T): T {
+  try {
+    return parse()
+  } catch (error) {
+    throw usageFailure(`line ${line}: ${(error as Failure).message}`)
+  }
+}
+
+/**
+ * Checks that `initLimit` and `syncLimit` are set for an ensemble, as ZooKeeper does. Refuses an `electionAlg` other
+ * than 3.
+ */
+function checkLimits(settings: Settings, servers: readonly ServerLine[]): void {
+  for (const name of ['initLimit', 'syncLimit']) {
+    const limit = settings.integer(name, 1)
+    if (limit === undefined && servers.length > 1) throw usageFailure(`${name} is not set`)
+  }
+  const algorithm = settings.integer('electionAlg', 0)
+  if (algorithm !== undefined && algorithm !== 3) throw usageFailure('electionAlg can only be 3')
+}
+
+function timesOf(
+  settings: Settings,
+  { hasTimeouts = false }: Supplied,
+): Pick<ZooCfg, 'tickTime' | 'minSessionTimeout' | 'maxSessionTimeout'> {
+  const least = sessionTimeout(settings, 'minSessionTimeout')
+  const most = sessionTimeout(settings, 'maxSessionTimeout')
+  // The default is that of ZooKeeper, because clients and tests rely on it.
+  const tickTime = settings.integer('tickTime', 1) ?? 3000
+  if (!hasTimeouts && (least ?? 2 * tickTime) > (most ?? 20 * tickTime)) {
+    throw usageFailure('minSessionTimeout must not be larger than maxSessionTimeout')
+  }
+  return { tickTime, minSessionTimeout: least, maxSessionTimeout: most }
+}
+
+/** Returns a session timeout; `undefined` for −1, which means the default. */
+function sessionTimeout(settings: Settings, name: string): number | undefined {
+  return settings.text(name) === '-1' ? undefined : settings.integer(name, 1)
+}
+
+function portOf(settings: Settings, name: string): number | undefined {
+  const text = settings.text(name)
+  const port = parsePort(text, 0)
+  if (port === undefined && text !== undefined) throw settings.failure(name, 'expected a port')
+  return port
+}
+
+function listOf(text: string | undefined): string[] {
+  return (text ?? '').split(',').flatMap((word) => word.trim() || [])
+}
+
+/** Returns one warning for each ignored key, in the order of the file. */
+function warningsOf(properties: readonly Property[]): string[] {
+  const ignored = new Map<string, Property>()
+  for (const property of properties) {
+    const { key } = property
+    if (KNOWN.has(key) || isServer(property) || isRestriction(key) || ignored.has(key)) continue
+    ignored.set(key, property)
+  }
+  const shown = [...ignored.values()].slice(0, IGNORED_KEYS_SHOWN)
+  const rest = ignored.size - shown.length
+  const warnings = shown.map((property) => {
+    const { key, line } = property
+    const meant = [...KNOWN].find((known) => known.toLowerCase() === key.toLowerCase())
+    if (meant !== undefined)
+      return `${quoted(property)} is ignored: the correct spelling is ${meant}`
+    const why = EXPLAINED[key]
+    return `line ${line}: ${key} is ignored${why === undefined ? '' : `: ${why}`}`
+  })
+  return rest === 0 ? warnings : [...warnings, `${rest} more keys are ignored`]
+}
+
+function frameWarnings(settings: Settings): string[] {
+  const key = 'jute.maxbuffer'
+  if ((settings.integer(key, 64) ?? 0) <= FRAME_BYTES_LIMIT) return []
+  return [`${settings.quote(key)}: ${FRAME_BYTES_LIMIT} is used, the maximum`]
+}
+
+function serverWarnings({ id, others }: ServerLine): string[] {
+  if (others.length === 0) return []
+  return [`server.${id}: only its first address is used, not ${others.join('|')}`]
+}

@@ -1,0 +1,100 @@
+/**
+ * Lets the commands that speak ZooKeeper's protocol work on a directory. This process joins the replicas there, and is
+ * its own gateway. That gateway has no port, so no other process can use it.
+ */
+import { randomBytes } from 'node:crypto'
+import type { Socket } from 'node:net'
+import { Duplex } from 'node:stream'
+import { FRAME_BYTES_LIMIT } from '../../gateway/bounds.js'
+import { Gateway } from '../../gateway/gateway.js'
+import { checkOptions } from '../../gateway/options.js'
+import { digestIdentity } from '../../app/api/auth.js'
+import { SESSION_TIMEOUT_MS_MAX } from '../../app/api/lease.js'
+import { remoteSessions } from '../../app/view/gateway-sessions.js'
+import type { Credential } from './connection.js'
+import type { Given } from '../command.js'
+import { visitDirectory } from './directory-session.js'
+
+export interface DirectoryGateway {
+  /** The superuser's, because access to the directory gives access to all data. */
+  readonly credential: Credential
+  readonly dial: () => Socket
+  close(): Promise<void>
+}
+
+/** The shortest session timeout, as at a server with the default options. */
+const TIMEOUT_MS_MIN = 4000
+
+/** @throws Failure if this process cannot join the replicas of the directory. */
+export async function openDirectoryGateway(dir: string, given: Given): Promise<DirectoryGateway> {
+  const password = randomBytes(16).toString('hex')
+  const session = await visitDirectory(dir, given)
+  const options = checkOptions({
+    superDigest: digestIdentity('super', password).id,
+    frameBytesMax: FRAME_BYTES_LIMIT,
+    minSessionTimeout: TIMEOUT_MS_MIN,
+    maxSessionTimeout: SESSION_TIMEOUT_MS_MAX,
+  })
+  const gateway = new Gateway(remoteSessions(session.replica), options)
+  return {
+    credential: { scheme: 'digest', auth: `super:${password}` },
+    dial: () => {
+      const [near, far] = socketPair()
+      gateway.acceptLocal(far)
+      return near
+    },
+    close: async () => {
+      await gateway.close()
+      // The session has no znodes, so without a leader nothing is worth the wait.
+      await session.close(session.replica.status().established ? {} : { timeout: 0 })
+    },
+  }
+}
+
+function socketPair(): readonly [Socket, Socket] {
+  const [near, far] = [new SocketEnd(), new SocketEnd()]
+  near.other = far
+  far.other = near
+  // The casts are safe, because the client and the gateway use only streams' methods and `setNoDelay`.
+  return [near as Duplex as Socket, far as Duplex as Socket]
+}
+
+/** One end of a connection in memory. As with a socket, the other end reads in a later turn. */
+class SocketEnd extends Duplex {
+  other: SocketEnd | undefined
+  #isEnded: boolean = false
+
+  constructor() {
+    super({ allowHalfOpen: false })
+  }
+
+  setNoDelay(): this {
+    return this
+  }
+
+  override _read(): void {
+    // The other end pushes its bytes when it has some.
+  }
+
+  override _write(chunk: Uint8Array, _encoding: string, done: () => void): void {
+    setImmediate(() => {
+      if (!this.#isEnded) this.other?.push(Buffer.from(chunk))
+      done()
+    })
+  }
+
+  override _final(done: () => void): void {
+    this.#end()
+    done()
+  }
+
+  override _destroy(error: Error | null, done: (error: Error | null) => void): void {
+    this.#end()
+    done(error)
+  }
+
+  #end(): void {
+    if (!this.#isEnded) this.other?.push(null)
+    this.#isEnded = true
+  }
+}

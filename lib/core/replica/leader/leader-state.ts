@@ -1,0 +1,112 @@
+/**
+ * The state that this replica has only while it leads: the proposer, the watched processes, and the voters that report
+ * a different state. While the replica does not lead, the methods do nothing.
+ */
+import { assert } from '../../base/assert.js'
+import type { Zxid } from '../../protocol/zxid.js'
+import type { Tree } from '../../tree/tree.js'
+import type { Txn } from '../../tree/txn.js'
+import { majorityOf } from '../../zab/election.js'
+import { Leading } from '../../zab/leading.js'
+import type { LinkNumber } from '../../zab/links.js'
+import type { ZabMember } from '../../zab/member.js'
+import { checkDigest } from '../apply-decided.js'
+import { DeathWatch } from './death-watch.js'
+import type { Effect } from '../effect.js'
+import type { Instant } from '../input.js'
+import { Proposer } from './proposer.js'
+import type { ReplicaOptions } from '../options.js'
+import { VoterChanges } from './voter-change.js'
+
+export class LeaderState {
+  readonly #options: ReplicaOptions
+  readonly #zab: ZabMember<Txn>
+  readonly #emit: (effect: Effect) => void
+  readonly #deaths: DeathWatch
+  /** Learners that reported a different state, with the zxid of their last report. */
+  readonly #divergent = new Map<number, Zxid>()
+  #proposer: Proposer | undefined
+
+  constructor(options: ReplicaOptions, zab: ZabMember<Txn>, emit: (effect: Effect) => void) {
+    this.#options = options
+    this.#zab = zab
+    this.#emit = emit
+    this.#deaths = new DeathWatch(options.id)
+  }
+
+  /** `undefined` while this replica does not lead. */
+  get proposer(): Proposer | undefined {
+    return this.#proposer
+  }
+
+  /**
+   * The proposer, if the link belongs to a learner that this leader has sent UPTODATE. Otherwise `undefined`, and the
+   * sender's message must be ignored.
+   */
+  over(link: LinkNumber): Proposer | undefined {
+    return this.#proposer?.leads(link) === true ? this.#proposer : undefined
+  }
+
+  begin(now: Instant, role: Leading<Txn>, tree: Tree): void {
+    assert(this.#proposer === undefined, 'a replica must stop leading before it leads again')
+    checkDigest(tree, this.#zab.history)
+    const { id, process } = this.#options
+    const voterChanges = new VoterChanges(this.#zab, role, this.#options)
+    this.#proposer = new Proposer(
+      now.mono,
+      role,
+      this.#zab.history,
+      tree,
+      this.#options,
+      voterChanges,
+    )
+    this.#proposer.register({ ...this.#zab.incarnation(), replicaId: id, process }, false)
+    this.watchDeaths()
+  }
+
+  end(): void {
+    this.#proposer = undefined
+    this.#divergent.clear()
+    for (const effect of this.#deaths.stop()) this.#emit(effect)
+  }
+
+  linkUp(replica: number): void {
+    for (const effect of this.#deaths.linkUp(replica)) this.#emit(effect)
+  }
+
+  /**
+   * Starts to watch the processes that own sessions but have no link to this leader. Must be called when a link has
+   * ended, and when this replica begins to lead.
+   */
+  watchDeaths(): void {
+    if (this.#proposer === undefined) return
+    const owners = this.#proposer.owners()
+    for (const effect of this.#deaths.watch(owners, this.#zab.links)) this.#emit(effect)
+  }
+
+  /** Registers the incarnation of a learner. If it is a listed voter without a vote, its database gets the vote. */
+  learnerServing(link: LinkNumber): void {
+    const state = this.#zab.links.get(link)
+    const { role } = this.#zab
+    if (state === undefined || this.#proposer === undefined || !(role instanceof Leading)) return
+    const newest = this.#zab.history.registry.newerThan(state.member.replicaId, state.member)
+    // The log contains a newer incarnation of this database, so the learner has an old copy. The handshake can miss
+    // this case, because this replica may have received that part of the log after the handshake.
+    if (newest !== undefined)
+      return this.#emit({ kind: 'send', link, message: { kind: 'oldCopy', newest } })
+    const learner = role.learners.find((each) => each.link.link === link)
+    const isVoter = this.#zab.voterIds.includes(state.member.replicaId)
+    this.#proposer.register(state.member, isVoter && learner?.voter === false)
+  }
+
+  /**
+   * Records that a learner's state differs from this leader's at that zxid. Returns true if a majority has reported the
+   * same zxid, which suggests that the leader's state is the wrong one.
+   */
+  isOutvoted(replica: number, zxid: Zxid): boolean {
+    const { voterIds } = this.#zab
+    this.#divergent.set(replica, zxid)
+    const there = voterIds.filter((id) => this.#divergent.get(id) === zxid)
+    return there.length >= majorityOf(voterIds.length)
+  }
+}

@@ -1,0 +1,497 @@
+/**
+ * The state of one replica between two loads from its disk, and the handling of each input.
+ *
+ * Consensus decides txns. This class applies them, sends them to the Views, takes snapshots of the result and, while
+ * the replica is the established leader, proposes new ones. `finish` ends a turn and returns its effects.
+ */
+import { assert, unreachable } from '../base/assert.js'
+import { REPLACED_BYTES_MAX } from '../base/limits.js'
+import type { Random } from '../base/random.js'
+import { PROTOCOL_VERSION } from '../protocol/member.js'
+import type { Incarnation, Member } from '../protocol/member.js'
+import type { Request } from '../protocol/request.js'
+import { CONFIG_PATH, isListedObserver } from '../protocol/voter-list.js'
+import type { Zxid } from '../protocol/zxid.js'
+import { sizeOfTxn } from '../tree/size.js'
+import { Tree } from '../tree/tree.js'
+import type { Txn } from '../tree/txn.js'
+import type { ZabEffect } from '../zab/effect.js'
+import type { Entry } from '../zab/entry.js'
+import { Following } from '../zab/following.js'
+import { History } from '../zab/history.js'
+import { Journal } from '../zab/journal.js'
+import { Leading } from '../zab/leading.js'
+import type { ZabMessage } from '../zab/message.js'
+import { quietTickMs } from '../zab/options.js'
+import { ZabMember } from '../zab/member.js'
+import { isOldCopy } from '../zab/registry-log.js'
+import { applyDecided, verifyUnappliedLog } from './apply-decided.js'
+import type { ReplicaCounter } from './counters.js'
+import type { Effect, Write } from './effect.js'
+import { hasEnded } from './ended-session.js'
+import { Forwards } from './forward.js'
+import type { Instant, LinkNumber, Ticket } from './input.js'
+import { LeaderState } from './leader/leader-state.js'
+import { loadTree } from './load.js'
+import type { Recovered } from './load.js'
+import type { Message, SessionReport, SnapEndMessage, SnapNodesMessage } from './message.js'
+import type { ReplicaOptions } from './options.js'
+import { zabOptionsOf } from './options.js'
+import type { PendingRequests } from './pending-requests.js'
+import { Snapshots } from './snapshots/snapshots.js'
+import { Reports } from './status.js'
+import { Traces } from './traces.js'
+import type { ReplicaStatus } from './view-message.js'
+import type { Views } from './views.js'
+
+export class LoadedReplica {
+  readonly #options: ReplicaOptions
+  readonly #journal = new Journal<Write>()
+  readonly #zab: ZabMember<Txn>
+  readonly #views: Views
+  readonly #pendingRequests: PendingRequests
+  readonly #snapshots: Snapshots
+  readonly #leader: LeaderState
+  readonly #reports: Reports
+  readonly #traces: Traces
+  readonly #forwards: Forwards
+  #tree: Tree
+  /** True while `#tree` is empty, because a leader's snapshot is about to replace it. */
+  #isTreeDropped = false
+  /** Link to the leader that serves this replica. */
+  #leaderLink: LinkNumber | undefined
+  #tickAt: number
+  /** The earliest time for the next heartbeat report to the leader (monotonic ms). */
+  #reportAt = 0
+  #effects: Effect[] = []
+  #removal: Ticket | undefined
+
+  constructor(
+    now: Instant,
+    options: ReplicaOptions,
+    random: Random,
+    recovered: Recovered,
+    views: Views,
+    pendingRequests: PendingRequests,
+  ) {
+    const { timing, bounds } = options
+    this.#options = options
+    this.#views = views
+    this.#pendingRequests = pendingRequests
+    this.#forwards = new Forwards(bounds.largeRequestBytes)
+    this.#tree = loadTree(recovered, views.preload)
+    const journal = this.#journal
+    const history = new History(recovered, this.#tree.lastZxid, journal, sizeOfTxn)
+    this.#zab = new ZabMember(
+      zabOptionsOf(options, recovered),
+      history,
+      journal,
+      random.fork('zab'),
+    )
+    this.#traces = new Traces(now, views)
+    this.#snapshots = new Snapshots(
+      this.#zab,
+      journal,
+      random.fork('snapshots'),
+      bounds,
+      recovered,
+      this.#traces,
+      (link, message) => this.#send(link, message),
+    )
+    this.#leader = new LeaderState(options, this.#zab, (effect) => this.#effects.push(effect))
+    this.#reports = new Reports(timing.tickMs, this.#zab, views, pendingRequests, this.#snapshots)
+    this.#tickAt = now.mono + timing.tickMs
+    for (const view of views.ids) this.#effects.push(...this.#reports.greet(view))
+  }
+
+  get deadline(): number {
+    return Math.min(this.#zab.deadline, this.#tickAt)
+  }
+
+  get tree(): Tree {
+    return this.#tree
+  }
+
+  get history(): History<Txn> {
+    return this.#zab.history
+  }
+
+  get zab(): ZabMember<Txn> {
+    return this.#zab
+  }
+
+  /**
+   * True if the request's session has ended or moved to another View. The request then gets no answer: the View sees in
+   * its own tree what happened to the session.
+   */
+  hasEnded(request: Request): boolean {
+    return hasEnded(this.#tree, request)
+  }
+
+  linkNumbers(): LinkNumber[] {
+    return this.#zab.links.all().map(({ link }) => link)
+  }
+
+  count(counter: ReplicaCounter, by: number): void {
+    this.#reports.count(counter, by)
+  }
+
+  status(): ReplicaStatus {
+    return this.#reports.status()
+  }
+
+  start(now: Instant): void {
+    this.#zab.start(now.mono)
+  }
+
+  onTimeout(now: Instant): void {
+    const lateMs = now.mono - this.deadline
+    // A late timer means that this replica was paused and could receive no heartbeats, so the leases are extended.
+    if (lateMs > this.#options.timing.tickMs) this.#leader.proposer?.extend(lateMs)
+    this.#zab.onTimeout(now.mono)
+    this.count('expiries', this.#leader.proposer?.expire(now.mono) ?? 0)
+    this.#leader.proposer?.cleaner.check(now)
+    this.#tickAt = this.#nextTick(now)
+  }
+
+  #nextTick({ mono }: Instant): number {
+    // A follower needs no timer of its own, because the leader's pings wake it often enough.
+    if (this.#leaderLink !== undefined) return Infinity
+    const { timing } = this.#options
+    const next = Math.min(mono + quietTickMs(timing), this.#leader.proposer?.nextExpiry ?? Infinity)
+    return Math.max(mono + timing.tickMs, next)
+  }
+
+  onLinkUp(now: Instant, link: LinkNumber, member: Member): void {
+    const newest = this.history.registry.newerThan(member.replicaId, member)
+    if (newest !== undefined) this.#send(link, { kind: 'oldCopy', newest })
+    this.#zab.onLinkUp(now.mono, link, member)
+    this.#leader.linkUp(member.replicaId)
+  }
+
+  onLinkDown(now: Instant, link: LinkNumber): void {
+    this.#snapshots.stopSending(link)
+    this.#zab.onLinkDown(now.mono, link)
+    this.#leader.watchDeaths()
+  }
+
+  onZabMessage(now: Instant, link: LinkNumber, message: ZabMessage<Txn>): void {
+    this.#zab.onMessage(now.mono, link, message)
+  }
+
+  onHeard(now: Instant, link: LinkNumber): void {
+    this.#zab.onHeard(now.mono, link)
+    if (this.#zab.role instanceof Leading) this.#zab.role.progressed(link)
+  }
+
+  onPersisted(now: Instant, ticket: Ticket): void {
+    this.#journal.persisted(ticket)
+    this.#zab.onPersisted(now.mono, ticket)
+    this.#snapshots.onPersisted()
+  }
+
+  onViewAttached(view: number, creditBytes?: number): void {
+    this.#views.attach(view, creditBytes)
+    this.#effects.push(...this.#reports.greet(view))
+  }
+
+  onForward(now: Instant, link: LinkNumber, requests: readonly Request[]): void {
+    this.#zab.onHeard(now.mono, link)
+    this.count('forwardsReceived', requests.length)
+    // In a shared directory, followers wait for COMMIT. Saving that round trip gains no time on one machine, and the
+    // writer would get further ahead of the other processes.
+    if (this.#zab.role instanceof Leading && this.#options.areVotersSlots !== true)
+      this.#zab.role.onForward(link)
+    this.#leader.over(link)?.receive(now.mono, requests)
+  }
+
+  onReport(now: Instant, link: LinkNumber, sessions: SessionReport): void {
+    this.#zab.onHeard(now.mono, link)
+    this.#leader.over(link)?.report(now.mono, sessions, link)
+  }
+
+  onLease(now: Instant, link: LinkNumber, sessions: SessionReport): void {
+    this.#zab.onHeard(now.mono, link)
+    if (link === this.#leaderLink) this.#effects.push(...this.#views.lease(sessions, this.#tree))
+  }
+
+  onSnapshotPart(now: Instant, link: LinkNumber, message: SnapNodesMessage | SnapEndMessage): void {
+    this.#zab.onHeard(now.mono, link)
+    if (this.#snapshots.onPart(link, message)) return
+    this.count('snapshotsRefused', 1)
+    const reason = 'the snapshot is out of order or has a wrong digest'
+    this.#effects.push({ kind: 'closeLink', link, reason })
+  }
+
+  onSnapshotAck(now: Instant, link: LinkNumber, slice: number): void {
+    this.#zab.onHeard(now.mono, link)
+    this.#snapshots.onAck(now, link, slice, this.#tree)
+  }
+
+  onProcessGone(replica: number, incarnationKey: number): void {
+    const closed = this.#leader.proposer?.processGone(replica, incarnationKey) ?? 0
+    this.count('knownDeaths', closed > 0 ? 1 : 0)
+  }
+
+  /**
+   * Called when a learner reports a different state. Returns true if a quorum has reported the same zxid, which
+   * suggests that this replica's state is the wrong one.
+   */
+  onDivergence(now: Instant, link: LinkNumber, zxid: Zxid): boolean {
+    this.#zab.onHeard(now.mono, link)
+    const replica = this.#zab.links.get(link)?.member.replicaId
+    if (replica === undefined || !(this.#zab.role instanceof Leading)) return false
+    this.count('learnerDivergences', 1)
+    return this.#leader.isOutvoted(replica, zxid)
+  }
+
+  /** The effect that tells the leader that this replica's state diverged at `zxid`; none without a link to a leader. */
+  divergenceReport(zxid: Zxid): Effect[] {
+    if (this.#leaderLink === undefined) return []
+    return [{ kind: 'send', link: this.#leaderLink, message: { kind: 'divergence', zxid } }]
+  }
+
+  /** Called when another member knows a newer incarnation of this database. */
+  onOldCopy(now: Instant, link: LinkNumber, newest: Incarnation): void {
+    this.#zab.onHeard(now.mono, link)
+    if (!renounceIfOld(this.#zab, newest, `database ${now.wall} ${link}`)) return
+    this.count('oldCopies', 1)
+  }
+
+  /** True if this replica was removed from the voters, and has stored the loss of its vote on disk. */
+  get isRemoved(): boolean {
+    return this.#removal !== undefined && this.#journal.isDurable(this.#removal)
+  }
+
+  /**
+   * True if the leader's snapshot for which this replica dropped its tree has broken off. The disk still has that tree. A
+   * load discards pending writes, so they must be durable first: one of them may give up this database's vote.
+   */
+  get needsReload(): boolean {
+    return this.#isTreeDropped && !this.#snapshots.isReceiving && this.#journal.isIdle
+  }
+
+  /** Ends a batch of inputs and returns its effects. `carryOut` must have been called after each input. */
+  finish(now: Instant): Effect[] {
+    this.carryOut(now)
+    this.#report(now)
+    this.#submit(now)
+    this.#lead(now)
+    this.#zab.flush()
+    this.carryOut(now)
+    this.#snapshots.advance(now, this.#tree, Math.min(this.#views.pinned, this.#zab.pinned))
+    this.#feedViews()
+    const batch = this.#journal.take()
+    if (batch !== undefined)
+      this.#effects.push({ kind: 'persist', ticket: batch.ticket, writes: batch.writes })
+    for (const effect of this.#traces.take()) this.#effects.push(effect)
+    for (const effect of this.#reports.due(now.mono, this.#tree)) this.#effects.push(effect)
+    const effects = this.#effects
+    this.#effects = []
+    return effects
+  }
+
+  #feedViews(): void {
+    for (const effect of this.#views.feed(this.#tree, this.history)) {
+      this.#effects.push(effect)
+      const isCaughtUp = effect.input.kind === 'snapshotEnd'
+      if (isCaughtUp) this.#pendingRequests.reopen(effect.view, this.#tree)
+    }
+  }
+
+  /** Messages to Views that an exception has left unsent. They must be sent, because `ViewFeed` counts them as sent. */
+  get unsentToViews(): Effect[] {
+    return this.#effects.filter(({ kind }) => kind === 'view')
+  }
+
+  /** Executes the effects of the consensus core since the last call. */
+  carryOut(now: Instant): void {
+    for (let effects = this.#zab.take(); effects.length > 0; effects = this.#zab.take()) {
+      for (const effect of effects) this.#onZabEffect(now, effect)
+    }
+  }
+
+  #onZabEffect(now: Instant, effect: ZabEffect<Txn>): void {
+    switch (effect.kind) {
+      case 'send':
+      case 'closeLink':
+        this.#effects.push(effect)
+        return
+      case 'deliver':
+        this.count('commits', effect.entries.length)
+        for (const entry of effect.entries) this.#apply(now, entry)
+        return
+      case 'serving':
+        return this.#onServing(now, effect.leader)
+      case 'suspended':
+        return this.#onSuspended(now)
+      case 'removed':
+        if (!isListedObserver(this.#options.id, this.tree.get(CONFIG_PATH)))
+          this.#removal = effect.ticket
+        return
+      case 'learnerServing':
+        this.#reports.changed()
+        return this.#leader.learnerServing(effect.link)
+      case 'learnerGone':
+        this.#reports.changed()
+        this.#snapshots.stopSending(effect.link)
+        return this.#leader.watchDeaths()
+      case 'pingQuorum':
+        return this.#confirm(effect.number)
+      case 'logCheckWanted':
+        return verifyUnappliedLog(this.#tree, this.history)
+      case 'snapshotWanted':
+        return this.#snapshots.send(now, effect.link, this.#tree, effect.start)
+      case 'snapshotBegins':
+        return this.#receiveSnapshot(now, effect.link, effect.start)
+      case 'snapshotInstalled':
+        return this.#installSnapshot(now)
+      case 'snapshotVoid':
+        return this.#snapshots.discard()
+      default:
+        return unreachable(effect)
+    }
+  }
+
+  #apply(now: Instant, entry: Entry<Txn>): void {
+    const { changes } = applyDecided(this.#tree, entry)
+    this.#pendingRequests.applied(entry.zxid, entry.txn, this.#tree)
+    this.#leader.proposer?.applied(now.mono, entry, changes)
+  }
+
+  #onServing(now: Instant, leader: number): void {
+    const { role } = this.#zab
+    if (role instanceof Leading) {
+      this.#leader.begin(now, role, this.#tree)
+    } else if (role instanceof Following) {
+      this.#leaderLink = role.link.link
+    }
+    assert(
+      leader === this.#options.id || this.#leaderLink !== undefined,
+      'a serving learner must have a link to its leader',
+    )
+    this.#tickAt = this.#nextTick(now)
+    const { currentEpoch: epoch } = this.history.meta
+    this.#traces.served(now, { epoch, leader, role: role.state })
+    for (const view of this.#views.ids)
+      this.#effects.push({ kind: 'view', view, input: { kind: 'served' } })
+    this.#views.served(this.#tree, this.history)
+    // Everything decided is applied now. So a request without an outcome in the session table has not taken effect yet,
+    // and is sent again (exactly once: P3 in docs/promises.md).
+    this.#pendingRequests.reconcile(this.#tree)
+    const pending = this.#pendingRequests.takeAll()
+    this.count('resubmissions', pending.length)
+    this.#pass(now, pending)
+  }
+
+  #onSuspended(now: Instant): void {
+    this.#traces.suspended(now)
+    this.#leaderLink = undefined
+    this.#leader.end()
+    this.#tickAt = this.#nextTick(now)
+  }
+
+  /**
+   * Passes the Views' heartbeats to the leader, or keeps them until there is one. A learner sends at most once a tick.
+   */
+  #report(now: Instant): void {
+    if (!this.#views.hasHeartbeats) return
+    // Even heartbeats from the leader's own Views are confirmed only after a quorum has answered a ping.
+    if (this.#leader.proposer !== undefined) {
+      this.#leader.proposer.report(now.mono, this.#views.takeHeartbeats(), 'self')
+      return
+    }
+    if (this.#leaderLink === undefined) return
+    if (now.mono < this.#reportAt) {
+      this.#tickAt = Math.min(this.#tickAt, this.#reportAt)
+      return
+    }
+    this.#reportAt = now.mono + this.#options.timing.tickMs
+    this.#send(this.#leaderLink, { kind: 'report', sessions: this.#views.takeHeartbeats() })
+  }
+
+  #confirm(ping: number): void {
+    for (const { source, sessions } of this.#leader.proposer?.confirm(ping) ?? []) {
+      if (source === 'self') this.#effects.push(...this.#views.lease(sessions, this.#tree))
+      else this.#send(source, { kind: 'lease', sessions })
+    }
+  }
+
+  /** Sends new requests of the Views to the leader. Without a leader they are kept. */
+  #submit(now: Instant): void {
+    if (this.#leader.proposer !== undefined || this.#leaderLink !== undefined)
+      this.#pass(now, this.#pendingRequests.takeNew())
+  }
+
+  #pass(now: Instant, requests: readonly Request[]): void {
+    if (requests.length === 0) return
+    if (this.#leader.proposer !== undefined)
+      return this.#leader.proposer.receive(now.mono, requests)
+    const link = this.#leaderLink
+    assert(link !== undefined, 'a replica must have a link to its leader to forward requests')
+    this.count('forwardsSent', requests.length)
+    const leader = this.#zab.links.get(link)?.member.protocol ?? PROTOCOL_VERSION
+    for (const message of this.#forwards.messages(requests, this.#tree, leader))
+      this.#send(link, message)
+  }
+
+  #lead(now: Instant): void {
+    const { proposer } = this.#leader
+    if (proposer === undefined) return
+    const { length } = this.history
+    const isDone = proposer.propose(now)
+    const cleaned = proposer.cleaner.takeCleaned()
+    this.count('containersDeleted', cleaned.containersDeleted)
+    this.count('ttlDeleted', cleaned.ttlDeleted)
+    if (this.history.length > length) this.count('proposals', this.history.length - length)
+    if (isDone) return
+    const { role } = this.#zab
+    assert(role instanceof Leading, 'only a leader may propose txns')
+    this.count('rollovers', 1)
+    role.resign('the counter of its epoch is used up')
+  }
+
+  /** Begins to receive a leader's snapshot. A starting replica drops a large tree first: it may lack memory for both. */
+  #receiveSnapshot(now: Instant, link: LinkNumber, start: Zxid): void {
+    if (this.#views.areWaiting && this.#tree.bytes > REPLACED_BYTES_MAX) {
+      this.#snapshots.abandonOwn()
+      this.history.awaitSnapshot()
+      this.#tree = new Tree()
+      this.#isTreeDropped = true
+    }
+    this.#snapshots.receive(now, link, start, this.#views.preloadFromLeader())
+  }
+
+  /**
+   * Replaces the tree with the received snapshot. The snapshot is installed in the same disk transaction that stores
+   * the new epoch and the log entries after the snapshot.
+   */
+  #installSnapshot(now: Instant): void {
+    const tree = this.#snapshots.install(now)
+    assert(
+      tree.lastZxid === this.history.committed,
+      'the tree must contain exactly the decided txns',
+    )
+    this.#tree = tree
+    this.#isTreeDropped = false
+  }
+
+  #send(link: LinkNumber, message: Message): void {
+    this.#effects.push({ kind: 'send', link, message })
+  }
+}
+
+/**
+ * A database restored from an old copy has forgotten its promises, so it must give up its vote. It takes a new database
+ * id, and waits until a leader grants the vote to the new id.
+ *
+ * @param newest  The newest incarnation of this database that another member knows.
+ * @param seed  Makes the new id unique.
+ * @returns False if `newest` does not prove an old copy. Then the database keeps its vote.
+ */
+function renounceIfOld(zab: ZabMember<Txn>, newest: Incarnation, seed: string): boolean {
+  const own = zab.incarnation()
+  if (newest.databaseId !== own.databaseId || !isOldCopy(newest, own)) return false
+  zab.renounceVote(seed, 'restored from an old copy')
+  return true
+}

@@ -1,0 +1,106 @@
+/** The size of the state, and the leader's check of writes against its limit. */
+import { Fifo } from '../base/fifo.js'
+import { STATE_RESERVE_BYTES } from '../base/limits.js'
+import { OPEN_ACL } from '../protocol/acl.js'
+import type { Acl } from '../protocol/acl.js'
+import { CONTAINER, SCAFFOLD } from '../protocol/retention.js'
+import type { Zxid } from '../protocol/zxid.js'
+import { heapBytesOfAcl } from './acl-table.js'
+import type { Overlay } from './leader/overlay.js'
+import { ZNODE_BYTES } from './size.js'
+import type { StateLimit, StateSize } from './size.js'
+import type { OperationTxn, SetAclTxn } from './txn.js'
+
+export interface Growth extends StateSize {
+  /** True if the write creates an ephemeral, a container or a scaffold. Those go away after their use. */
+  readonly isTemporary?: boolean
+}
+
+export const NO_GROWTH: Growth = Object.freeze({ bytes: 0, dataBytes: 0 })
+
+export function addSizes(one: Growth, other: Growth): Growth {
+  return {
+    bytes: one.bytes + other.bytes,
+    dataBytes: one.dataBytes + other.dataBytes,
+    isTemporary: one.isTemporary === true || other.isTemporary === true,
+  }
+}
+
+/** The change of the size by an operation that the overlay has not applied yet. Negative if the state shrinks. */
+export function growthBy(overlay: Overlay, txn: OperationTxn | SetAclTxn): Growth {
+  if (txn.kind === 'check') return NO_GROWTH
+  if (txn.kind === 'create') {
+    const dataBytes = txn.data?.length ?? 0
+    const bytes = ZNODE_BYTES + txn.path.length + dataBytes + newBytesOf(overlay, txn.acl)
+    const isTemporary = txn.owner !== 0 || txn.retention === CONTAINER || txn.retention === SCAFFOLD
+    return { bytes, dataBytes, isTemporary }
+  }
+  const before = overlay.get(txn.path)
+  if (txn.kind === 'setAcl') {
+    const isLonger = heapBytesOfAcl(txn.acl) > heapBytesOfAcl(before?.acl ?? OPEN_ACL)
+    // The old list is freed only if no other znode has it.
+    const isShared = before !== undefined && overlay.tree.acls.countOf(before.acl) !== 1
+    return isLonger || isShared ? { bytes: newBytesOf(overlay, txn.acl), dataBytes: 0 } : NO_GROWTH
+  }
+  const length = before?.data?.length ?? 0
+  if (txn.kind === 'delete')
+    return { bytes: -(ZNODE_BYTES + txn.path.length + length), dataBytes: -length }
+  const dataBytes = (txn.data?.length ?? 0) - length
+  return dataBytes === 0 ? NO_GROWTH : { bytes: dataBytes, dataBytes }
+}
+
+/** A list that the tree has already costs nothing. */
+function newBytesOf({ tree }: Overlay, acl: readonly Acl[] | undefined): number {
+  return acl === undefined || tree.acls.has(acl) ? 0 : heapBytesOfAcl(acl)
+}
+
+/**
+ * The size that the tree will have after all proposed writes. So a burst of writes cannot pass the limit.
+ *
+ * Writes that create temporary znodes have a reserve beyond the limit. Without it, no process could take the lock or claim the item that it
+ * needs to shrink the state.
+ */
+export class ProposedSize {
+  readonly #tree: StateSize
+  readonly #limit: StateLimit | undefined
+  /** The growth by each proposed write that changes the size, oldest first. */
+  readonly #writes = new Fifo<{ readonly zxid: Zxid; readonly growth: StateSize }>()
+  #bytes = 0
+  #dataBytes = 0
+  /** The size at which the reserve began; `undefined` while writes fit. It may be far above a limit that has fallen. */
+  #fullBytes: number | undefined
+
+  constructor(tree: StateSize, limit: StateLimit | undefined) {
+    this.#tree = tree
+    this.#limit = limit
+  }
+
+  /** Counts the growth by a write, unless it exceeds the limit. @returns That limit; `undefined` if the write fits. */
+  add(zxid: Zxid, growth: Growth): number | undefined {
+    if (this.#limit === undefined || growth === NO_GROWTH) return undefined
+    if (growth.bytes > 0) {
+      const bytes = this.#tree.bytes + this.#bytes + growth.bytes
+      const dataBytes = this.#tree.dataBytes + this.#dataBytes + growth.dataBytes
+      const limit = this.#limit({ bytes, dataBytes })
+      if (bytes <= limit) this.#fullBytes = undefined
+      else {
+        this.#fullBytes ??= bytes - growth.bytes
+        const endBytes = Math.max(limit, this.#fullBytes) + STATE_RESERVE_BYTES
+        if (growth.isTemporary !== true || bytes > endBytes) return limit
+      }
+    }
+    this.#writes.push({ zxid, growth })
+    this.#bytes += growth.bytes
+    this.#dataBytes += growth.dataBytes
+    return undefined
+  }
+
+  /** Forgets the writes up to `applied`, which the tree now counts itself. */
+  prune(applied: Zxid): void {
+    while ((this.#writes.first?.zxid ?? Infinity) <= applied) {
+      const { growth } = this.#writes.shift()!
+      this.#bytes -= growth.bytes
+      this.#dataBytes -= growth.dataBytes
+    }
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * Waits until the local state, which is this process's copy of the tree, is as expected. Each event of the watch or of
+ * the session only causes another check. So an event alone never ends the waiting (CURATOR-GH-1290).
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Session } from '../../app/session/session.js'
+import type { WatchMode } from '../../app/session/session-watches.js'
+import { endOf } from './session-life.js'
+import { observe } from './persistent-watch.js'
+import type { WatchCallbacks } from './persistent-watch.js'
+
+/** The path to watch for changes. */
+export interface WatchedPath {
+  readonly session: Session
+  readonly path: string
+  /** Default: 'persistent'. */
+  readonly mode?: WatchMode | undefined
+  /** Subscribes to a watch that several calls share, instead of setting one. Returns the function that ends this. */
+  readonly follow?: ((callbacks: WatchCallbacks) => () => void) | undefined
+}
+
+/**
+ * Calls `read` now, and again after each txn that the watch reports, before the next txn is applied. Resolves with the
+ * first result that is not `undefined`. Always removes its watch.
+ *
+ * @param read Reads with the session's Sync methods.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws The error that ended the session, if it ends first.
+ * @throws Any error of `read` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired.
+ */
+export function awaitState<T>(
+  { session, path, mode = 'persistent', follow }: WatchedPath,
+  read: () => T | undefined,
+  signal?: AbortSignal,
+): Promise<T> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted()
+    let finish: (() => void) | undefined = () => undefined
+    const settle = (how: () => void): void => {
+      finish?.()
+      finish = undefined
+      how()
+    }
+    const check = (): void => {
+      if (finish === undefined) return
+      try {
+        const seen = read()
+        if (seen !== undefined) settle(() => resolve(seen))
+      } catch (error) {
+        if (codeOf(error) === 'CONNECTION_LOSS') return
+        settle(() => reject(endOf(session) ?? error))
+      }
+    }
+    check()
+    if (finish === undefined) return
+    const end = endOf(session)
+    if (end !== undefined) throw end
+    const onEnd = (error: Error): void => settle(() => reject(error))
+    const callbacks = { onEvent: check, onState: check, onEnd }
+    const stop = follow?.(callbacks) ?? observe(session, path, mode, callbacks)
+    const stopListening = signal && onAbort(signal, () => settle(() => reject(signal.reason)))
+    finish = () => {
+      stop()
+      stopListening?.()
+    }
+  })
+}

@@ -1,0 +1,53 @@
+/**
+ * The contenders of a queue: the ephemeral sequential children of one znode, in the order of their sequence numbers.
+ * Each recipe decides which of them may proceed. waiting.ts waits for a contender's turn, and entry.ts creates and
+ * deletes the znodes.
+ */
+import { joinPath } from '../../core/protocol/path.js'
+import type { Session } from '../../app/session/session.js'
+
+/** A sequential create appends at least 10 digits, and more in a parent that had many children. */
+const NUMBERED = /^(.*?)(\d{10,})$/
+
+export interface Contender {
+  readonly path: string
+  readonly name: string
+  /** The part of the name before the sequence number. Clients of other libraries put a prefix of their own in front. */
+  readonly label: string
+  /** A JavaScript number is exact here, because a parent has fewer than 2⁵³ children in its life. */
+  readonly sequence: number
+}
+
+/** @returns `undefined` if the name has no sequence number. Then the znode does not belong to a queue. */
+export function parseContender(parent: string, name: string): Contender | undefined {
+  const [, label, digits] = NUMBERED.exec(name) ?? []
+  if (label === undefined || digits === undefined) return undefined
+  return { path: joinPath(parent, name), name, label, sequence: Number(digits) }
+}
+
+export function isLabelled({ label }: Contender, labels: readonly string[]): boolean {
+  return labels.some((ending) => label.endsWith(ending))
+}
+
+/**
+ * Returns the contenders that this process sees now, in the order in which they came. If a process sees its own znode,
+ * it also sees every contender before it that still exists.
+ *
+ * @param labels Endings of the labels of the contenders to count. The parent may also have znodes of other recipes and
+ *   of the application.
+ * @throws ZooKeeperError `NO_NODE` if the parent is missing.
+ * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
+ * @throws The error that ended the session, if it has ended.
+ */
+export function contendersOf(
+  session: Session,
+  parent: string,
+  labels: readonly string[],
+): Contender[] {
+  const contenders: Contender[] = []
+  for (const name of session.getChildrenSync(parent).children) {
+    const contender = parseContender(parent, name)
+    if (contender !== undefined && isLabelled(contender, labels)) contenders.push(contender)
+  }
+  return contenders.sort((left, right) => left.sequence - right.sequence)
+}

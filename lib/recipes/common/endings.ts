@@ -1,0 +1,141 @@
+/** How the calls of recipes end: by the caller's abort, by a drain, or with their session. */
+import { explain } from '../../core/base/explanation.js'
+import { codeOf } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import { badArguments, checkSignal, describe } from '../../app/api/arguments.js'
+import { handled } from '../../app/api/deferred.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import { endOf } from './session-life.js'
+import { abortable } from './requests.js'
+
+const ENDS: readonly (string | undefined)[] = [
+  'SESSION_CLOSED',
+  'SESSION_EXPIRED',
+  'REPLICA_FAILED',
+]
+
+const DRAINED = { code: 'SESSION_CLOSED', message: 'the session is closed by drain()' } as const
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if the value is not a session. */
+export function checkSession(session: unknown): void {
+  if (session instanceof Session) return
+  throw badArguments(`the first argument of a recipe must be a session, not ${describe(session)}`)
+}
+
+/**
+ * Marks the promise as handled if it rejects after the caller's abort, or because its session or object has ended. So
+ * there is no unhandled rejection if the application has dropped the promise. Code that awaits it still gets the error.
+ *
+ * @param session If this session has ended, any rejection is marked as handled. If `undefined`, only the error code
+ *   decides.
+ */
+export function quiet<T>(
+  session: Session | undefined,
+  signal: AbortSignal | undefined,
+  promise: Promise<T>,
+): Promise<T> {
+  const result = promise.catch((error: unknown) => {
+    if (isExpected(session, signal, error)) void handled(result)
+    throw error
+  })
+  return result
+}
+
+/** Like `quiet`, for a call that writes in several steps. A drain waits for it. */
+export function writing<T>(
+  session: Session,
+  path: string,
+  signal: AbortSignal | undefined,
+  promise: Promise<T>,
+): Promise<T> {
+  const endJob = session.jobs.begin({ name: `a write to ${path}` })
+  return quiet(session, signal, promise.finally(endJob))
+}
+
+/** True if the caller has aborted the call that rejects with `error`, or its session or object has ended. */
+export function isExpected(
+  session: Session | undefined,
+  signal: AbortSignal | undefined,
+  error: unknown,
+): boolean {
+  if (signal?.aborted === true || ENDS.includes(codeOf(error))) return true
+  return session instanceof Session && endOf(session) !== undefined
+}
+
+/**
+ * Runs a call that takes new work. `drain` stops it and waits for it.
+ *
+ * After a drain the call rejects with `SESSION_CLOSED`, but only when the drain is over. An earlier rejection could end
+ * a program that awaits the call, while other jobs still run.
+ *
+ * @param name Names the call in warnings, such as "the schedule report".
+ * @param run `stop` is aborted by `signal` and by a drain. `run` must then finish its work and throw `stop.reason`.
+ */
+export async function untilDrain<T>(
+  session: Session,
+  name: string,
+  signal: AbortSignal | undefined,
+  run: (stop: AbortSignal) => Promise<T>,
+): Promise<T> {
+  checkSession(session)
+  checkSignal(signal)
+  const stopping = new AbortController()
+  if (signal?.aborted === true) stopping.abort(signal.reason)
+  const stopListening = signal && onAbort(signal, () => stopping.abort(signal.reason))
+  const { jobs } = session
+  const endJob = jobs.begin({ name, onDrain: () => stopping.abort(refusalError(DRAINED)) })
+  try {
+    return await run(stopping.signal)
+  } catch (error) {
+    endJob()
+    const { drained } = jobs
+    if (drained !== undefined && error === stopping.signal.reason)
+      await abortable(drained, signal, () => undefined)
+    throw error
+  } finally {
+    endJob()
+    stopListening?.()
+  }
+}
+
+/**
+ * Like `quiet` around `untilDrain`, for a call that applications start and leave alone. If the call ends because its
+ * session has expired or failed, and nobody listens to its promise, a warning says so.
+ */
+export function endless<T>(
+  session: Session,
+  name: string,
+  signal: AbortSignal | undefined,
+  run: (stop: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const result = new Listened<T>((resolve, reject) => {
+    untilDrain(session, name, signal, run).then(resolve, (error: unknown) => {
+      if (isExpected(session, signal, error)) {
+        const isWanted = signal?.aborted === true || codeOf(error) === 'SESSION_CLOSED'
+        if (!isWanted && !result.hasListener) warn(`${name} has ended: ${explain(error)}`)
+        void handled(result)
+      }
+      reject(error)
+    })
+  })
+  return result
+}
+
+/** A promise that knows whether code waits for it. For a subclass, `await` calls `then` too. */
+class Listened<T> extends Promise<T> {
+  hasListener = false
+
+  static override get [Symbol.species](): PromiseConstructor {
+    return Promise
+  }
+
+  override then<Value = T, Other = never>(
+    onValue?: ((value: T) => Value | PromiseLike<Value>) | null,
+    onError?: ((reason: unknown) => Other | PromiseLike<Other>) | null,
+  ): Promise<Value | Other> {
+    this.hasListener = true
+    return super.then(onValue, onError)
+  }
+}

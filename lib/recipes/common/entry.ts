@@ -1,0 +1,103 @@
+/**
+ * Enters and leaves a queue. The znode of one contender is created and deleted here.
+ *
+ * A session's write takes effect once, and its answer reports the outcome, also if the leader dies in between (promise
+ * P3 in docs/promises.md). So either the create is answered, or the session ends and its znode is deleted. Curator
+ * needs a "protection" for this case: after a lost connection it searches for its znode by a unique name. This code
+ * needs no such search.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import type { Created } from '../../app/api/outcome.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { withParent } from './parents.js'
+import { abortable } from './requests.js'
+import { parseContender } from './contenders.js'
+import type { Contender } from './contenders.js'
+import { endOf } from './session-life.js'
+
+export interface Entry extends Contender {
+  /** The czxid of the znode. It differs from that of any later znode with the same name. */
+  readonly czxid: number
+}
+
+/** The queue to enter, and the znode to create in it. */
+export interface EntryOptions {
+  readonly session: Session
+  /**
+   * Parent of the contenders. If missing, it is created as a container, which the ensemble deletes when the queue is
+   * empty.
+   */
+  readonly path: string
+  readonly label: string
+  /** Data of the contender's znode. */
+  readonly data?: Data | undefined
+  /** Data of the queue's znode. It is written if the queue is created here or has no data. */
+  readonly queueData?: Data | undefined
+}
+
+/**
+ * Creates the contender's znode at the end of the queue. If the call is aborted, it rejects at once, and the znode is
+ * deleted as soon as the create is answered. The create does not get the signal, because only its answer contains the
+ * name of the znode to delete.
+ */
+export async function enter(
+  options: EntryOptions,
+  signal: AbortSignal | undefined,
+): Promise<Entry> {
+  signal?.throwIfAborted()
+  return abortable(create(options, signal), signal, (entry) => {
+    leave(options.session, entry.path).catch(() => undefined)
+  })
+}
+
+async function create(options: EntryOptions, signal: AbortSignal | undefined): Promise<Entry> {
+  const { session, path, data, queueData } = options
+  // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
+  // and created again, its sequence numbers start from 0.
+  const label = `${session.id}-${options.label}`
+  const stem = joinPath(path, label)
+  const flags = { ephemeral: true, sequential: true, stat: true } as const
+  try {
+    const request = (): Promise<Created> => session.patient.create(stem, data, flags)
+    const made = await withParent(session, path, request, {
+      signal,
+      container: { data: queueData },
+    })
+    const contender = parseContender(path, nameOf(made.path))
+    if (contender === undefined)
+      throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
+    if (queueData !== undefined) await initQueueData(session, path, queueData)
+    return { ...contender, czxid: made.stat.czxid }
+  } catch (error) {
+    throw endOf(session) ?? error
+  }
+}
+
+/**
+ * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
+ * data stays; `TurnRules.check` (waiting.ts) validates it.
+ */
+async function initQueueData(session: Session, path: string, data: Data): Promise<void> {
+  try {
+    const stat = session.existsSync(path)
+    if (stat === null || stat.dataLength > 0) return
+    await session.patient.setData(path, data, stat.version)
+  } catch {
+    // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
+    // `TurnRules.check` (waiting.ts) validates the znode's data later.
+  }
+}
+
+/**
+ * Deletes the contender's znode. Resolves when it is gone, also if the end of its session has deleted it.
+ *
+ * @throws ZooKeeperError `NO_AUTH` if the ACL forbids the delete.
+ */
+export async function leave(session: Session, path: string): Promise<void> {
+  try {
+    await session.patient.delete(path)
+  } catch (error) {
+    if (codeOf(error) !== 'NO_NODE' && endOf(session) === undefined) throw error
+  }
+}

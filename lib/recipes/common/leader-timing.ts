@@ -1,0 +1,63 @@
+/** What the answers to its writes tell a process: the time by the leader's clock, and how long an answer takes. */
+import type { Stat } from '../../core/protocol/stat.js'
+import { epochOf } from '../../core/protocol/zxid.js'
+import type { Clock } from '../../app/session/port.js'
+import type { Session } from '../../app/session/session.js'
+
+/** A time that is wrong by more than this shows that a clock was set. */
+export const STEP_MS = 1000
+
+const timings = new WeakMap<Session['replica'], LeaderTiming>()
+
+export class LeaderTiming {
+  /** The time that the latest answer took. */
+  answerMs = 0
+  readonly #clock: Clock
+  /** The epoch of the leader whose clock is known. */
+  #epoch = -1
+  /** That leader's wall clock is ahead of this process's by at least this time. */
+  #aheadMs = 0
+  /** The same facts about the leader that this process knew before. */
+  #former: { readonly epoch: number; readonly aheadMs: number } | undefined
+
+  private constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Returns the one object of the session's process. */
+  static of({ replica, clock }: Session): LeaderTiming {
+    const timing = timings.get(replica) ?? new LeaderTiming(clock)
+    timings.set(replica, timing)
+    return timing
+  }
+
+  /** @param sentAt The time at which this process sent the write, by its monotonic clock. */
+  onAnswer({ mzxid, mtime }: Stat, sentAt: number): void {
+    this.answerMs = this.#clock.mono() - sentAt
+    const leastMs = mtime - this.#clock.wall()
+    // A slow answer says little. So the earlier estimate stays if it fits this answer.
+    const fits = this.#aheadMs >= leastMs && this.#aheadMs <= leastMs + this.answerMs
+    const isNew = !this.knowsLeaderOf(mzxid)
+    if (isNew) this.#former = { epoch: this.#epoch, aheadMs: this.#aheadMs }
+    if (isNew || !fits) this.#aheadMs = leastMs
+    this.#epoch = epochOf(mzxid)
+  }
+
+  knowsLeaderOf(zxid: number): boolean {
+    return epochOf(zxid) === this.#epoch
+  }
+
+  /**
+   * Returns the time since the leader made a write, or less. An unknown earlier leader is assumed to have had the
+   * time of the present one.
+   *
+   * @returns `undefined` if this process must write first, because there is a new leader or a clock was set.
+   */
+  ageOf({ zxid, at }: { readonly zxid: number; readonly at: number }): number | undefined {
+    // Wall clocks count whole ms. That can add one to each of two differences.
+    const byOwnMs = this.#clock.wall() - at - 2
+    if (epochOf(zxid) > this.#epoch || byOwnMs + this.#aheadMs < -STEP_MS) return undefined
+    const formerMs = this.#former?.epoch === epochOf(zxid) ? this.#former.aheadMs : Infinity
+    return Math.max(byOwnMs + Math.min(this.#aheadMs, formerMs), 0)
+  }
+}

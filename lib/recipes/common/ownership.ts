@@ -1,0 +1,140 @@
+/**
+ * The common part of a lock's handle, a permit and a leadership. An ownership lasts while its znode exists and the
+ * session is alive.
+ */
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { leave } from './entry.js'
+import type { Entry } from './entry.js'
+import { endOf, onAliveChange } from './session-life.js'
+import type { LockHandle } from '../locks/lock-handle.js'
+import { isThere } from './requests.js'
+
+export class Ownership implements LockHandle {
+  readonly #session: Session
+  readonly #path: string
+  readonly #czxid: number
+  readonly token: number
+  readonly #ending = new AbortController()
+  readonly #onEnd: (() => void) | undefined
+  readonly #stopLife: () => void
+  #isOver = false
+  #releasing: Promise<void> | undefined
+
+  /**
+   * Call `check` after the constructor, because the ownership may be lost already.
+   *
+   * @param onEnd Called once when the ownership ends, for any reason. Must not throw.
+   * @param token Default: the znode's czxid.
+   */
+  constructor(
+    session: Session,
+    { path, czxid }: Pick<Entry, 'path' | 'czxid'>,
+    onEnd?: () => void,
+    token: number = czxid,
+  ) {
+    this.#session = session
+    this.#path = path
+    this.#czxid = czxid
+    this.token = token
+    this.#onEnd = onEnd
+    this.#stopLife = onAliveChange(session, this.check)
+  }
+
+  get path(): string {
+    return this.#path
+  }
+
+  get session(): Session {
+    return this.#session
+  }
+
+  /** Aborted when the ownership is lost, but not by a release. */
+  get lost(): AbortSignal {
+    return this.#ending.signal
+  }
+
+  /** True while no other process can have taken over this lock, permit or leadership. Once false, it stays false. */
+  get held(): boolean {
+    if (this.#isOver) return false
+    if (this.#session.alive && this.#isThere) return true
+    this.#lose()
+    return false
+  }
+
+  /** Ends the ownership at once. Resolves when the znode is gone. Every call returns the same promise. */
+  release(): Promise<void> {
+    this.surrender()
+    return this.#leave()
+  }
+
+  /**
+   * Checks that the ownership is still held, and if so watches the znode again. This function is also the listener of
+   * that watch. A change of the znode's data does not end the ownership.
+   */
+  readonly check = (): void => {
+    if (this.held) this.#watch()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release()
+  }
+
+  /**
+   * False only if the znode certainly does not exist. True if the read fails, as it does while a diverged replica is
+   * being repaired. `held` then depends on the session's lease alone.
+   */
+  get #isThere(): boolean {
+    return isThere(this.#session, this.#path, this.#czxid)
+  }
+
+  #watch(): void {
+    try {
+      this.#session.existsSync(this.#path, { watch: this.check })
+    } catch {
+      // Reads fail while the replica has diverged. The session's next `state` event calls `check` again.
+    }
+  }
+
+  #lose(): void {
+    if (!this.surrender()) return
+    // Delete the znode: the session may survive the loss, and the znode would then block all other contenders.
+    this.#leave().catch(() => undefined)
+    this.#ending.abort(this.whyNotHeld())
+  }
+
+  /** Deletes the znode only if its czxid still matches, because another owner may have created the same path. */
+  #leave(): Promise<void> {
+    this.#releasing ??= this.#isThere ? leave(this.#session, this.#path) : Promise.resolve()
+    return this.#releasing
+  }
+
+  /** Returns why `held` is false: the session has ended, its lease has lapsed, or the znode was deleted. */
+  whyNotHeld(): Error {
+    const end = endOf(this.#session)
+    if (end !== undefined) return end
+    return this.#isThere
+      ? refusalError({
+          code: 'CONNECTION_LOSS',
+          message: `${this.#path} is not held any more: the session's lease lapsed, or it was released`,
+        })
+      : refusalError({
+          code: 'NO_NODE',
+          message: `${this.#path} is not held any more: the znode was deleted`,
+        })
+  }
+
+  /**
+   * Ends the ownership, but does not delete the znode.
+   *
+   * @returns true if the ownership was not lost or released before.
+   */
+  surrender(): boolean {
+    if (this.#isOver) return false
+    this.#isOver = true
+    this.#stopLife()
+    this.#session.removeWatches(this.#path, this.check, { type: 'data' }).catch(() => undefined)
+    this.#onEnd?.()
+    return true
+  }
+}

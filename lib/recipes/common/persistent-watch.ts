@@ -1,0 +1,72 @@
+/**
+ * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its session. If the
+ * application removes all watches of a path, this watch registers itself again.
+ */
+import type { WatchListener } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import type { WatchMode } from '../../app/session/session-watches.js'
+import { addWatch } from '../../app/session/watch-calls.js'
+import { endOf } from './session-life.js'
+
+/** The event that a watch delivers. */
+export type WatchEvent = Parameters<WatchListener>[0]
+
+/** The stat of a znode. */
+export type Stat = NonNullable<ReturnType<Session['existsSync']>>
+
+export interface WatchCallbacks {
+  /**
+   * Called for each event, before the next txn is applied. The local state already contains the whole txn of the event.
+   */
+  readonly onEvent: (event: WatchEvent) => void
+  /**
+   * The session has changed its state but not ended. Reads that failed while a diverged replica was being repaired may
+   * succeed now.
+   */
+  readonly onState?: () => void
+  /** The session has ended. No event follows, and the watch need not be removed. */
+  readonly onEnd: (error: Error) => void
+}
+
+/**
+ * Registers the watch before it returns. If the session had already ended, no callback is called.
+ *
+ * @returns A function that removes the watch. Idempotent.
+ * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
+ */
+export function observe(
+  session: Session,
+  path: string,
+  mode: WatchMode | readonly WatchMode[],
+  { onEvent, onState, onEnd }: WatchCallbacks,
+): () => void {
+  let isOpen = true
+  const listener = (event: WatchEvent): void => {
+    if (!isOpen) return
+    if (event.type === 'PersistentWatchRemoved') add()
+    else onEvent(event)
+  }
+  const add = (): void => {
+    try {
+      for (const each of [mode].flat()) addWatch(session.scope, path, each, listener)
+    } catch (error) {
+      // `stateListener` reports the end of the session.
+      if (endOf(session) === undefined) throw error
+    }
+  }
+  const stateListener = (state: Session['state'], error?: Error): void => {
+    if (!isOpen) return
+    if (state === 'connected' || state === 'suspended') return onState?.()
+    stop()
+    onEnd(error ?? endOf(session) ?? new Error('the session has ended'))
+  }
+  const stop = (): void => {
+    if (!isOpen) return
+    isOpen = false
+    session.off('state', stateListener)
+    void session.removeWatches(path, listener).catch(() => undefined)
+  }
+  add()
+  session.on('state', stateListener)
+  return stop
+}

@@ -1,0 +1,110 @@
+/**
+ * Tracks recipe objects (such as a `Cache`) that continue in the next session after their session has expired.
+ *
+ * Some programs open the next session themselves when one has expired, and create the same objects with it. The old
+ * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
+ */
+import type { ReplicaHandle } from '../../app/session/handle.js'
+import type { LocalState } from '../../app/session/local-state.js'
+import type { Session } from '../../app/session/session.js'
+
+/** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
+export interface RecipeIdentity {
+  readonly kind: string
+  readonly path: string
+  /** The czxid of the session's root znode. It distinguishes namespaces. */
+  readonly root: number | undefined
+  /** A group member's name or metadata. A `join` with the same text replaces a lost membership, even a renewed one. */
+  readonly text?: string
+}
+
+/** The objects of each replica, by `keyOf` their place. */
+const resumable = new WeakMap<ReplicaHandle, Map<string, Set<ResumableObject>>>()
+
+export class ResumableObject {
+  readonly #place: RecipeIdentity
+  readonly #replica: ReplicaHandle
+  readonly #state: LocalState
+  /**
+   * Two zxids: when this object lost its session, and when it resumed. A new recipe object replaces this object if its
+   * session was opened in between. (A session's id is the zxid of its creation.)
+   */
+  #after: number
+  #before = Infinity
+  /**
+   * True if an `end` listener of the application was told that the session has ended. The application may react by
+   * creating a replacement for this object, even after this object has resumed.
+   */
+  isEndReported = false
+  /** Called when a new object replaces this one. */
+  readonly end: () => void | Promise<void>
+
+  /** Call this right after the recipe object's session has ended or its lease has lapsed. */
+  constructor({ replica, scope }: Session, place: RecipeIdentity, end: () => void | Promise<void>) {
+    this.#replica = replica
+    this.#place = place
+    this.#state = scope.core.localState
+    this.#after = this.#state.tree.lastZxid
+    this.end = end
+    const known = resumable.get(replica) ?? new Map<string, Set<ResumableObject>>()
+    const key = keyOf(place)
+    resumable.set(replica, known.set(key, (known.get(key) ?? new Set<ResumableObject>()).add(this)))
+  }
+
+  /**
+   * Returns the recipe objects that lost their session and must end, because the application is creating their
+   * replacement with the given session. `wanted` identifies the new object.
+   *
+   * @param hasEndListener True if the application has added an `end` listener to the new object.
+   */
+  static replacedBy(
+    wanted: RecipeIdentity,
+    session: Session,
+    hasEndListener = false,
+  ): ResumableObject[] {
+    const { text } = wanted
+    const { replica } = session
+    // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
+    const id = session.resumes ? 1 : session.id
+    return [...(resumable.get(replica)?.get(keyOf(wanted)) ?? [])].filter((object) => {
+      const isSame = text !== undefined && text === object.#place.text
+      const isInTime = id < object.#before || (hasEndListener && object.isEndReported) || isSame
+      return object.#after < id && isInTime
+    })
+  }
+
+  /**
+   * Records that the recipe object has resumed. Objects that use a session opened after this call normally do not count
+   * as its replacement.
+   */
+  markResumed(): void {
+    this.#before = this.#state.tree.lastZxid
+  }
+
+  /**
+   * Records that the application knows of the lost session or lease. A new recipe object then counts as the replacement
+   * of the old one, even if its session was opened before the loss.
+   */
+  markLossKnown(): void {
+    this.#after = 0
+  }
+
+  forget(): void {
+    const known = resumable.get(this.#replica)
+    const key = keyOf(this.#place)
+    known?.get(key)?.delete(this)
+    if (known?.get(key)?.size === 0) known.delete(key)
+  }
+}
+
+function keyOf({ kind, path, root }: RecipeIdentity): string {
+  return JSON.stringify([kind, path, root])
+}
+
+export function placeOf(session: Session, kind: string, path: string): RecipeIdentity {
+  try {
+    return { kind, path, root: session.existsSync('/')?.czxid }
+  } catch {
+    return { kind, path, root: undefined }
+  }
+}

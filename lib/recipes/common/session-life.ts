@@ -1,0 +1,89 @@
+/** The life of a session as recipes see it: whether it is alive, why it has ended, and which session comes next. */
+import { codeOf, isError } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+
+/**
+ * Calls `callback` each time when `session.alive` may have changed.
+ *
+ * @returns A function that removes the listeners.
+ */
+export function onAliveChange(session: Session, callback: () => void): () => void {
+  // `lapse` fires when `alive` turns false, also if the state does not change. `state` fires when `alive` may be true
+  // again, and when the session ends.
+  session.on('lapse', callback)
+  session.on('state', callback)
+  return () => {
+    session.off('lapse', callback)
+    session.off('state', callback)
+  }
+}
+
+/**
+ * Resolves as soon as the session's lease is valid.
+ *
+ * @throws `signal.reason`, or the error that ended the session.
+ */
+export function whenAlive(session: Session, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const check = (): void => {
+      const end: unknown = signal.aborted ? signal.reason : endOf(session)
+      if (end === undefined && !session.alive) return
+      for (const stop of stops) stop()
+      if (end === undefined) resolve()
+      else reject(end)
+    }
+    const stops = [onAliveChange(session, check), onAbort(signal, check)]
+    check()
+  })
+}
+
+interface SessionsOptions {
+  readonly signal: AbortSignal | undefined
+  /** Continue in the next session even if the given session does not resume. */
+  readonly resume?: boolean | undefined
+}
+
+const EXPIRED = {
+  code: 'SESSION_EXPIRED',
+  message: 'the session has expired; with join({ resume: true }) this continues in the next one',
+} as const
+
+/**
+ * The one way in which recipes outlive a session. Runs `attempt` with the present session, as an object that does not
+ * resume. If that session expires, and `given` resumes or `resume` is set, runs it again with the next one.
+ *
+ * @param attempt Must reject when its session ends. What it has written must be gone then, or be safe to write again.
+ * @throws The rejection of `attempt`, unless it runs again.
+ */
+export async function inSessions<T>(
+  given: Session,
+  { signal, resume }: SessionsOptions,
+  attempt: (session: Session) => Promise<T>,
+): Promise<T> {
+  const continues = given.resumes || resume === true
+  for (let session = given.current; ; session = await session.nextSession({ signal })) {
+    if (continues && isExpired(session)) continue
+    try {
+      return await attempt(session)
+    } catch (error) {
+      if (!isExpired(session) || signal?.aborted === true) throw error
+      if (!continues) throw codeOf(error) === EXPIRED.code ? refusalError(EXPIRED) : error
+    }
+  }
+}
+
+function isExpired({ state }: Session): boolean {
+  return state === 'expired'
+}
+
+/** Returns the error with which the session refuses every call; `undefined` while it is open. */
+export function endOf(session: Session): Error | undefined {
+  try {
+    session.existsSync('/')
+    return undefined
+  } catch (error) {
+    return isError(error) && codeOf(error) !== 'CONNECTION_LOSS' ? error : undefined
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * A barrier at which processes wait while it is closed. It is closed while its znode exists.
+ *
+ * @see org.apache.curator.framework.recipes.barriers.DistributedBarrier
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
+import { checkOptions, checkPath } from '../../app/api/arguments.js'
+import { op } from '../../app/api/op.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import { withParent } from '../common/parents.js'
+import { awaitState } from '../common/await-state.js'
+import { quiet, writing } from '../common/endings.js'
+
+export interface BarrierCloseOptions extends RequestOptions {
+  /** Open the barrier when this session ends. Has no effect if the barrier was already closed without this option. */
+  readonly ephemeral?: boolean | undefined
+}
+
+/**
+ * Guarantees: a `wait` that is called after `close` has resolved, in any process, does not resolve before the barrier
+ * is opened. `wait` reads the znode in a state at least as new as the call. So it does not resolve early because of a
+ * changed state of the session (Curator's GH-1290), a new leader or a snapshot.
+ *
+ * Not guaranteed: that the barrier is still open when `wait` has resolved.
+ */
+export class Barrier {
+  readonly path: string
+  readonly #session: Session
+
+  /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
+  constructor(session: Session, path: string) {
+    checkPath(path)
+    this.path = path
+    this.#session = session
+  }
+
+  /** Closes the barrier. An already closed barrier is no error. Creates missing ancestors. */
+  close(options?: BarrierCloseOptions): Promise<void> {
+    return writing(this.#session, this.path, options?.signal, this.#close(options))
+  }
+
+  async #close(options?: BarrierCloseOptions): Promise<void> {
+    checkOptions(options, ['ephemeral', 'signal'])
+    const { ephemeral, signal } = options ?? {}
+    for (;;) {
+      try {
+        await withParent(this.#session, parentOf(this.path), () =>
+          this.#session.patient.create(this.path, '', { ephemeral, signal }),
+        )
+        return
+      } catch (error) {
+        if (codeOf(error) !== 'NODE_EXISTS') throw error
+        if (await this.#keepClosed(ephemeral, signal)) return
+      }
+    }
+  }
+
+  /** Opens the barrier. An already open barrier is no error. */
+  open(options?: RequestOptions): Promise<void> {
+    return writing(this.#session, this.path, options?.signal, this.#open(options))
+  }
+
+  async #open(options?: RequestOptions): Promise<void> {
+    checkOptions(options, ['signal'])
+    try {
+      await this.#session.patient.delete(this.path, -1, options)
+    } catch (error) {
+      if (codeOf(error) !== 'NO_NODE') throw error
+    }
+  }
+
+  /** Resolves once the barrier is open. An aborted call removes its watch. */
+  wait(options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#wait(options))
+  }
+
+  async #wait(options: RequestOptions | undefined): Promise<void> {
+    checkOptions(options, ['signal'])
+    // Without a sync, this process might not know yet that the barrier was closed.
+    await this.#session.patient.sync(this.path, options)
+    const place = { session: this.#session, path: this.path }
+    await awaitState(place, () => this.#isOpen() || undefined, options?.signal)
+  }
+
+  /**
+   * Replaces an ephemeral znode by a persistent one, so that the barrier stays closed when the session that closed it
+   * ends. Both operations are one txn, so the barrier is not open in between.
+   *
+   * @param ephemeral The option of `close`. If true, the znode stays as it is.
+   * @returns false if the barrier is open by now.
+   */
+  async #keepClosed(
+    ephemeral: boolean | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<boolean> {
+    const stat = this.#session.existsSync(this.path)
+    if (stat === null) return false
+    if (ephemeral === true || stat.ephemeralOwner === 0) return true
+    try {
+      await this.#session.patient.multi([op.delete(this.path), op.create(this.path)], { signal })
+      return true
+    } catch (error) {
+      if (codeOf(error) !== 'NO_NODE') throw error
+      return false
+    }
+  }
+
+  #isOpen(): boolean {
+    return this.#session.existsSync(this.path) === null
+  }
+}

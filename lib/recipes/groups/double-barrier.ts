@@ -1,0 +1,284 @@
+/**
+ * A barrier for a group whose members enter together and leave together. One object is one member.
+ *
+ * Each member has an ephemeral sequential znode below the path. The data of the znode `ready` lists the members of the
+ * current round.
+ *
+ * ZooKeeper's recipe creates an empty `ready` and deletes it. A member that arrives during a round could then join that
+ * round, and a slow member could delete the `ready` of the next round. Here one multi writes the list and checks that
+ * each member exists, which prevents both.
+ *
+ * @see ZooKeeper paper §2.4; org.apache.curator.framework.recipes.barriers.DistributedDoubleBarrier
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkOptions,
+  checkPath,
+  describe,
+} from '../../app/api/arguments.js'
+import { op } from '../../app/api/op.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { abortable } from '../common/requests.js'
+import { awaitState } from '../common/await-state.js'
+import { enter, leave } from '../common/entry.js'
+import type { Entry } from '../common/entry.js'
+import { quiet } from '../common/endings.js'
+import { endOf, inSessions } from '../common/session-life.js'
+import { Lobby, READY, roundOf } from './lobby.js'
+import type { Round } from './lobby.js'
+import type { WatchCallbacks } from '../common/persistent-watch.js'
+import { LABEL } from '../common/znode-names.js'
+
+/** This many members fit into the multi that begins a round. */
+const SIZE_MAX = 500
+
+/** Counts the entries of this thread into temporary barriers. */
+let entries = 0
+/** Matches the name of a member that uses the option `temporary`. */
+const TEMPORARY = /^\d+-\d+-/
+
+export interface DoubleBarrierOptions {
+  /**
+   * The last member that leaves deletes the barrier's znodes, if all members of its round have this option.
+   * Default: true if the session resumes.
+   */
+  readonly temporary?: boolean | undefined
+}
+
+type Step =
+  | { readonly kind: 'in' }
+  /** A round can begin, and this member must begin it. */
+  | { readonly kind: 'begin'; readonly after: Round; readonly members: readonly string[] }
+
+/**
+ * Guarantees: `enter` resolves only if at some point of the total order at least `size` members, this one included,
+ * were waiting to enter. `leave` resolves only when every member of that round has called `leave` or its session has
+ * ended. So a member that dies does not block the others.
+ *
+ * Only the list in `ready` lets members enter, and only the absence of the members' znodes lets them leave. A change of
+ * the session's state does neither (Curator's GH-1290).
+ *
+ * If more than `size` members are waiting when a round begins, all of them belong to it. Members that arrive later wait
+ * for the next round. It begins when this one is over and `size` members are waiting again.
+ *
+ * A member that leaves watches one other member. Only the departure of the last member wakes all members.
+ */
+export class DoubleBarrier {
+  readonly path: string
+  readonly size: number
+  readonly #session: Session
+  readonly #ready: string
+  readonly #isTemporary: boolean
+  #entry: Entry | undefined
+  /** Settles when the request that creates the znode of the latest `enter` was answered. */
+  #lastCreate: Promise<unknown> = Promise.resolve()
+  #isEnteringOrInside = false
+
+  /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
+  constructor(session: Session, path: string, size: number, options?: DoubleBarrierOptions) {
+    checkPath(path)
+    checkOptions(options, ['temporary'])
+    checkBoolean('temporary', options?.temporary)
+    this.#isTemporary = options?.temporary ?? session.resumes
+    if (!Number.isInteger(size) || size < 1 || size > SIZE_MAX) {
+      throw badArguments(
+        `the size of a double barrier must be an integer from 1 to ${SIZE_MAX}, not ${describe(size)}`,
+      )
+    }
+    this.path = path
+    this.size = size
+    this.#session = session
+    this.#ready = joinPath(path, READY)
+  }
+
+  /**
+   * Waits until `size` members have arrived. An aborted call removes its watch and its znode. If the round had already
+   * begun with this member, the others see it as one that entered and left.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if this member has entered and not left.
+   * @throws ZooKeeperError `NO_NODE` if this member's znode is deleted while it waits.
+   */
+  enter(options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#enter(options))
+  }
+
+  async #enter(options: RequestOptions | undefined): Promise<void> {
+    checkOptions(options, ['signal'])
+    if (this.#isEnteringOrInside)
+      throw badArguments(`cannot enter the double barrier ${this.path} again: await leave() first`)
+    this.#isEnteringOrInside = true
+    try {
+      const signal = options?.signal
+      await inSessions(this.#session, { signal }, async (session) => {
+        this.#entry = await this.#createEntry(session, signal)
+        await this.#awaitRound(this.#entry, signal)
+      })
+    } catch (error) {
+      this.#deleteEntry().catch(() => undefined)
+      // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
+      // error instead of the NO_NODE that it caused.
+      throw endOf(this.#session) ?? error
+    }
+  }
+
+  /**
+   * Waits until all members of the round have left. If the call is aborted, this member still leaves.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if this member has not entered.
+   */
+  leave(options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#leave(options))
+  }
+
+  async #leave(options: RequestOptions | undefined): Promise<void> {
+    checkOptions(options, ['signal'])
+    const entry = this.#entry
+    if (entry === undefined)
+      throw badArguments(`cannot leave the double barrier ${this.path}: await enter() first`)
+    try {
+      const { members } = roundOf(this.#session, this.path)
+      if (members.includes(entry.name)) await this.#awaitEnd(entry, members, options?.signal)
+    } catch (error) {
+      this.#deleteEntry().catch(() => undefined)
+      throw error
+    }
+    await abortable(this.#deleteEntry(), options?.signal, () => undefined)
+  }
+
+  /** Leaves without waiting for the others. Has no effect if this member has not entered. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#deleteEntry()
+  }
+
+  /**
+   * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that this member is not
+   * counted twice.
+   */
+  async #createEntry(session: Session, signal: AbortSignal | undefined): Promise<Entry> {
+    await abortable(this.#lastCreate, signal, () => undefined)
+    // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
+    const label = this.#isTemporary ? `${(entries += 1)}-${LABEL.member}` : LABEL.member
+    const coming = enter({ session, path: this.path, label }, undefined)
+    const come = abortable(coming, signal, ({ path }) => {
+      leave(session, path).catch(() => undefined)
+    })
+    // Keep this line after the `abortable` call: promise callbacks run in the order of registration. An aborted `enter`
+    // then sends its delete before the next `enter`, which awaits `#lastCreate`, sends its create.
+    this.#lastCreate = coming.catch(() => undefined)
+    return come
+  }
+
+  async #awaitRound(entry: Entry, signal: AbortSignal | undefined): Promise<void> {
+    const follow = (callbacks: WatchCallbacks): (() => void) =>
+      this.#lobby.follow(entry.name, callbacks)
+    const place = { session: this.#session, path: this.path, follow }
+    for (;;) {
+      const step = await awaitState(place, () => this.#nextStep(entry), signal)
+      if (step.kind === 'in') return
+      await abortable(this.#begin(step), signal, () => undefined)
+    }
+  }
+
+  get #lobby(): Lobby {
+    return Lobby.of(this.#session, this.path, this.size)
+  }
+
+  #nextStep(entry: Entry): Step | undefined {
+    const session = this.#session
+    const round = roundOf(this.#session, this.path)
+    if (round.members.includes(entry.name)) return { kind: 'in' }
+    if (session.existsSync(entry.path)?.czxid !== entry.czxid) throw deleted(entry)
+    // Only the member that arrived last begins the round. If that member dies, a watch event wakes the remaining
+    // members, and the last of them begins the round.
+    const members = this.#lobby.nextRound()
+    return members?.at(-1) === entry.name ? { kind: 'begin', after: round, members } : undefined
+  }
+
+  /**
+   * Writes the list of members in one multi, which also checks that each member still exists and that no other round
+   * has begun. If a check fails, the members read the state again.
+   */
+  async #begin({ after: { version }, members }: Step & { kind: 'begin' }): Promise<void> {
+    const data = JSON.stringify(members)
+    const begin =
+      version === undefined ? op.create(this.#ready, data) : op.setData(this.#ready, data, version)
+    try {
+      await this.#session.patient.multi([...members.map((name) => op.check(this.#at(name))), begin])
+    } catch (error) {
+      const code = codeOf(error)
+      if (code !== 'NO_NODE' && code !== 'BAD_VERSION' && code !== 'NODE_EXISTS') throw error
+    }
+  }
+
+  /**
+   * Resolves when all other members have left. The first remaining member of the list keeps its znode and watches the
+   * last remaining member. Every other member deletes its own znode and watches the first.
+   */
+  async #awaitEnd(
+    own: Entry,
+    members: readonly string[],
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    // A member that has left does not return, so the search goes on where it has ended.
+    let [from, to] = [0, members.length - 1]
+    const hasLeft = (index: number): boolean => !this.#isThere(members[index] ?? '')
+    for (;;) {
+      signal?.throwIfAborted()
+      // Usually only `ready` is left in the end. Then no member need be looked up.
+      if (this.#session.existsSync(this.path)?.numChildren === 1 && this.#isThere(READY)) return
+      while (from <= to && hasLeft(from)) from += 1
+      if (from > to) return
+      const first = members[from]
+      const isFirst = first === own.name
+      if (isFirst) {
+        while (hasLeft(to)) to -= 1
+        if (from === to) return
+      } else {
+        await abortable(leave(this.#session, own.path), signal, () => undefined)
+      }
+      const path = this.#at((isFirst ? members[to] : first) ?? '')
+      const isGone = (): true | undefined => this.#session.existsSync(path) === null || undefined
+      await awaitState({ session: this.#session, path }, isGone, signal)
+    }
+  }
+
+  #at(name: string): string {
+    return joinPath(this.path, name)
+  }
+
+  #isThere(name: string): boolean {
+    return this.#session.existsSync(this.#at(name)) !== null
+  }
+
+  /** Deletes the znode of this member. The object can then enter another round. */
+  async #deleteEntry(): Promise<void> {
+    const entry = this.#entry
+    this.#entry = undefined
+    this.#isEnteringOrInside = false
+    if (entry === undefined) return
+    await leave(this.#session, entry.path)
+    if (this.#isTemporary) await this.#removeIfUnused()
+  }
+
+  async #removeIfUnused(): Promise<void> {
+    try {
+      if (this.#session.existsSync(this.path)?.numChildren !== 1) return
+      if (!roundOf(this.#session, this.path).members.every((name) => TEMPORARY.test(name))) return
+      await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
+    } catch {
+      // A member has come for the next round, the application has written to the path, or the session has ended.
+    }
+  }
+}
+
+function deleted({ path }: Entry): Error {
+  return refusalError({
+    code: 'NO_NODE',
+    message: `the znode ${path} of this double barrier member was deleted`,
+  })
+}

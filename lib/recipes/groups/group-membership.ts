@@ -1,0 +1,296 @@
+/**
+ * The live members of a group. Each has an ephemeral znode, whose data is the member's metadata.
+ *
+ * @see ZooKeeper paper §2.4, "Group membership"; org.apache.curator.framework.recipes.nodes.GroupMember
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { checkBoolean, checkName, checkOptions, checkPath } from '../../app/api/arguments.js'
+import { op } from '../../app/api/op.js'
+import { Listeners } from '../../app/api/listeners.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import type { Created } from '../../app/api/outcome.js'
+import type { Session } from '../../app/session/session.js'
+import { quiet } from '../common/endings.js'
+import { inSessions } from '../common/session-life.js'
+import { withParent } from '../common/parents.js'
+import { abortable, createParents, toJson } from '../common/requests.js'
+import { awaitState } from '../common/await-state.js'
+import { Cache } from '../state/cache.js'
+import type { CacheChange, CacheEntry } from '../state/cache.js'
+import { leave } from '../common/entry.js'
+import type { Membership } from './membership.js'
+import { PersistentMembership } from './persistent-membership.js'
+import type { OwnZnode } from './persistent-membership.js'
+import { placeOf, ResumableObject } from '../common/resumable-object.js'
+import type { RecipeIdentity } from '../common/resumable-object.js'
+import { LABEL } from '../common/znode-names.js'
+
+/** A member of the group. The object is frozen; after a change there is a new one. */
+export interface Member {
+  readonly name: string
+  /** The member's metadata as parsed JSON; `undefined` if it is not JSON. */
+  readonly metadata: unknown
+  /** The number of times that the metadata was updated. */
+  readonly version: number
+  /** The czxid of the member's znode. Later members have greater tokens. */
+  readonly token: number
+  /** The id of the member's session. */
+  readonly session: number
+}
+
+export interface GroupOptions {
+  /**
+   * The group's znode, if `join` creates it, is deleted some time after the last member has left. Default: true if the
+   * session resumes.
+   */
+  readonly temporary?: boolean | undefined
+}
+
+export interface JoinGroupOptions extends RequestOptions {
+  /**
+   * The member's name, one component of a path. If another member has it, `join` rejects with `NODE_EXISTS`. Default:
+   * `member-` and a number.
+   */
+  readonly name?: string | undefined
+}
+
+export type GroupEvents = {
+  join: (member: Member) => void
+  leave: (member: Member) => void
+  /** A member has changed its metadata. */
+  update: (member: Member, before: Member) => void
+  /** The session has ended with this error. */
+  end: (error: Error) => void
+  /**
+   * Fires after a session expiry, with the new session that watches the group. Also fires, with `membership`, when this
+   * process has joined again after it lost its membership.
+   */
+  resume: (session: Session, membership?: Membership) => void
+}
+
+/**
+ * Guarantees: `members` is this process's state of the group at that moment. It includes the process itself as soon as
+ * its `join` has resolved. A member disappears in the txn that ends its session. For each member the events are `join`,
+ * any number of `update`, then `leave`. Each event fires before the next txn is applied. Normally there is one event
+ * for each change. If the replica catches up by a snapshot, the events report only the net differences.
+ *
+ * Not guaranteed: that a listed member is alive now, because its session may be about to expire, or that all processes
+ * see a change at the same instant. Membership is not a lock: use `token`s or a Lock to exclude others.
+ */
+export class GroupMembership {
+  readonly path: string
+  /** The session that the program has given to the constructor. */
+  readonly #first: Session
+  readonly #place: RecipeIdentity
+  readonly #isTemporary: boolean
+  #session: Session
+  readonly #cache: Cache<'json'>
+  readonly #listeners = new Listeners<GroupEvents>(['join', 'leave', 'update', 'end', 'resume'])
+  /** The memberships of this process: one for each `join`, until it leaves. */
+  readonly #persistent = new Set<PersistentMembership>()
+  /** The Member object that was made for each cache entry. */
+  readonly #members = new WeakMap<CacheEntry<unknown>, Member>()
+
+  /**
+   * Starts to watch.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
+   * @throws The error that ended the session, if it has ended.
+   */
+  constructor(session: Session, path: string, options?: GroupOptions) {
+    checkPath(path)
+    checkOptions(options, ['temporary'])
+    checkBoolean('temporary', options?.temporary)
+    this.#isTemporary = options?.temporary ?? session.resumes
+    this.path = path
+    this.#first = session
+    this.#place = placeOf(session, 'member', path)
+    this.#session = session
+    this.#cache = new Cache(session, path, { encoding: 'json' }, 'group')
+    this.#cache.on('change', (change) => this.#onChange(change))
+    this.#cache.on('resume', (next) => {
+      if (!session.resumes) this.#session = next
+      this.#listeners.emit('resume', next)
+    })
+  }
+
+  /** The members by name, in the order in which they joined. The Map is a copy and does not change any more. */
+  get members(): Map<string, Member> {
+    const members = [...this.#cache].flatMap(([path, entry]) => this.#memberOf(path, entry) ?? [])
+    members.sort((left, right) => left.token - right.token)
+    return new Map(members.map((member) => [member.name, member]))
+  }
+
+  /** True while the group is watched. False after `close`, and between the end of a session and `resume`. */
+  get live(): boolean {
+    return this.#cache.live
+  }
+
+  /** Resolves when `members` includes every join and leave that any process made before this call. */
+  ready(options?: RequestOptions): Promise<this> {
+    return quiet(
+      this.#session,
+      options?.signal,
+      this.#cache.ready(options).then(() => this),
+    )
+  }
+
+  /**
+   * Makes this process a member until it leaves. Resolves when it is a member. If the session or its lease ends, the
+   * membership is lost. The process then joins again by itself with the same name and metadata, and the event `resume`
+   * reports that.
+   *
+   * A process may join more than once. If the program itself joins again after a loss, the new membership replaces the
+   * lost one. An aborted call rejects at once and leaves no member behind.
+   *
+   * @param metadata Any value that JSON can express.
+   */
+  join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
+    return quiet(this.#session, options?.signal, this.#join(metadata, options))
+  }
+
+  async #join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
+    checkOptions(options, ['name', 'signal'])
+    const { name, signal } = options ?? {}
+    if (name !== undefined) checkName("option 'name'", name)
+    const data = toJson(metadata)
+    signal?.throwIfAborted()
+    const kind = name === undefined ? 'member' : `member ${name}`
+    const place = { ...this.#place, kind, text: name ?? data }
+    return inSessions(this.#session, { signal }, async (session) => {
+      const undo = ({ path }: OwnZnode): void => void leave(session, path).catch(() => undefined)
+      const own = await abortable(this.#enter(session, place, name, data), signal, undo)
+      return this.#keepMember(place, name, data).adopt(session, own)
+    })
+  }
+
+  /** Adds a listener. If a listener throws, the others are not affected. */
+  on<Name extends keyof GroupEvents>(name: Name, listener: GroupEvents[Name]): this {
+    // The cache must see `end` listeners. If an expired group object and a new one both have such a listener, the new
+    // object counts as a replacement, and the old one is closed (resumable-object.ts).
+    if (name === 'end') this.#cache.on('end', listener as GroupEvents['end'])
+    else this.#listeners.add(name, listener, false)
+    return this
+  }
+
+  off<Name extends keyof GroupEvents>(name: Name, listener: GroupEvents[Name]): this {
+    if (name === 'end') this.#cache.off('end', listener as GroupEvents['end'])
+    else this.#listeners.remove(name, listener)
+    return this
+  }
+
+  /**
+   * Stops watching the group. This process's memberships last until their session ends, except that a membership which
+   * was renewed after a loss ends now. Idempotent.
+   */
+  close(): void {
+    this.#cache.close()
+    this.#listeners.clear()
+    for (const persistent of this.#persistent) persistent.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  /** Creates the member's znode. First ends the lost membership that this one replaces, if there is one. */
+  async #enter(
+    session: Session,
+    place: RecipeIdentity,
+    name: string | undefined,
+    data: string,
+  ): Promise<OwnZnode> {
+    await ResumableObject.replacedBy(place, this.#first)[0]?.end()
+    return this.#create(session, name, data)
+  }
+
+  #keepMember(place: RecipeIdentity, name: string | undefined, data: string): PersistentMembership {
+    const persistent: PersistentMembership = new PersistentMembership(data, {
+      place,
+      create: (session, said, before, signal) => this.#renew(session, name, said, before, signal),
+      onRenewal: (membership, session) => this.#listeners.emit('resume', session, membership),
+      onEnd: () => this.#persistent.delete(persistent),
+    })
+    this.#persistent.add(persistent)
+    return persistent
+  }
+
+  /**
+   * Joins again under the same name after a loss. Another member may have taken the name. In that case the method waits
+   * until the name is free if the application chose it (`chosen`). A generated name is replaced by a new one.
+   */
+  async #renew(
+    session: Session,
+    chosen: string | undefined,
+    data: string,
+    { path }: OwnZnode,
+    signal: AbortSignal,
+  ): Promise<OwnZnode> {
+    for (;;) {
+      try {
+        return await this.#create(session, nameOf(path), data)
+      } catch (error) {
+        if (codeOf(error) !== 'NODE_EXISTS') throw error
+      }
+      if (chosen === undefined) return this.#create(session, undefined, data)
+      const isFree = (): true | undefined => session.existsSync(path) === null || undefined
+      await awaitState({ session, path }, isFree, signal)
+    }
+  }
+
+  async #create(session: Session, name: string | undefined, data: string): Promise<OwnZnode> {
+    const path = joinPath(this.path, name ?? LABEL.member)
+    const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
+    const create = (): Promise<Created> => session.patient.create(path, data, options)
+    for (;;) {
+      try {
+        const made = await (this.#isTemporary ? withParent(session, this.path, create) : create())
+        return { path: made.path, czxid: made.stat.czxid }
+      } catch (error) {
+        if (codeOf(error) === 'NO_NODE' && !this.#isTemporary)
+          await createParents(session, path, undefined)
+        else if (codeOf(error) === 'NODE_EXISTS' && name === undefined)
+          await this.#skipNumber(session)
+        else throw error
+      }
+    }
+  }
+
+  /**
+   * Advances the group's sequence number. It starts again when the group's znode is created again, so a member that has
+   * returned with its old name may have the next one.
+   */
+  async #skipNumber(session: Session): Promise<void> {
+    const path = joinPath(this.path, `skip-${session.id}`)
+    await session.patient.multi([op.create(path), op.delete(path)]).catch((error: unknown) => {
+      if (codeOf(error) !== 'NO_NODE') throw error
+    })
+  }
+
+  #onChange({ path, before, after }: CacheChange<unknown>): void {
+    const was = before && this.#memberOf(path, before)
+    const is = after && this.#memberOf(path, after)
+    if (was !== undefined && is !== undefined) this.#listeners.emit('update', is, was)
+    else if (was !== undefined) this.#listeners.emit('leave', was)
+    else if (is !== undefined) this.#listeners.emit('join', is)
+  }
+
+  /** @returns `undefined` for the group's own znode and for znodes that are not members. */
+  #memberOf(path: string, entry: CacheEntry<unknown>): Member | undefined {
+    const { data, stat } = entry
+    if (stat.ephemeralOwner === 0 || path.lastIndexOf('/') !== this.#slashIndex) return undefined
+    const known = this.#members.get(entry)
+    if (known !== undefined) return known
+    const { version, czxid, ephemeralOwner } = stat
+    const name = nameOf(path)
+    const member = { name, metadata: data, version, token: czxid, session: ephemeralOwner }
+    this.#members.set(entry, Object.freeze(member))
+    return member
+  }
+
+  /** The index of the slash before the member's name in a path. */
+  get #slashIndex(): number {
+    return this.path === '/' ? 0 : this.path.length
+  }
+}

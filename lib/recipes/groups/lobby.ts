@@ -1,0 +1,121 @@
+/**
+ * The members that wait to enter a double barrier, as one session sees them.
+ *
+ * The members of a session share one watch and one plan of the next round. So an arrival wakes at most one of them.
+ */
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { contendersOf } from '../common/contenders.js'
+import { observe } from '../common/persistent-watch.js'
+import type { Stat, WatchCallbacks, WatchEvent } from '../common/persistent-watch.js'
+import { PerPath } from '../common/per-path.js'
+import { LABEL } from '../common/znode-names.js'
+
+/** The name of the znode that lists the members of the latest round. */
+export const READY = 'ready'
+/** A round begins with a multi (at most 1,000 operations) that checks each member. */
+const ROUND_MAX = 990
+
+/** The latest round. Its members may have left since. */
+export interface Round {
+  readonly members: readonly string[]
+  /** The version of `ready`; `undefined` if it does not exist. */
+  readonly version: number | undefined
+}
+
+export function roundOf(session: Session, path: string): Round {
+  const ready = joinPath(path, READY)
+  const stat = session.existsSync(ready)
+  if (stat === null) return { members: [], version: undefined }
+  const { data } = session.getDataSync(ready, { encoding: 'json' })
+  if (Array.isArray(data) && data.every((name) => typeof name === 'string'))
+    return { members: data, version: stat.version }
+  throw refusalError({
+    code: 'BAD_DATA',
+    message: `the double barrier's znode ${ready} must hold a JSON array of member names`,
+  })
+}
+
+const lobbies = new PerPath<Lobby>()
+
+export class Lobby {
+  readonly #session: Session
+  readonly #path: string
+  readonly #size: number
+  readonly #followers = new Map<string, WatchCallbacks>()
+  #stops: (() => void)[] = []
+  /** The stats of the barrier's znode and of `ready` for which `#next` is right. */
+  #seen: readonly (Stat | null)[] = []
+  #next: readonly string[] | undefined
+
+  private constructor(session: Session, path: string, size: number) {
+    this.#session = session
+    this.#path = path
+    this.#size = size
+  }
+
+  /** Later calls return the same lobby while a member follows it. */
+  static of(session: Session, path: string, size: number): Lobby {
+    return lobbies.get(session, path, String(size)) ?? new Lobby(session, path, size)
+  }
+
+  /** Returns the members with which a round can begin now, in the order of their arrival. */
+  nextRound(): readonly string[] | undefined {
+    const stats = [this.#path, joinPath(this.#path, READY)].map((path) =>
+      this.#session.existsSync(path),
+    )
+    if (stats.some((stat, index) => stat !== this.#seen[index])) this.#next = this.#plan()
+    this.#seen = stats
+    return this.#next
+  }
+
+  /**
+   * Reports the events that may let that member enter or begin a round, and the deletion of its znode.
+   *
+   * @returns The function that ends these reports.
+   */
+  follow(name: string, callbacks: WatchCallbacks): () => void {
+    if (this.#followers.size === 0) this.#open()
+    this.#followers.set(name, callbacks)
+    return () => {
+      this.#followers.delete(name)
+      if (this.#followers.size === 0) for (const stop of this.#stops) stop()
+    }
+  }
+
+  #open(): void {
+    this.#stops = [
+      lobbies.set(this.#session, this.#path, this, String(this.#size)),
+      observe(this.#session, this.#path, 'persistentRecursive', {
+        onEvent: (event) => {
+          for (const name of this.#concerned(event)) this.#followers.get(name)?.onEvent(event)
+        },
+        onState: () => this.#followers.forEach(({ onState }) => onState?.()),
+        onEnd: (error) => this.#followers.forEach(({ onEnd }) => onEnd(error)),
+      }),
+    ]
+  }
+
+  #concerned({ path }: WatchEvent): string[] {
+    try {
+      if (parentOf(path) === this.#path && nameOf(path) !== READY)
+        return [nameOf(path), ...(this.nextRound()?.slice(-1) ?? [])]
+    } catch {
+      // Each member gets the error from its own read.
+    }
+    return [...this.#followers.keys()]
+  }
+
+  #plan(): string[] | undefined {
+    const session = this.#session
+    // Usually too few members are waiting. Then the list of children need not be read.
+    if ((session.existsSync(this.#path)?.numChildren ?? 0) < this.#size) return undefined
+    const isThere = (name: string): boolean =>
+      session.existsSync(joinPath(this.#path, name)) !== null
+    if (roundOf(session, this.#path).members.some(isThere)) return undefined
+    const waiting = contendersOf(session, this.#path, [LABEL.member]).map(({ name }) => name)
+    if (waiting.length < this.#size) return undefined
+    return waiting.slice(0, ROUND_MAX)
+  }
+}

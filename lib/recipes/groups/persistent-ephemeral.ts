@@ -1,0 +1,272 @@
+/**
+ * An ephemeral znode that is created again when its session has expired.
+ *
+ * @see org.apache.curator.framework.recipes.nodes.PersistentNode
+ */
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
+import { checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
+import type { ReplicaHandle, SessionOptions } from '../../app/session/handle.js'
+import { Listeners } from '../../app/api/listeners.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import { withParent } from '../common/parents.js'
+import { awaitState } from '../common/await-state.js'
+import { quiet } from '../common/endings.js'
+import { endOf, inSessions } from '../common/session-life.js'
+
+export interface PersistentEphemeralOptions {
+  /** Timeout in ms of the sessions that this object opens. Default: 10,000. */
+  readonly sessionTimeout?: SessionOptions['timeout']
+}
+
+export type PersistentEphemeralEvents = {
+  /** Fires when `session` has created the znode. `token` is the znode's czxid. */
+  created: (token: number, session: Session) => void
+  /** Fires after `created` if a new session has created the znode again after an expiry. */
+  resume: (session: Session) => void
+  /** This error has stopped the object: it will not create the znode again. Does not fire after `close`. */
+  failed: (error: unknown) => void
+}
+
+/**
+ * Guarantees: while the replica has a leader and is not closed, the znode exists, or is created as soon as the znode of
+ * an earlier session is gone. There are never two.
+ *
+ * This class does not delete the znode of an earlier session, because other processes may still rely on that session.
+ * It also waits while another owner has an ephemeral with that name. If the znode is deleted, it is created again.
+ *
+ * `close` leaves no znode behind (CURATOR-190). The requests of a session take effect in order. So if a create is on
+ * its way, it comes before the end of the session, which deletes the znode.
+ *
+ * Not guaranteed: that the znode exists all the time. `token` identifies the present one.
+ */
+export class PersistentEphemeral {
+  readonly path: string
+  readonly #replica: ReplicaHandle
+  readonly #timeout: number | undefined
+  readonly #closing = new AbortController()
+  readonly #listeners = new Listeners<PersistentEphemeralEvents>(['created', 'resume', 'failed'])
+  readonly #running: Promise<void>
+  readonly #waiting = new Set<{ resolve: (token: number) => void; reject: (e: unknown) => void }>()
+  #data: Uint8Array
+  #session: Session | undefined
+  /** The latest session that has created the znode. */
+  #creator: Session | undefined
+  #czxid: number | undefined
+  #failure: { readonly reason: unknown } | undefined
+
+  /**
+   * Starts to create the znode at once.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is unknown.
+   * @throws TypeError (`DATA_TOO_LARGE`) if the data exceeds the size limit of a znode.
+   */
+  constructor(
+    replica: ReplicaHandle,
+    path: string,
+    data: Data,
+    options?: PersistentEphemeralOptions,
+  ) {
+    checkOptions(options, ['sessionTimeout'])
+    checkPath(path)
+    this.path = path
+    this.#replica = replica
+    this.#timeout = options?.sessionTimeout
+    this.#data = copyData(data)
+    this.#running = this.#run()
+  }
+
+  /** The latest session of this object, which may have ended; `undefined` until the first one is open. */
+  get session(): Session | undefined {
+    return this.#session
+  }
+
+  /** The czxid of the znode; `undefined` unless the znode certainly exists. */
+  get token(): number | undefined {
+    const session = this.#session
+    if (this.#czxid === undefined || session?.alive !== true) return undefined
+    try {
+      return this.#isThere(session) ? this.#czxid : undefined
+    } catch {
+      // Reads fail while the replica has diverged from the leader, so the znode's existence is uncertain.
+      return undefined
+    }
+  }
+
+  /** Resolves with the token as soon as the znode exists. */
+  ready(options?: RequestOptions): Promise<number> {
+    return quiet(undefined, options?.signal, this.#ready(options))
+  }
+
+  async #ready(options: RequestOptions | undefined): Promise<number> {
+    checkOptions(options, ['signal'])
+    options?.signal?.throwIfAborted()
+    const { token } = this
+    if (token !== undefined) return token
+    if (this.#failure !== undefined) throw this.#failure.reason
+    return new Promise((resolve, reject) => {
+      const { signal } = options ?? {}
+      const settle = (): void => {
+        this.#waiting.delete(waiter)
+        stop?.()
+      }
+      const waiter = {
+        resolve: (made: number): void => {
+          settle()
+          resolve(made)
+        },
+        reject: (error: unknown): void => {
+          settle()
+          reject(error)
+        },
+      }
+      const stop = signal && onAbort(signal, () => waiter.reject(signal.reason))
+      this.#waiting.add(waiter)
+    })
+  }
+
+  /**
+   * Sets the data for this session and later ones. Resolves when the znode has the data, or at once if there is no
+   * znode now.
+   */
+  async update(data: Data): Promise<void> {
+    this.#data = copyData(data)
+    const session = this.#session
+    if (session !== undefined && this.#czxid !== undefined) await this.#write(session)
+  }
+
+  async #write(session: Session): Promise<void> {
+    try {
+      await session.patient.setData(this.path, this.#data)
+    } catch (error) {
+      // After NO_NODE or the end of the session, the znode is created again with the new data.
+      if (codeOf(error) !== 'NO_NODE' && endOf(session) === undefined) throw error
+    }
+  }
+
+  on<Name extends keyof PersistentEphemeralEvents>(
+    name: Name,
+    listener: PersistentEphemeralEvents[Name],
+  ): this {
+    this.#listeners.add(name, listener, false)
+    return this
+  }
+
+  off<Name extends keyof PersistentEphemeralEvents>(
+    name: Name,
+    listener: PersistentEphemeralEvents[Name],
+  ): this {
+    this.#listeners.remove(name, listener)
+    return this
+  }
+
+  /** Ends the session of this object, which deletes the znode. Always resolves, like `Session.close`. Idempotent. */
+  async close(): Promise<void> {
+    const reason = refusalError({
+      code: 'SESSION_CLOSED',
+      message: `the PersistentEphemeral for ${this.path} was closed`,
+    })
+    if (!this.#closing.signal.aborted) this.#closing.abort(reason)
+    await this.#session?.close()
+    await this.#running
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+
+  /** Opens sessions and creates the znode until `close`. Never rejects. */
+  async #run(): Promise<void> {
+    const { signal } = this.#closing
+    try {
+      const timeout = this.#timeout
+      this.#session = await this.#replica.openSession({ timeout, signal })
+      await inSessions(this.#session, { signal, resume: true }, (session) => this.#live(session))
+    } catch (error) {
+      this.#failure = { reason: error }
+      const isAwaited = this.#waiting.size > 0
+      for (const waiter of this.#waiting) waiter.reject(error)
+      const isTold = signal.aborted || this.#listeners.emit('failed', error) || isAwaited
+      if (!isTold && codeOf(error) !== 'SESSION_CLOSED')
+        warn(`the PersistentEphemeral ${this.path} has ended: ${reasonOf(error)}`)
+      await this.#session?.close()
+    }
+  }
+
+  /** Keeps the znode in existence until the session ends. */
+  async #live(session: Session): Promise<never> {
+    this.#session = session
+    const { signal } = this.#closing
+    try {
+      for (;;) {
+        const data = this.#data
+        this.#czxid = await this.#create(session, data)
+        // If `update` was called while the create was in flight, it had no znode to write to. Write its data now.
+        if (this.#data !== data) await this.#write(session)
+        this.#notify(this.#czxid, session)
+        const place = { session, path: this.path }
+        const isGone = (): true | undefined => {
+          // Calls of `ready` wait while the session's lease has lapsed. Resolve them if the lease is valid again.
+          this.#resolveWaiters()
+          return !this.#isThere(session) || undefined
+        }
+        await awaitState(place, isGone, signal)
+        this.#czxid = undefined
+      }
+    } catch (error) {
+      this.#czxid = undefined
+      throw endOf(session) ?? error
+    }
+  }
+
+  /** Resolves the promises of `ready` if the znode certainly exists. */
+  #resolveWaiters(): void {
+    const { token } = this
+    if (token === undefined) return
+    for (const waiter of this.#waiting) waiter.resolve(token)
+  }
+
+  #notify(token: number, session: Session): void {
+    this.#resolveWaiters()
+    this.#listeners.emit('created', token, session)
+    if ((this.#creator ?? session) !== session) this.#listeners.emit('resume', session)
+    this.#creator = session
+  }
+
+  /** @returns The czxid of the znode. */
+  async #create(session: Session, data: Uint8Array): Promise<number> {
+    const { signal } = this.#closing
+    for (;;) {
+      signal.throwIfAborted()
+      try {
+        const options = { ephemeral: true, stat: true } as const
+        const made = await withParent(session, parentOf(this.path), () =>
+          session.patient.create(this.path, data, options),
+        )
+        return made.stat.czxid
+      } catch (error) {
+        if (codeOf(error) !== 'NODE_EXISTS') throw error
+        await this.#vacancy(session, error, signal)
+      }
+    }
+  }
+
+  async #vacancy(session: Session, error: unknown, signal: AbortSignal): Promise<void> {
+    const isVacant = (): true | undefined => {
+      const stat = session.existsSync(this.path)
+      // A persistent znode occupies the path. No session end will delete it, so do not wait.
+      if (stat?.ephemeralOwner === 0) throw error
+      return stat === null || undefined
+    }
+    await awaitState({ session, path: this.path }, isVacant, signal)
+  }
+
+  #isThere(session: Session): boolean {
+    const stat = session.existsSync(this.path)
+    return stat !== null && stat.czxid === this.#czxid
+  }
+}

@@ -1,0 +1,122 @@
+/**
+ * A znode to which one process writes once, and for which the others wait. Unlike in an election, the first offer
+ * stays, also when its process is gone.
+ *
+ * @see ZooKeeper paper §2.4, "Rendezvous"
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
+import { badArguments, checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { withParent } from '../common/parents.js'
+import { awaitState } from '../common/await-state.js'
+import { quiet, writing } from '../common/endings.js'
+
+/** The accepted offer. It is the same for all processes. */
+export interface Meeting {
+  readonly data: Buffer
+  /** The zxid of the write. It distinguishes this rendezvous from another one at the same path. */
+  readonly token: number
+}
+
+export interface Offer extends Meeting {
+  /** True if the offer of this call was accepted. */
+  readonly isMine: boolean
+}
+
+export interface OfferOptions extends RequestOptions {
+  /**
+   * Delete the znode when this session ends, so that a new rendezvous can begin. Has no effect if the znode existed
+   * before and was empty.
+   */
+  readonly ephemeral?: boolean | undefined
+}
+
+/**
+ * Guarantees: exactly one offer is accepted, and every `offer` and `wait` resolves with it, as long as only this recipe
+ * writes to the znode. A live session always learns whether its write took effect. So a process knows whether its offer
+ * was the first, also after a lost connection.
+ *
+ * As in the ZooKeeper paper, a process may create the znode without data and pass its path to other processes. Empty
+ * data means that there is no offer yet. For this reason an offer cannot be empty.
+ */
+export class Rendezvous {
+  readonly path: string
+  readonly #session: Session
+
+  /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
+  constructor(session: Session, path: string) {
+    checkPath(path)
+    this.path = path
+    this.#session = session
+  }
+
+  /**
+   * Writes the offer if there is none yet. Creates missing ancestors.
+   *
+   * @returns The accepted offer.
+   */
+  offer(data: Data, options?: OfferOptions): Promise<Offer> {
+    return writing(this.#session, this.path, options?.signal, this.#offer(data, options))
+  }
+
+  async #offer(data: Data, options: OfferOptions | undefined): Promise<Offer> {
+    checkOptions(options, ['ephemeral', 'signal'])
+    const bytes = copyData(data)
+    if (bytes.length === 0) throw badArguments('the data of a rendezvous offer must not be empty')
+    const { ephemeral, signal } = options ?? {}
+    for (;;) {
+      const token = await this.#fill(bytes, ephemeral, signal)
+      if (token !== undefined) return { data: Buffer.from(bytes), token, isMine: true }
+      const met = this.#accepted()
+      if (met !== undefined) return { ...met, isMine: false }
+    }
+  }
+
+  /** Resolves with the accepted offer as soon as there is one. An aborted call removes its watch. */
+  wait(options?: RequestOptions): Promise<Meeting> {
+    return quiet(this.#session, options?.signal, this.#wait(options))
+  }
+
+  async #wait(options: RequestOptions | undefined): Promise<Meeting> {
+    checkOptions(options, ['signal'])
+    const place = { session: this.#session, path: this.path }
+    return awaitState(place, () => this.#accepted(), options?.signal)
+  }
+
+  /**
+   * Writes the offer.
+   *
+   * @returns The zxid of the write; `undefined` if another process wrote first or deleted the znode.
+   */
+  async #fill(
+    data: Uint8Array,
+    ephemeral: boolean | undefined,
+    signal: AbortSignal | undefined,
+  ): Promise<number | undefined> {
+    const session = this.#session
+    try {
+      const made = await withParent(session, parentOf(this.path), () =>
+        session.patient.create(this.path, data, { ephemeral, stat: true, signal }),
+      )
+      return made.stat.czxid
+    } catch (error) {
+      if (codeOf(error) !== 'NODE_EXISTS') throw error
+    }
+    const there = session.existsSync(this.path)
+    if (there === null || there.dataLength > 0) return undefined
+    try {
+      return (await session.patient.setData(this.path, data, there.version, { signal })).mzxid
+    } catch (error) {
+      if (codeOf(error) === 'BAD_VERSION' || codeOf(error) === 'NO_NODE') return undefined
+      throw error
+    }
+  }
+
+  #accepted(): Meeting | undefined {
+    if ((this.#session.existsSync(this.path)?.dataLength ?? 0) === 0) return undefined
+    const { data, stat } = this.#session.getDataSync(this.path)
+    return { data, token: stat.mzxid }
+  }
+}

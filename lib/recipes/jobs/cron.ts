@@ -1,0 +1,107 @@
+/**
+ * Cron expressions. The parser is a package that is loaded when the first expression is used. It finds the matching
+ * local times. This file converts them to moments, because the package loses some times and doubles others when the
+ * clocks are changed.
+ *
+ * - An expression that matches every hour follows the clock as it is. So it keeps its rhythm.
+ * - For any other expression, the times that a change skips come at the moment of the change, as one time.
+ * - The times that a change repeats come only at their first occurrence, unless the minutes begin with `*`.
+ */
+import { createRequire } from 'node:module'
+import type * as Croner from 'croner'
+import { reasonOf } from '../../core/base/kind.js'
+import { badArguments, describe } from '../../app/api/arguments.js'
+import { DAY_MS, TimeZone } from './time-zone.js'
+import { dateOf } from '../common/time.js'
+
+const SECOND_MS = 1000
+
+export class Cron {
+  readonly expression: string
+  readonly timeZone: string
+  readonly #zone: TimeZone
+  /** Matches local times, which are written as if they were UTC. */
+  readonly #local: Croner.Cron
+  /** The only time of an expression that is a date. */
+  readonly #date: number | undefined
+  readonly #isEveryHour: boolean
+  /** True if a time that the day has twice comes twice. */
+  readonly #repeats: boolean
+
+  /**
+   * @param now If given, the expression must match a later time.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the time zone is unknown, or the expression is wrong or matches no time.
+   */
+  constructor(expression: unknown, timeZone: unknown, now?: number) {
+    if (typeof expression !== 'string') {
+      throw badArguments(`a cron expression must be a string, not ${describe(expression)}`)
+    }
+    this.expression = expression.trim()
+    this.#zone = new TimeZone(timeZone)
+    this.timeZone = this.#zone.name
+    // `require` is used because a dynamic import does not work in a CommonJS file under Jest.
+    const { Cron: Parsed, CronPattern } = createRequire(import.meta.url)('croner') as typeof Croner
+    const problem = `cron expression ${describe(expression)}`
+    try {
+      this.#local = new Parsed(this.expression, { utcOffset: 0 })
+      this.#date = new Parsed(this.expression, { timezone: this.timeZone }).getOnce()?.getTime()
+      this.#isEveryHour =
+        this.#date === undefined && new CronPattern(this.expression).hour.every(Boolean)
+    } catch (error) {
+      throw badArguments(`${problem}: ${reasonOf(error)}`)
+    }
+    const fields = this.expression.split(/\s+/)
+    this.#repeats = this.#isEveryHour || /^[*?]/.test(fields[fields.length > 5 ? 1 : 0] ?? '')
+    if (now !== undefined && this.after(now) === Infinity)
+      throw badArguments(`${problem}: it matches no time in the future`)
+  }
+
+  /** Returns the first matching time after `ms`; Infinity if there is none. */
+  after(ms: number): number {
+    if (this.#date !== undefined) return this.#date > ms ? this.#date : Infinity
+    for (let from = Math.floor(ms); ;) {
+      const time = this.#afterNear(from)
+      if (time <= from + DAY_MS || time === Infinity) return time
+      // The offset may be another one at that time. So the search goes on shortly before it.
+      from = Math.max(from + DAY_MS, time - 2 * DAY_MS)
+    }
+  }
+
+  /**
+   * Returns the latest matching time that is not after `ms`; −Infinity if there is none since 1970. It searches with
+   * `after`, so both methods know the same times.
+   */
+  until(ms: number): number {
+    let time = Infinity
+    // No matching time is after `late` and not after `ms`.
+    let late = ms
+    for (let backMs = SECOND_MS; (time = this.after(ms - backMs)) > ms; backMs *= 4) {
+      late = ms - backMs
+      if (late < 0) return -Infinity
+    }
+    while (this.after(time) <= ms) {
+      const middle = Math.floor((time + late) / 2)
+      const next = this.after(middle)
+      if (next <= ms) time = next
+      else late = middle
+    }
+    return time
+  }
+
+  /** Like `after`, but the result is exact only if it is at most a day after `ms`. */
+  #afterNear(ms: number): number {
+    const { at, oldOffsetMs, newOffsetMs } = this.#zone.changeNear(ms)
+    if (ms < at) {
+      const local = this.#localAfter(ms + oldOffsetMs)
+      if (local < at + oldOffsetMs) return local - oldOffsetMs
+      const isSkipped = local < at + newOffsetMs
+      if (isSkipped && !this.#isEveryHour) return at
+    }
+    const first = at + (this.#repeats ? newOffsetMs : Math.max(oldOffsetMs, newOffsetMs))
+    return this.#localAfter(Math.max(ms + newOffsetMs, first - 1)) - newOffsetMs
+  }
+
+  #localAfter(local: number): number {
+    return this.#local.nextRun(dateOf(local))?.getTime() ?? Infinity
+  }
+}

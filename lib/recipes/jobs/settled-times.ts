@@ -1,0 +1,68 @@
+/**
+ * A scheduled time is "settled" if its run has been started or skipped. This file stores the settled times.
+ *
+ * The times are stored as ranges and not as one latest time, because a wall clock may have been ahead for a while. Some
+ * times then had their run early and are settled, while times before them are not.
+ */
+import { dateOf } from '../common/time.js'
+
+/** Two times in ms since 1970. Both belong to the range. */
+export type Range = readonly [from: number, to: number]
+
+/**
+ * The method `with` keeps at most this many ranges before the added time, and as many after it. Several are needed
+ * because the wall clocks of the processes differ.
+ */
+const RANGES_MAX = 8
+
+export class SettledTimes {
+  /** The ranges in ascending order. */
+  readonly ranges: readonly Range[]
+
+  constructor(ranges: readonly Range[]) {
+    this.ranges = ranges
+  }
+
+  /** Returns the latest range that begins at or before `now`. It may end after `now`. */
+  at(now: number): Range | undefined {
+    return this.ranges.findLast(([from]) => from <= now)
+  }
+
+  /** Returns the beginning of the next range after `now`; Infinity if there is none. */
+  next(now: number): number {
+    return this.ranges.find(([from]) => from > now)?.[0] ?? Infinity
+  }
+
+  /**
+   * Returns a copy that includes `time`. Merges it with earlier ranges if no scheduled time lies in between.
+   *
+   * @param after Returns the next time of the schedule.
+   */
+  with(time: number, after: (ms: number) => number): SettledTimes {
+    const before = this.ranges.filter(([from]) => from <= time)
+    let since = time
+    for (let last; (last = before.at(-1)) !== undefined && since <= after(last[1]); before.pop()) {
+      since = Math.min(since, last[0])
+    }
+    const later = this.ranges.filter(([from]) => from > time)
+    return new SettledTimes([
+      ...before.slice(-RANGES_MAX),
+      [since, time],
+      ...later.slice(0, RANGES_MAX),
+    ])
+  }
+
+  toJSON(): unknown {
+    return this.ranges.map((range) => range.map((time) => dateOf(time).toISOString()))
+  }
+
+  /** Reads the result of `toJSON`. For any other value, no times are settled. */
+  static from(value: unknown): SettledTimes {
+    const pairs: readonly unknown[] = Array.isArray(value) ? value : []
+    const ranges = pairs.map((pair): Range => {
+      const [from, to] = Array.isArray(pair) ? pair : []
+      return [dateOf(String(from)).getTime(), dateOf(String(to)).getTime()]
+    })
+    return new SettledTimes(ranges.every(([from, to]) => from <= to) ? ranges : [])
+  }
+}

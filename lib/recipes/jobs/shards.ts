@@ -1,0 +1,308 @@
+/**
+ * Spreads shards evenly over processes. Each shard is owned by one of them.
+ *
+ * `/shards/<name>/members` is the group of the processes. `/shards/<name>/owners/<shard>` is the ephemeral znode of a
+ * shard's owner. No process assigns shards to others. Each member computes its quota of shards from its position in the
+ * group. It releases shards above the quota, and takes free shards while below it. So only as many shards move as
+ * necessary.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { nameOf } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
+import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import { Cache } from '../state/cache.js'
+import { GroupMembership } from '../groups/group-membership.js'
+import { endless } from '../common/endings.js'
+import { endOf, inSessions } from '../common/session-life.js'
+import type { Membership } from '../groups/membership.js'
+import { Ownership } from '../common/ownership.js'
+import { withParent } from '../common/parents.js'
+import { checkJob } from './singleton.js'
+import type { SingletonRun } from './singleton.js'
+
+const SHARDS_MAX = 10_000
+
+export interface ShardsOptions {
+  /** Ends the membership of this process. `shards` rejects with `signal.reason` when all its jobs have ended. */
+  readonly signal?: AbortSignal | undefined
+}
+
+export interface ShardRun extends SingletonRun {
+  /** The number of the shard, from 0 to `count` − 1. */
+  readonly shard: number
+}
+
+/**
+ * @param signal Aborted when the shard must go to another process, or is lost. In the first case the other process gets
+ *   the shard when the job has ended.
+ */
+export type ShardJob = (signal: AbortSignal, run: ShardRun) => unknown
+
+/**
+ * Runs `job` for each of `count` shards, each in exactly one of the processes that call this with the same name.
+ *
+ * The numbers of shards of two processes differ by at most one. When a process joins or leaves, only as many shards
+ * move as necessary. If a process loses its session, it takes part again in its next one. If a job resolves, the
+ * process keeps the shard until the signal is aborted.
+ *
+ * @param name One component of a path: the state is in `/shards/<name>`.
+ * @throws A job's error, if the job throws before its signal is aborted. This process then owns no shards.
+ * @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid, or the other processes use another `count`.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
+ */
+export function shards(
+  session: Session,
+  name: string,
+  count: number,
+  job: ShardJob,
+  options?: ShardsOptions,
+): Promise<never> {
+  return endless(session, `the shards ${describe(name)}`, options?.signal, (stop) =>
+    start(session, name, count, job, options, stop),
+  )
+}
+
+async function start(
+  given: Session,
+  name: string,
+  count: number,
+  job: ShardJob,
+  options: ShardsOptions | undefined,
+  signal: AbortSignal,
+): Promise<never> {
+  checkOptions(options, ['signal'])
+  checkJob('the name of shards', name, job)
+  if (!Number.isInteger(count) || count < 1 || count > SHARDS_MAX) {
+    const expected = `an integer from 1 to ${SHARDS_MAX}`
+    throw badArguments(`the number of shards must be ${expected}, not ${describe(count)}`)
+  }
+  signal.throwIfAborted()
+  const path = `/shards/${name}`
+  const share = await inSessions(given, { signal, resume: true }, async (current) => {
+    const session = given.resumes ? given : current
+    const group = new GroupMembership(session, `${path}/members`, { temporary: true })
+    try {
+      const membership = await group.join({ shards: count }, { signal })
+      return new Share({ session, group, membership, owners: `${path}/owners`, count, job })
+    } catch (error) {
+      group.close()
+      throw error
+    }
+  })
+  return share.run(signal)
+}
+
+interface Parts {
+  readonly session: Session
+  readonly group: GroupMembership
+  readonly membership: Membership
+  /** The parent of the ephemeral znodes that mark the owner of each shard. */
+  readonly owners: string
+  readonly count: number
+  readonly job: ShardJob
+}
+
+/** The part of the shards that this process owns. */
+class Share {
+  readonly #parts: Parts
+  readonly #owners: Cache
+  #membership: Membership
+  /** The shards that this process owns or is about to take. */
+  readonly #own = new Set<number>()
+  /** Those of them that it has not begun to give up. Aborting the controller ends the shard's job. */
+  readonly #staying = new Map<number, AbortController>()
+  /** The shards that have no owner and that this process is not about to take. */
+  readonly #free = new Pool()
+  /** This process's position in the group, and the group's size; `undefined` after a change of the group. */
+  #position: { readonly rank: number; readonly members: number } | undefined
+  readonly #jobs = new Set<Promise<void>>()
+  readonly #ending = new AbortController()
+  #isBalanceScheduled = false
+
+  constructor(parts: Parts) {
+    this.#parts = parts
+    this.#membership = parts.membership
+    this.#owners = new Cache(parts.session, parts.owners)
+  }
+
+  async run(signal: AbortSignal): Promise<never> {
+    const { group, count } = this.#parts
+    const stop = onAbort(signal, () => this.#ending.abort(signal.reason))
+    if (signal.aborted) this.#ending.abort(signal.reason)
+    const regroup = (): void => {
+      this.#position = undefined
+      this.#balanceSoon()
+    }
+    group.on('join', regroup).on('leave', regroup)
+    group.on('resume', (_session, membership) => {
+      this.#membership = membership ?? this.#membership
+      regroup()
+    })
+    group.on('end', (error) => {
+      if (codeOf(error) !== 'SESSION_EXPIRED') this.#ending.abort(error)
+    })
+    this.#owners.on('change', ({ path }) => {
+      if (path !== this.#parts.owners) this.#review(Number(nameOf(path)))
+    })
+    const [oldest] = group.members.values()
+    const others = (oldest?.metadata as { shards?: unknown } | undefined)?.shards
+    if (oldest !== undefined && others !== count) {
+      const message = `the number of shards must be ${describe(others)}, as in the other processes, not ${count}`
+      this.#ending.abort(badArguments(message))
+    }
+    for (let shard = 0; shard < count; shard += 1) this.#review(shard)
+    await aborted(this.#ending.signal)
+    stop()
+    // Leave the group first. The quotas of the others then grow, so they take each shard as soon as its job has ended.
+    this.#membership.leave().catch(() => undefined)
+    for (const job of this.#staying.values()) job.abort(this.#ending.signal.reason)
+    await Promise.all(this.#jobs)
+    this.#owners.close()
+    group.close()
+    throw this.#ending.signal.reason
+  }
+
+  /** Updates whether the shard is free. */
+  #review(shard: number): void {
+    const { owners, count } = this.#parts
+    if (!Number.isInteger(shard) || shard < 0 || shard >= count) return
+    if (this.#own.has(shard) || this.#owners.has(`${owners}/${shard}`)) this.#free.delete(shard)
+    else this.#free.add(shard)
+    this.#balanceSoon()
+  }
+
+  /** Calls `#balance` in a microtask, once for all changes until then. */
+  #balanceSoon(): void {
+    if (this.#isBalanceScheduled) return
+    this.#isBalanceScheduled = true
+    void Promise.resolve().then(() => {
+      this.#isBalanceScheduled = false
+      this.#balance()
+    })
+  }
+
+  #balance(): void {
+    if (this.#ending.signal.aborted || !this.#membership.held) return
+    this.#position ??= this.#findPosition()
+    const { rank, members } = this.#position
+    if (rank < 0) return
+    const quota = Math.max(Math.ceil((this.#parts.count - rank) / members), 0)
+    const missing = quota - this.#staying.size
+    if (missing < 0) {
+      const reason = new DOMException(
+        'this shard is being reassigned to another process',
+        'AbortError',
+      )
+      for (const job of [...this.#staying.values()].slice(quota)) job.abort(reason)
+    }
+    // Each member begins at a different place, so that two members seldom try to take the same shard.
+    for (const shard of this.#free.take(missing, rank / members)) this.#take(shard)
+  }
+
+  #findPosition(): { rank: number; members: number } {
+    const members = [...this.#parts.group.members.values()]
+    const rank = members.findIndex(({ token }) => token === this.#membership.token)
+    return { rank, members: members.length }
+  }
+
+  #take(shard: number): void {
+    const ending = new AbortController()
+    this.#own.add(shard)
+    this.#staying.set(shard, ending)
+    ending.signal.addEventListener('abort', () => this.#staying.delete(shard))
+    const owning = this.#ownOne(this.#membership.session, shard, ending)
+      .catch((error: unknown) => this.#ending.abort(error))
+      .then(() => {
+        this.#own.delete(shard)
+        this.#staying.delete(shard)
+        this.#jobs.delete(owning)
+        this.#review(shard)
+      })
+    this.#jobs.add(owning)
+  }
+
+  /**
+   * Owns a shard and runs its job. Resolves when this process does not own the shard any more.
+   *
+   * @throws The job's error, unless the signal had been aborted.
+   */
+  async #ownOne(session: Session, shard: number, ending: AbortController): Promise<void> {
+    const ownership = await this.#tryOwn(session, shard)
+    if (ownership === undefined) return
+    const stop = onAbort(ownership.lost, () => ending.abort(ownership.lost.reason))
+    ownership.check()
+    const run = {
+      shard,
+      token: ownership.token,
+      session,
+      get held() {
+        return ownership.held
+      },
+    }
+    try {
+      if (!ending.signal.aborted) await this.#parts.job(ending.signal, run)
+      await aborted(ending.signal)
+    } catch (error) {
+      if (!ending.signal.aborted) throw error
+    } finally {
+      stop()
+      await ownership.release()
+    }
+  }
+
+  /** @returns `undefined` if another process has the shard, or the session has ended. */
+  async #tryOwn(session: Session, shard: number): Promise<Ownership | undefined> {
+    const { owners } = this.#parts
+    const path = `${owners}/${shard}`
+    try {
+      const { stat } = await withParent(session, owners, () =>
+        session.patient.create(path, '', { ephemeral: true, stat: true }),
+      )
+      return new Ownership(session, { path, czxid: stat.czxid })
+    } catch (error) {
+      if (codeOf(error) === 'NODE_EXISTS' || endOf(session) !== undefined) return undefined
+      throw error
+    }
+  }
+}
+
+/** A set of numbers from which some can be taken at any place, in constant time for each. */
+class Pool {
+  readonly #numbers: number[] = []
+  readonly #indexes = new Map<number, number>()
+
+  add(number: number): void {
+    if (!this.#indexes.has(number)) this.#indexes.set(number, this.#numbers.push(number) - 1)
+  }
+
+  delete(number: number): void {
+    const index = this.#indexes.get(number)
+    if (index === undefined) return
+    const last = this.#numbers.pop() ?? number
+    this.#indexes.delete(number)
+    if (last === number) return
+    this.#numbers[index] = last
+    this.#indexes.set(last, index)
+  }
+
+  /** Removes and returns up to `count` numbers. `fraction`, from 0 to 1, says where to begin. */
+  take(count: number, fraction: number): number[] {
+    const { length } = this.#numbers
+    const begin = Math.floor(fraction * length)
+    const taken = Array.from(
+      { length: Math.min(count, length) },
+      (_, index) => this.#numbers[(begin + index) % length] ?? 0,
+    )
+    for (const number of taken) this.delete(number)
+    return taken
+  }
+}
+
+function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve()
+    else onAbort(signal, resolve)
+  })
+}

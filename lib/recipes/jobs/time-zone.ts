@@ -1,0 +1,49 @@
+/** The offsets of a time zone from UTC, and the moments at which its clocks are changed. */
+import { badArguments, describe } from '../../app/api/arguments.js'
+
+export const DAY_MS = 86_400_000
+
+/** A change of the clocks. An offset is the local time minus UTC. */
+export interface ClockChange {
+  /** The first moment with the new offset, in ms since 1970. */
+  readonly at: number
+  readonly oldOffsetMs: number
+  readonly newOffsetMs: number
+}
+
+export class TimeZone {
+  readonly name: string
+  readonly #format: Intl.DateTimeFormat
+
+  /** @throws TypeError (`BAD_ARGUMENTS`) if the time zone is unknown. */
+  constructor(timeZone: unknown) {
+    const expected = "option 'timeZone' must be a name such as 'Europe/Berlin'"
+    if (typeof timeZone !== 'string') throw badArguments(`${expected}, not ${describe(timeZone)}`)
+    try {
+      this.#format = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' })
+    } catch {
+      throw badArguments(`${expected}, not ${describe(timeZone)}`)
+    }
+    this.name = this.#format.resolvedOptions().timeZone
+  }
+
+  /** Returns the change within a day before or after `ms`. If there is none, `at` is −Infinity. */
+  changeNear(ms: number): ClockChange {
+    let [early, late] = [ms - DAY_MS, ms + DAY_MS]
+    const [oldOffsetMs, newOffsetMs] = [this.#offsetAt(early), this.#offsetAt(late)]
+    if (oldOffsetMs === newOffsetMs) return { at: -Infinity, oldOffsetMs, newOffsetMs }
+    while (late - early > 1) {
+      const middle = Math.floor((early + late) / 2)
+      if (this.#offsetAt(middle) === oldOffsetMs) early = middle
+      else late = middle
+    }
+    return { at: late, oldOffsetMs, newOffsetMs }
+  }
+
+  #offsetAt(ms: number): number {
+    const [, sign, hours = 0, minutes = 0, seconds = 0] =
+      /GMT([+−-])(\d+):(\d+)(?::(\d+))?/.exec(this.#format.format(ms)) ?? []
+    const offsetMs = ((Number(hours) * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000
+    return sign === '+' ? offsetMs : 0 - offsetMs
+  }
+}

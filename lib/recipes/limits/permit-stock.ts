@@ -1,0 +1,183 @@
+/**
+ * The permits that one process holds. It takes them in batches, by a compare-and-set. Each batch states a hold: the
+ * process hands out its permits only for that long, counted from before the write was sent. So the other processes know
+ * the latest moment at which a caller can have got them. The next write gives back the unused permits.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import type { Clock } from '../../app/session/port.js'
+import type { Session } from '../../app/session/session.js'
+import { LeaderTiming } from '../common/leader-timing.js'
+import { createScaffolds } from '../common/parents.js'
+import { PermitWindow } from './permit-window.js'
+import type { Counted } from './permit-window.js'
+import {
+  HOLD_MS_MAX,
+  LOGS,
+  batchSizeMax,
+  opsToTake,
+  pathsOf,
+  readPermits,
+  wholeTreeOf,
+} from './permit-znodes.js'
+import type { Batch, Paths, Rate, Stored, Taking } from './permit-znodes.js'
+
+/** The refusals of a write that mean that the znodes have changed since the look. */
+const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 'NOT_EMPTY']
+
+/** The state of the limiter at one moment. */
+export interface Look extends Counted {
+  readonly stored: Stored
+}
+
+/** The latest batch of this process. Its times are by the monotonic clock. */
+interface Held {
+  readonly zxid: number
+  readonly sentAt: number
+  readonly holdMs: number
+  readonly count: number
+  unused: number
+  /** The time at which the latest caller had got its permit. */
+  usedAt: number
+}
+
+export class PermitStock {
+  readonly #rate: Rate
+  readonly #paths: Paths
+  readonly #clock: Clock
+  readonly #timing: LeaderTiming
+  readonly #window: PermitWindow
+  /** The hold of a batch for waiting calls. It only has to cover the answer. */
+  readonly #shortHoldMs: number
+  /** The hold of a batch that has permits for calls to come. */
+  readonly #longHoldMs: number
+  #held: Held | undefined
+  /** The permits used since the calls last paused, or since a batch had too many. The next batch has as many. */
+  #streak = 0
+  #usedAt = -Infinity
+
+  constructor(session: Session, rate: Rate) {
+    this.#rate = rate
+    this.#paths = pathsOf(session, rate)
+    this.#clock = session.clock
+    this.#timing = LeaderTiming.of(session)
+    this.#window = new PermitWindow(session.clock, this.#timing, rate.intervalMs)
+    this.#shortHoldMs = Math.min(Math.max(rate.intervalMs / 50, 5), 50)
+    this.#longHoldMs = Math.min(Math.max(rate.intervalMs / 10, 5), HOLD_MS_MAX)
+  }
+
+  /** The number of permits that no caller has got. They are worthless after the hold. */
+  get unused(): number {
+    return this.#held?.unused ?? 0
+  }
+
+  /** The time until the hold ends. */
+  get restMs(): number {
+    const held = this.#held
+    return held === undefined ? 0 : Math.max(held.sentAt + held.holdMs - this.#clock.mono(), 0)
+  }
+
+  get hasPermit(): boolean {
+    return this.unused > 0 && this.restMs > 0
+  }
+
+  /**
+   * Uses a permit. Call it only if `hasPermit` is true.
+   *
+   * @param received Resolves when the application has got the permit.
+   */
+  async use(received: Promise<unknown>): Promise<void> {
+    const held = this.#held
+    if (held === undefined) return
+    held.unused -= 1
+    this.#usedAt = this.#clock.mono()
+    this.#streak += 1
+    await received
+    held.usedAt = this.#clock.mono()
+  }
+
+  /** Tells the stock of a call that finds no other one waiting. */
+  onFirstCall(): void {
+    if (this.#clock.mono() - this.#usedAt > this.#longHoldMs) this.#streak = 0
+  }
+
+  /** Leaves the unused permits in the log. They count like used ones. */
+  abandon(): void {
+    this.#held = undefined
+  }
+
+  /** Reads the znodes. The result does not count the unused permits of this process. */
+  look(session: Session): Look {
+    const stored = readPermits(session, this.#rate, this.#paths)
+    const counted = this.#window.look(stored)
+    const own = counted.batches.find((batch) => this.#contains(batch))
+    if (own === undefined) return { ...counted, stored }
+    const used = { ...own, count: own.count - this.unused }
+    const batches = counted.batches.map((batch) => (batch === own ? used : batch))
+    return { ...counted, stored, batches, taken: counted.taken - this.unused }
+  }
+
+  /**
+   * Replaces the batch of this process by a new one, which may be empty.
+   *
+   * @param calls The number of calls that wait.
+   * @returns false if the znodes have changed since the look.
+   */
+  async take(session: Session, look: Look, calls: number): Promise<boolean> {
+    const free = Math.max(this.#rate.limit - look.taken, 0)
+    const wanted = calls === 0 ? 0 : Math.max(calls, this.#streak)
+    const count = Math.min(wanted, free, batchSizeMax(this.#rate))
+    const holdMs = this.#holdMs(count > calls)
+    const earlier = look.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
+    const sentAt = this.#clock.mono()
+    const taking = { earlier, holdMs, count, unused: this.unused }
+    const stat = await this.#write(session, look.stored, taking)
+    if (stat === undefined) return false
+    this.#timing.onAnswer(stat, sentAt)
+    if (calls === 0) this.#streak = (this.#held?.count ?? 0) - this.unused
+    // The write may have hit a log that was deleted and created again. It has not counted the permits of that log.
+    const isSameLog = stat.version === 0 || stat.czxid === look.stored.log?.stat.czxid
+    const held = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
+    this.#held = isSameLog ? held : undefined
+    return true
+  }
+
+  /** Returns the stat of the log; `undefined` after a conflict. */
+  async #write(session: Session, stored: Stored, taking: Taking): Promise<Stat | undefined> {
+    const ops = opsToTake(this.#rate, this.#paths, stored, taking, this.#clock.wall())
+    const whole = wholeTreeOf(session)
+    const parents = [
+      ...(stored.stat ? [] : createScaffolds(session, parentOf(this.#rate.path))),
+      ...createScaffolds(whole, LOGS),
+    ]
+    try {
+      const result = (await whole.multi(ops)).at(-1)
+      return result !== undefined && 'stat' in result ? result.stat : undefined
+    } catch (error) {
+      if (!CONFLICTS.includes(codeOf(error))) throw error
+    }
+    // If a parent could not be created, another attempt would fail too.
+    await Promise.all(parents)
+    return undefined
+  }
+
+  #holdMs(hasSpare: boolean): number {
+    // One slow answer, as after a pause of the process, must not block the permits for long.
+    const mostMs = Math.max(HOLD_MS_MAX, 2 * (this.unused > 0 ? (this.#held?.holdMs ?? 0) : 0))
+    const forAnswerMs = Math.min(2 * this.#timing.answerMs, mostMs)
+    return Math.ceil(Math.max(forAnswerMs, hasSpare ? this.#longHoldMs : this.#shortHoldMs))
+  }
+
+  /** Cuts the hold of this process's batch to the time that it has needed. Then its permits stop counting earlier. */
+  #shortened(batch: Batch): Batch {
+    const held = this.#held
+    if (held?.zxid !== batch.zxid || held.zxid !== batch.firstZxid) return batch
+    return { ...batch, holdMs: Math.min(Math.ceil(held.usedAt - held.sentAt), batch.holdMs) }
+  }
+
+  #contains({ firstZxid, zxid }: Batch): boolean {
+    const held = this.#held
+    return held !== undefined && firstZxid <= held.zxid && held.zxid <= zxid
+  }
+}

@@ -1,0 +1,96 @@
+/**
+ * Decides which permits of a rate limiter still count. A batch counts until one interval after its hold has ended.
+ *
+ * A process estimates the time of a batch once, when it first reads it. From then on it goes by its monotonic clock.
+ * The estimate comes from the leader's clock, and lies between the process's previous look at the znodes and this one.
+ */
+import type { Clock } from '../../app/session/port.js'
+import { STEP_MS } from '../common/leader-timing.js'
+import type { LeaderTiming } from '../common/leader-timing.js'
+import type { Batch, Stored } from './permit-znodes.js'
+
+/** If the previous look is not older than this, a batch of doubtful age counts as new. */
+const RECENT_MS = 5000
+
+export interface Counted {
+  /** The stored batches that still count. */
+  readonly batches: readonly Batch[]
+  readonly taken: number
+  /** The time at which the next permits stop counting, by the monotonic clock. */
+  readonly freeAt: number
+  /** False if batches count only because the leader's clock is not known. The answer to a write tells it. */
+  readonly isSure: boolean
+}
+
+interface Permits {
+  readonly zxid: number
+  readonly count: number
+  readonly freeAt: number
+}
+
+export class PermitWindow {
+  readonly #clock: Clock
+  readonly #timing: LeaderTiming
+  readonly #intervalMs: number
+  /** For the zxid of each stored batch, a time that is not before its write. All times are by the monotonic clock. */
+  #writtenAt = new Map<number, number>()
+  #lookedAt = -Infinity
+  /** The czxid and the permits of the log at the previous look. */
+  #log: { readonly czxid: number | undefined; readonly permits: readonly Permits[] } | undefined
+  /** The permits of deleted logs. The leader deletes a log too early if its clock is set forward. */
+  #orphans: readonly Permits[] = []
+
+  constructor(clock: Clock, timing: LeaderTiming, intervalMs: number) {
+    this.#clock = clock
+    this.#timing = timing
+    this.#intervalMs = intervalMs
+  }
+
+  look({ batches: stored, log }: Stored): Counted {
+    const now = this.#clock.mono()
+    const writtenAt = new Map<number, number>()
+    const batches: Batch[] = []
+    const permits: Permits[] = []
+    let isSure = true
+    for (const batch of stored) {
+      const { zxid, count, holdMs } = batch
+      const at = this.#writtenAt.get(zxid) ?? this.#estimate(batch, now)
+      if (at === undefined) isSure = false
+      else writtenAt.set(zxid, at)
+      const freeAt = (at ?? now) + holdMs + this.#intervalMs
+      if (freeAt <= now || count === 0) continue
+      batches.push(batch)
+      permits.push({ zxid, count, freeAt })
+    }
+    this.#writtenAt = writtenAt
+    if (isSure) this.#lookedAt = now
+    this.#keepOrphans(log?.stat.czxid, permits, now)
+    let [taken, freeAt] = [0, Infinity]
+    for (const one of [...permits, ...this.#orphans]) {
+      taken += one.count
+      freeAt = Math.min(freeAt, one.freeAt)
+    }
+    return { batches, taken, freeAt, isSure }
+  }
+
+  #estimate(batch: Batch, now: number): number | undefined {
+    const isRecent = now - this.#lookedAt <= RECENT_MS
+    if (isRecent && !this.#timing.knowsLeaderOf(batch.zxid)) return now
+    const ageMs = this.#timing.ageOf(batch)
+    if (ageMs === undefined) return isRecent ? now : undefined
+    // The previous look would have shown a batch of that age. So a clock was set.
+    if (isRecent && now - ageMs < this.#lookedAt - STEP_MS) return now
+    return Math.max(now - ageMs, this.#lookedAt)
+  }
+
+  #keepOrphans(czxid: number | undefined, permits: readonly Permits[], now: number): void {
+    const before = this.#log
+    this.#log = { czxid, permits }
+    const isReplaced = before?.czxid !== undefined && before.czxid !== czxid
+    // A log that is created again with a longer time to live contains the batches of the one before.
+    const isGone = (old: Permits): boolean =>
+      czxid === undefined || !permits.some(({ zxid }) => zxid === old.zxid)
+    const orphans = [...this.#orphans, ...(isReplaced ? before.permits.filter(isGone) : [])]
+    this.#orphans = orphans.filter(({ freeAt }) => freeAt > now)
+  }
+}

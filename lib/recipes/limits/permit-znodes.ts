@@ -1,0 +1,265 @@
+/**
+ * The two znodes of a rate limiter. One multi writes both, and the leader deletes both when their time to live is over.
+ *
+ * The limiter's own znode has the format `{"end":1700000000000,"taken":3}`: the end of a fixed interval, and the
+ * permits taken in it. Older releases know only this znode, and accept no other format.
+ *
+ * The log lists the batches of permits that still count. It is not a child or a sibling of the own znode, because
+ * programs list their limiters, and reset one by deleting or emptying its znode. A reset voids the batches of the log.
+ */
+import type { Stat } from '../../core/protocol/stat.js'
+import { Namespace } from '../../app/session/namespace.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { Session } from '../../app/session/session.js'
+
+/** The parent of all logs, as a path in the whole tree. */
+export const LOGS = '/zookeeper/permits'
+/** One write takes at most a tenth of the limit, so that other processes get permits too. */
+const BATCHES = 10
+/** A process holds permits at most this long, unless its answers take longer. */
+export const HOLD_MS_MAX = 1000
+/** The znodes outlive their permits by this time, because the clock of the next leader may be ahead. */
+const SKEW_MS = 5000
+/** A longer log has one batch for each of this many parts of the interval. */
+const PARTS = 32
+
+export interface Rate {
+  readonly path: string
+  readonly limit: number
+  readonly intervalMs: number
+}
+
+/** The paths of a limiter's two znodes in the whole tree. */
+export interface Paths {
+  readonly own: string
+  readonly log: string
+}
+
+/** The permits that one write has taken, or those of several writes in a row. */
+export interface Batch {
+  readonly firstZxid: number
+  readonly zxid: number
+  /** The time of the last write, by the leader's clock. */
+  readonly at: number
+  /** No caller gets one of the permits later than this after the last write. */
+  readonly holdMs: number
+  readonly count: number
+}
+
+/** The fixed interval of older releases. `end` is by the wall clock of the process that began it. */
+interface Interval {
+  readonly end: number
+  readonly taken: number
+}
+
+interface Log extends Interval {
+  /** The czxid of the log that the writer had read. It is absent if the writer has created the log. */
+  readonly czxid?: number | undefined
+  readonly ttlMs: number
+  /** True if a limiter has created the own znode. That znode then has a time to live too. */
+  readonly isMade: boolean
+  readonly earlier: readonly BatchFields[]
+  /** The batch of the write itself. The stat of the log has its zxid and its time. */
+  readonly holdMs: number
+  readonly count: number
+}
+
+type BatchFields = readonly [
+  firstZxid: number,
+  zxid: number,
+  at: number,
+  holdMs: number,
+  count: number,
+]
+
+export interface Stored {
+  /** The stat of the limiter's own znode. */
+  readonly stat: Stat | undefined
+  readonly interval: Interval
+  readonly log: (Pick<Log, 'ttlMs' | 'isMade'> & { readonly stat: Stat }) | undefined
+  /** In the order of their writes. */
+  readonly batches: readonly Batch[]
+}
+
+export interface Taking {
+  /** The stored batches that still count. */
+  readonly earlier: readonly Batch[]
+  readonly holdMs: number
+  readonly count: number
+  /** The number of unused permits that the write gives back. `earlier` does not contain them. */
+  readonly unused: number
+}
+
+const wholeTrees = new WeakMap<object, Session>()
+
+/** Returns the session without its namespace. Its calls wait for room. */
+export function wholeTreeOf({ scope: { target }, replica }: Session): Session {
+  const whole = wholeTrees.get(target) ?? new Session(new Namespace(target, '', true), replica)
+  wholeTrees.set(target, whole)
+  return whole
+}
+
+export function pathsOf({ scope }: Session, { path }: Rate): Paths {
+  const own = scope.toTreePath(path)
+  const name = own.replaceAll('%', '%25').replaceAll('/', '%2F')
+  return { own, log: `${LOGS}/${name}` }
+}
+
+export function batchSizeMax({ limit }: Rate): number {
+  return Math.ceil(limit / BATCHES)
+}
+
+/**
+ * Reads both znodes from this process's copy of the tree.
+ *
+ * @throws ZooKeeperError `BAD_DATA` if a znode has other data.
+ */
+export function readPermits(session: Session, rate: Rate, paths: Paths): Stored {
+  const own = readText(session, rate.path)
+  const stat = own?.stat
+  const interval = parseInterval(rate.path, own?.data ?? '')
+  const found = readText(wholeTreeOf(session), paths.log)
+  if (found === undefined) {
+    return { stat, interval, log: undefined, batches: unlogged(rate, stat, interval, 0) }
+  }
+  const log = parseLog(paths.log, found.data)
+  const isSameZnode = stat !== undefined && stat.czxid <= found.stat.mzxid
+  const isReset = !isSameZnode || interval.end === 0
+  const logged = !isReset && log.end === interval.end ? log.taken : 0
+  const batches = isReset ? [] : batchesOf(rate, log, found.stat)
+  return {
+    stat,
+    interval,
+    log: { stat: found.stat, ttlMs: log.ttlMs, isMade: isSameZnode && log.isMade },
+    batches: [...batches, ...unlogged(rate, stat, interval, logged)],
+  }
+}
+
+/** Returns the operations that take a batch, if the znodes are still as they were read. The last one writes the log. */
+export function opsToTake(
+  rate: Rate,
+  paths: Paths,
+  stored: Stored,
+  taking: Taking,
+  wall: number,
+): Op[] {
+  const { stat, log } = stored
+  const { earlier, holdMs, count } = taking
+  const longestMs = Math.max(HOLD_MS_MAX, holdMs, ...earlier.map((batch) => batch.holdMs))
+  const ttl = Math.max(Math.ceil(rate.intervalMs + longestMs + SKEW_MS), log?.ttlMs ?? 0)
+  // A time to live cannot be changed. So znodes with a shorter one are created again.
+  const kept = log?.ttlMs === ttl ? log : undefined
+  const interval = nextInterval(rate, stored.interval, taking, wall)
+  const data = JSON.stringify({
+    ...interval,
+    czxid: kept?.stat.czxid,
+    ttlMs: ttl,
+    isMade: stat === undefined || log?.isMade === true,
+    earlier: merged(rate, earlier).map(fieldsOf),
+    holdMs,
+    count,
+  } satisfies Log)
+  const text = JSON.stringify(interval)
+  // The own znode must outlive the log. Otherwise its end would look like a reset.
+  const createOwn = op.create(paths.own, text, { ttl: ttl + 1 })
+  const createLog = op.create(paths.log, data, { ttl })
+  const own = stat === undefined ? createOwn : op.setData(paths.own, text, stat.version)
+  if (log === undefined) return [own, createLog]
+  if (kept !== undefined) return [own, op.setData(paths.log, data, log.stat.version)]
+  const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0
+  const owns = isReplaceable ? [op.delete(paths.own, stat.version), createOwn] : [own]
+  return [...owns, op.delete(paths.log, log.stat.version), createLog]
+}
+
+function batchesOf(rate: Rate, log: Log, { czxid, mzxid, mtime, version }: Stat): Batch[] {
+  // A batch is not younger than the log, even if the leader's clock was set back.
+  const earlier = log.earlier.map(([firstZxid, zxid, at, holdMs, count]) => {
+    return { firstZxid, zxid, at: Math.min(at, mtime), holdMs, count }
+  })
+  const latest = { firstZxid: mzxid, zxid: mzxid, at: mtime, holdMs: log.holdMs, count: log.count }
+  if ((log.czxid ?? czxid) === czxid) return [...earlier, latest]
+  // The znodes were deleted and created again while the write was on its way, and their versions happened to match. The
+  // writer uses no permit then. But it has overwritten `version` writes, and each of them may have taken a full batch.
+  const count = Math.min(rate.limit, version * batchSizeMax(rate))
+  return [{ ...latest, holdMs: HOLD_MS_MAX, count }]
+}
+
+/** Returns the permits that older releases took since the log was written. They count until their interval ends. */
+function unlogged(
+  { intervalMs }: Rate,
+  stat: Stat | undefined,
+  interval: Interval,
+  logged: number,
+): Batch[] {
+  const count = interval.taken - logged
+  if (stat === undefined || count <= 0) return []
+  const { mzxid, mtime } = stat
+  const restMs = Math.min(Math.max(interval.end - mtime, 0), intervalMs)
+  return [{ firstZxid: mzxid, zxid: mzxid, at: mtime, holdMs: restMs - intervalMs, count }]
+}
+
+function nextInterval(
+  rate: Rate,
+  { end, taken }: Interval,
+  taking: Taking,
+  wall: number,
+): Interval {
+  const latest = Math.ceil(wall + rate.intervalMs)
+  // An end that is far away comes from a clock that was ahead.
+  if (end <= wall || end > latest + SKEW_MS) return { end: latest, taken: taking.count }
+  return { end: Math.ceil(end), taken: Math.max(taken - taking.unused, 0) + taking.count }
+}
+
+/** Shortens a long log. A batch joins the next one, so its permits count a little longer. */
+function merged({ intervalMs }: Rate, batches: readonly Batch[]): readonly Batch[] {
+  if (batches.length <= PARTS) return batches
+  const partOf = ({ at }: Batch): number => Math.floor((at * PARTS) / intervalMs)
+  const result: Batch[] = []
+  for (const batch of batches) {
+    const last = result.at(-1)
+    if (last === undefined || partOf(last) !== partOf(batch)) {
+      result.push(batch)
+      continue
+    }
+    const holdMs = Math.max(batch.holdMs, last.holdMs - Math.max(batch.at - last.at, 0))
+    const { firstZxid, count } = last
+    result[result.length - 1] = { ...batch, firstZxid, holdMs, count: count + batch.count }
+  }
+  return result
+}
+
+function fieldsOf({ firstZxid, zxid, at, holdMs, count }: Batch): BatchFields {
+  return [firstZxid, zxid, at, holdMs, count]
+}
+
+function readText(session: Session, path: string): { data: string; stat: Stat } | undefined {
+  // An error costs much more than this check, and most limiters for a key begin without znodes.
+  if (session.existsSync(path) === null) return undefined
+  return session.getDataSync(path, { encoding: 'utf8' })
+}
+
+function parseInterval(path: string, data: string): Interval {
+  if (data === '') return { end: 0, taken: 0 }
+  const [, end, taken] = /^\{"end":(\d+(?:\.\d+)?),"taken":(\d+)\}$/.exec(data) ?? []
+  if (end === undefined) throw badData(path)
+  return { end: Number(end), taken: Number(taken) }
+}
+
+function parseLog(path: string, data: string): Log {
+  try {
+    const log = JSON.parse(data) as Log
+    const { end, taken, ttlMs, holdMs, count, earlier } = log
+    const areNumbers = [end, taken, ttlMs, holdMs, count, ...earlier.flat()].every(Number.isFinite)
+    if (areNumbers && earlier.every(({ length }) => length >= 5)) return log
+  } catch {
+    // The text is no JSON, or it has another shape.
+  }
+  throw badData(path)
+}
+
+function badData(path: string): Error {
+  const message = `${path} does not hold the state of a rate limiter`
+  return refusalError({ code: 'BAD_DATA', message })
+}

@@ -1,0 +1,175 @@
+/**
+ * Allows at most `limit` permits within any `interval` ms, for all processes together. permit-queue.ts orders the calls
+ * of a process, permit-stock.ts takes their permits, permit-window.ts decides which permits count, and permit-znodes.ts
+ * stores them. The points of `consume` are counted for each key, apart from those permits (shared-keys.ts).
+ */
+import {
+  badArguments,
+  checkDuration,
+  checkOptions,
+  checkPath,
+  checkRequestOptions,
+  checkSignal,
+  describe,
+} from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { attempt, handled } from '../../app/api/deferred.js'
+import type { Session } from '../../app/session/session.js'
+import { checkSession } from '../common/endings.js'
+import { judge } from '../sharing/key-points.js'
+import type { Consumption } from '../sharing/key-points.js'
+import type { Command } from '../sharing/key-table.js'
+import { PerPath } from '../common/per-path.js'
+import { PermitQueue } from './permit-queue.js'
+import type { Rate } from './permit-znodes.js'
+import { SharedKeys, checkKey } from '../sharing/shared-keys.js'
+
+const INTERVAL_MS_MAX = 86_400_000
+
+/**
+ * The queues that have calls or permits. Limiters with equal arguments share one, because a program may create a
+ * limiter for each request.
+ */
+const busyQueues = new PerPath<PermitQueue>()
+
+export interface RateLimiterOptions {
+  /** The number of permits within any interval, for all processes together. */
+  readonly limit: number
+  /** The length of the interval in ms. */
+  readonly interval: number
+}
+
+/**
+ * Guarantees: within any `interval` ms, callers get at most `limit` permits. This also holds when answers are slow, and
+ * when processes pause or die. The znodes are deleted some seconds after the last permit has stopped counting.
+ *
+ * Not guaranteed: that all permits are used. If a process dies, the permits that it has taken and not used are lost for
+ * one interval. They are at most a tenth of the limit (or one).
+ */
+export class RateLimiter {
+  readonly path: string
+  readonly #session: Session
+  readonly #rate: Rate
+  /** The queue of the latest call. It knows the times of the permits that it has seen. */
+  #queue: PermitQueue | undefined
+  #shared: SharedKeys | undefined
+
+  /**
+   * Sends no request.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   */
+  constructor(session: Session, path: string, options: RateLimiterOptions) {
+    checkSession(session)
+    checkPath(path)
+    checkOptions(options, ['limit', 'interval'])
+    const { limit, interval } = options ?? {}
+    if (!Number.isSafeInteger(limit) || limit < 1) {
+      throw badArguments(`option 'limit' must be a positive integer, not ${describe(limit)}`)
+    }
+    checkDuration('interval', interval, 1, INTERVAL_MS_MAX)
+    this.path = path
+    this.#session = session
+    this.#rate = { path, limit, intervalMs: interval }
+  }
+
+  /**
+   * Waits for a permit. The calls of one process get permits in their order. If the session expires, the calls continue
+   * in the next one.
+   */
+  acquire(options?: RequestOptions): Promise<void> {
+    return this.#call(options, (queue, signal) => queue.acquire(signal))
+  }
+
+  /** Takes a permit if one is free now. Sends no request if none is free, or if this process holds one. */
+  tryAcquire(options?: RequestOptions): Promise<boolean> {
+    return this.#call(options, (queue, signal) => queue.tryAcquire(signal))
+  }
+
+  /**
+   * Takes points from the limit of one key, if they fit. It never waits for them. Each key has the whole `limit` within
+   * any `interval`, for all processes together. A refused call takes no points, and sends no request if memory shows that
+   * they do not fit.
+   */
+  consume(key: string, points = 1, options?: RequestOptions): Promise<Consumption> {
+    return attempt(() => {
+      checkCall(key, points, options)
+      const { limit, intervalMs } = this.#rate
+      const signal = options?.signal
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      if (points === 0 || points > limit) return Promise.resolve(this.#judge(key, points))
+      const command: Command = ['take', key, points, limit, Math.ceil(intervalMs)]
+      const { writes } = this.#keys()
+      const refusal = writes.refusalOf(command)
+      if (refusal !== undefined) return Promise.resolve(refusal)
+      return writes.submit(command, (result) => ({ ...(result as Consumption) }), signal)
+    })
+  }
+
+  /** Reads a key from memory, and takes nothing. `allowed` and `retryAfter` are those of one point. */
+  peek(key: string): Consumption {
+    checkKey(key)
+    const { allowed, retryAfter } = this.#judge(key, 1)
+    return { ...this.#judge(key, 0), allowed, retryAfter }
+  }
+
+  /** Gives back the points that the key has consumed last. */
+  refund(key: string, points = 1, options?: RequestOptions): Promise<void> {
+    return this.#release(['refund', key, points], points, options)
+  }
+
+  /** Gives the key its whole limit again. */
+  reset(key: string, options?: RequestOptions): Promise<void> {
+    return this.#release(['delete', key, 0], 0, options)
+  }
+
+  #release(command: Command, points: number, options: RequestOptions | undefined): Promise<void> {
+    return attempt(() => {
+      checkCall(command[1], points, options)
+      const signal = options?.signal
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      return this.#keys().writes.submit(command, () => undefined, signal)
+    })
+  }
+
+  #judge(key: string, points: number): Consumption {
+    const { copy } = this.#keys()
+    const { limit, intervalMs } = this.#rate
+    return judge(copy.read().pointsOf(key), copy.now(), points, limit, intervalMs)
+  }
+
+  #keys(): SharedKeys {
+    if (this.#shared?.isOpen !== true)
+      this.#shared = SharedKeys.of(this.#session, this.path, 'limits')
+    return this.#shared
+  }
+
+  #call<T>(
+    options: RequestOptions | undefined,
+    add: (queue: PermitQueue, signal: AbortSignal | undefined) => Promise<T>,
+  ): Promise<T> {
+    return attempt(() => {
+      checkOptions(options, ['signal'])
+      const signal = options?.signal
+      checkSignal(signal)
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      return add(this.#busyQueue(), signal)
+    })
+  }
+
+  #busyQueue(): PermitQueue {
+    const { path, limit, intervalMs } = this.#rate
+    const kind = `${limit} ${intervalMs} `
+    this.#queue = busyQueues.get(this.#session, path, kind) ?? this.#queue
+    this.#queue ??= new PermitQueue(this.#session, this.#rate)
+    this.#queue.onIdle = busyQueues.set(this.#session, path, this.#queue, kind)
+    return this.#queue
+  }
+}
+
+function checkCall(key: string, points: number, options: RequestOptions | undefined): void {
+  checkKey(key)
+  checkRequestOptions(options)
+  if (Number.isSafeInteger(points) && points >= 0) return
+  throw badArguments(`points must be an integer of at least 0, not ${describe(points)}`)
+}

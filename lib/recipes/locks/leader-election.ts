@@ -1,0 +1,191 @@
+/** Elects one leader at a time: the first candidate in a queue. */
+import { joinPath } from '../../core/protocol/path.js'
+import { checkBoolean, checkOptions, checkSignal } from '../../app/api/arguments.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { quiet, untilDrain } from '../common/endings.js'
+import type { Entry } from '../common/entry.js'
+import { inSessions } from '../common/session-life.js'
+import { checkPlace } from './lock-base.js'
+import { Line, oneAtATime } from './line.js'
+import { Observation } from './leader-iterator.js'
+import type { Watch } from './leader-iterator.js'
+import { Ownership } from '../common/ownership.js'
+import { contend } from './waiting.js'
+import { LABEL } from '../common/znode-names.js'
+
+const RULE = oneAtATime(LABEL.candidate)
+
+export interface CampaignOptions {
+  /** Aborts the campaign. Has no effect once this candidate leads. */
+  readonly signal?: AbortSignal | undefined
+  /** Data that other processes can read while this candidate leads, such as its address. */
+  readonly data?: Data | undefined
+  /**
+   * If the session expires, continue the campaign in the next one. Default: false; then it rejects with
+   * `SESSION_EXPIRED`, unless the session itself resumes.
+   */
+  readonly resume?: boolean | undefined
+}
+
+export interface ObserveOptions {
+  readonly signal?: AbortSignal | undefined
+}
+
+/** The elected leader, according to this process's copy of the tree. */
+export interface Leader {
+  readonly data: Buffer
+  /** The czxid of the leader's znode. It grows from leader to leader. */
+  readonly term: number
+  /** The id of the leader's session. */
+  readonly session: number
+  /** The path of the leader's znode. */
+  readonly path: string
+}
+
+/** The result of `campaign`. A leadership that was lost never returns: call `campaign` again. */
+export interface Leadership extends AsyncDisposable {
+  /** Fencing token; grows from leader to leader. */
+  readonly term: number
+  /** True while no other process can be leader. Each read checks the lease again, like `held` of a lock. */
+  readonly isLeader: boolean
+  /**
+   * The session in which this candidate was elected. It does not resume, so a write through it never takes effect after
+   * the expiry that has ended the leadership.
+   */
+  readonly session: Session
+  /**
+   * Aborted on `resign`, when the session's lease lapses, and when the session ends. This happens before another
+   * process can lead. There is one exception: if another client deletes the leader's znode, the abort comes afterwards.
+   * A blocked thread sees the abort when it continues.
+   */
+  readonly signal: AbortSignal
+  /** Ends the leadership at once. Resolves when others can lead. */
+  resign(): Promise<void>
+}
+
+/**
+ * Elects one leader at a time among the candidates at `path`, in the order in which they came.
+ *
+ * Guaranteed: there are never two leaders at one instant, also when processes crash, are suspended or lose their
+ * connection. Terms grow from leader to leader. A candidate leads only while the znode that its own campaign created is
+ * the first one. The znode is identified by its czxid, not only by its name (CURATOR-696).
+ *
+ * Not guaranteed: that work which a former leader began has ended. Use `signal` and `term` for that.
+ *
+ * The end of a leadership wakes only the next candidate.
+ *
+ * @see Curator: LeaderLatch, LeaderSelector
+ */
+export class LeaderElection {
+  readonly path: string
+  readonly #session: Session
+
+  /** Sends no request. */
+  constructor(session: Session, path: string) {
+    checkPlace(session, path)
+    this.path = path
+    this.#session = session
+  }
+
+  /**
+   * Waits without limit until this candidate leads. Each call is another candidate, also within one session.
+   *
+   * @throws `signal.reason` as soon as the signal is aborted. The candidate's znode is then deleted.
+   * @throws The error that ended the session, if it ends first. With `resume`, an expiry does not end the campaign.
+   */
+  campaign(options?: CampaignOptions): Promise<Leadership> {
+    const name = `the campaign at ${this.path}`
+    const signal = options?.signal
+    const campaigning = untilDrain(this.#session, name, signal, (stop) =>
+      this.#campaign(options, stop),
+    )
+    return quiet(this.#session, signal, campaigning)
+  }
+
+  async #campaign(options: CampaignOptions | undefined, signal: AbortSignal): Promise<Leadership> {
+    checkOptions(options, ['signal', 'data', 'resume'])
+    checkBoolean('resume', options?.resume)
+    const { data, resume } = options ?? {}
+    return inSessions(this.#session, { signal, resume }, (session) => {
+      const queue = { session, path: this.path, label: LABEL.candidate, data, rule: RULE }
+      return contend(queue, signal, (entry) => leadership(session, entry))
+    })
+  }
+
+  /**
+   * Returns the leader in the local state; `undefined` if there is none. The local state may be old, so the leader may
+   * have resigned already. Call `await session.sync()` first where that matters.
+   *
+   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
+   * @throws The error that ended the session, if it has ended.
+   */
+  leader(): Leader | undefined {
+    const session = this.#session
+    const line = this.#line()
+    try {
+      const name = line.first()
+      if (name === undefined) return undefined
+      const path = joinPath(this.path, name)
+      const { data, stat } = session.getDataSync(path)
+      return { data, term: stat.czxid, session: stat.ephemeralOwner, path }
+    } finally {
+      line.release()
+    }
+  }
+
+  /**
+   * Iterates over the current leader and then over each change; `undefined` means that there is none. A slow reader
+   * gets only the newest. Leaving the loop ends the watch. The iterator throws `signal.reason` after an abort, and the
+   * session's error when the session ends.
+   */
+  observe(options?: ObserveOptions): AsyncIterableIterator<Leader | undefined, undefined> {
+    checkOptions(options, ['signal'])
+    checkSignal(options?.signal)
+    const read = (watch: Watch): Leader | undefined => this.#readAndWatch(watch)
+    // While the line is in use, a change of the leader does not read all candidates again.
+    const line = this.#line()
+    return new Observation(this.#session, read, isSame, options?.signal, () => line.release())
+  }
+
+  #line(): Line {
+    return Line.use(this.#session, this.path, RULE)
+  }
+
+  #readAndWatch(watch: Watch): Leader | undefined {
+    const leader = this.leader()
+    if (leader !== undefined) watch(leader.path, 'data')
+    else if (this.#session.existsSync(this.path) === null) watch(this.path, 'data')
+    else watch(this.path, 'child')
+    return leader
+  }
+}
+
+function leadership(session: Session, entry: Entry): Leadership {
+  const ending = new AbortController()
+  let isResigning = false
+  const ownership = new Ownership(session, entry, () => {
+    const resigned = new DOMException('the leader has resigned', 'AbortError')
+    ending.abort(isResigning ? resigned : ownership.whyNotHeld())
+  })
+  ownership.check()
+  const resign = (): Promise<void> => {
+    // Read `held` before `release` clears it. A lost leadership must not be reported as a resignation.
+    isResigning = ownership.held
+    return ownership.release()
+  }
+  return {
+    term: ownership.token,
+    get isLeader() {
+      return ownership.held
+    },
+    session,
+    signal: ending.signal,
+    resign,
+    [Symbol.asyncDispose]: resign,
+  }
+}
+
+function isSame(left: Leader | undefined, right: Leader | undefined): boolean {
+  if (left === undefined || right === undefined) return left === right
+  return left.term === right.term && left.data.equals(right.data)
+}

@@ -1,0 +1,181 @@
+/**
+ * The common part of all locks: it checks arguments, has the method `with`, and releases all its handles when the lock
+ * object is disposed of. A `Contest` decides who gets the lock.
+ */
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import {
+  badArguments,
+  checkOptions,
+  checkPath,
+  checkSignal,
+  describe,
+} from '../../app/api/arguments.js'
+import { attempt, handled } from '../../app/api/deferred.js'
+import type { Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import { checkSession, isExpected, quiet } from '../common/endings.js'
+import type { Entry } from '../common/entry.js'
+import { inSessions } from '../common/session-life.js'
+import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
+import { Ownership } from '../common/ownership.js'
+import { contend, contendNow } from './waiting.js'
+import type { TurnRules } from './waiting.js'
+
+/** An acquired znode, and the session that owns it. */
+export interface Own extends Pick<Entry, 'path' | 'czxid'> {
+  readonly session: Session
+}
+
+/** A lock's algorithm. Its methods acquire the lock, and call `take` when the session certainly owns it. */
+export interface Contest {
+  contend<T>(session: Session, signal: AbortSignal, take: (own: Own) => T): Promise<T>
+  contendNow<T>(
+    session: Session,
+    signal: AbortSignal,
+    take: (own: Own) => T,
+  ): Promise<T | undefined>
+}
+
+/**
+ * Wraps an acquired znode in an `Ownership`, which is released when the lock object is disposed of. The ownership may
+ * already be lost when it is returned. Default of `token`: the znode's czxid.
+ */
+export type Adopt = (own: Own, token?: number) => Ownership
+
+/** Makes the handle that `acquire` returns. */
+type Shape<Handle> = (ownership: Ownership, adopt: Adopt) => Handle
+
+type Acquiring<T> = (session: Session, signal: AbortSignal) => Promise<T>
+
+export class LockBase<Handle extends LockHandle = LockHandle> implements Lockable<Handle> {
+  readonly path: string
+  readonly #session: Session
+  readonly #contest: Contest
+  readonly #shape: Shape<Handle>
+  /** The ownerships that were acquired through this object and not released yet. */
+  readonly #held = new Set<Ownership>()
+  readonly #disposal = new AbortController()
+
+  constructor(session: Session, path: string, contest: Contest, shape: Shape<Handle>) {
+    this.#session = session
+    this.path = path
+    this.#contest = contest
+    this.#shape = shape
+  }
+
+  acquire(options?: AcquireOptions): Promise<Handle> {
+    return this.#until(options, (session, signal) =>
+      this.#contest.contend(session, signal, this.#take),
+    )
+  }
+
+  tryAcquire(options?: AcquireOptions): Promise<Handle | undefined> {
+    return this.#until(options, (session, signal) =>
+      this.#contest.contendNow(session, signal, this.#take),
+    )
+  }
+
+  with<T>(run: (handle: Handle) => T | Promise<T>, options?: AcquireOptions): Promise<T> {
+    // Errors of `run` stay unhandled after an abort, because the signal only ends the wait for the lock.
+    const result: Promise<T> = attempt(() => {
+      if (typeof run !== 'function')
+        throw badArguments(`'with' expects a function, not ${describe(run)}`)
+      return this.acquire(options).then(
+        (handle) => this.#runWith(handle, run),
+        (error: unknown) => {
+          if (isExpected(this.#session, options?.signal, error)) void handled(result)
+          throw error
+        },
+      )
+    })
+    return result
+  }
+
+  async #runWith<T>(handle: Handle, run: (handle: Handle) => T | Promise<T>): Promise<T> {
+    // A drain waits for the function even after the lock is lost.
+    const endJob = this.#session.jobs.begin({ name: `the lock ${this.path}` })
+    let result: T
+    try {
+      result = await run(handle)
+    } catch (error) {
+      // An error of the release is ignored, because the caller needs the error of `run`.
+      await this.#releaseAfterRun(handle).catch(() => undefined)
+      throw error
+    } finally {
+      endJob()
+    }
+    await this.#releaseAfterRun(handle)
+    return result
+  }
+
+  #releaseAfterRun(handle: Handle): Promise<void> {
+    // Reading `held` detects a loss that no event has reported yet.
+    const reason: unknown = handle.held ? undefined : handle.lost.reason
+    if (reason !== undefined && codeOf(reason) !== 'SESSION_CLOSED')
+      warn(`the lock ${this.path} was lost while its function ran: ${reasonOf(reason)}`)
+    return handle.release()
+  }
+
+  /** Releases everything that was acquired through this object. Its waiting and later calls of `acquire` reject. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.#disposal.abort(new DOMException(`the lock ${this.path} was disposed of`, 'AbortError'))
+    await Promise.all([...this.#held].map((ownership) => ownership.release()))
+  }
+
+  readonly #adopt: Adopt = (own, token) => {
+    const endJob = own.session.jobs.begin({ name: `the lock ${this.path}` })
+    const onEnd = (): void => {
+      this.#held.delete(ownership)
+      endJob()
+    }
+    const ownership: Ownership = new Ownership(own.session, own, onEnd, token)
+    this.#held.add(ownership)
+    // The lock object may have been disposed of while the request that created the znode was in flight.
+    if (this.#disposal.signal.aborted) ownership.release().catch(() => undefined)
+    else ownership.check()
+    return ownership
+  }
+
+  readonly #take = (own: Own): Handle => this.#shape(this.#adopt(own), this.#adopt)
+
+  #until<T>(options: AcquireOptions | undefined, run: Acquiring<T>): Promise<T> {
+    return quiet(this.#session, options?.signal, this.#acquire(options, run))
+  }
+
+  async #acquire<T>(options: AcquireOptions | undefined, run: Acquiring<T>): Promise<T> {
+    checkOptions(options, ['signal'])
+    checkSignal(options?.signal)
+    // `AbortSignal.any` is not used, because the memory that it attaches to a long-lived signal is freed late or never.
+    const either = new AbortController()
+    const signals = [options?.signal, this.#disposal.signal].filter((each) => each !== undefined)
+    for (const signal of signals) signal.throwIfAborted()
+    const stops = signals.map((signal) => onAbort(signal, () => either.abort(signal.reason)))
+    stops.push(this.#session.jobs.begin({ name: `the wait for the lock ${this.path}` }))
+    try {
+      const { signal } = either
+      return await inSessions(this.#session, { signal }, (session) => run(session, signal))
+    } finally {
+      for (const stop of stops) stop()
+    }
+  }
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if `session` is not a session or `path` is invalid. */
+export function checkPlace(session: unknown, path: unknown): void {
+  checkSession(session)
+  checkPath(path)
+}
+
+export function queued(queue: Omit<TurnRules, 'session'>): Contest {
+  return {
+    contend: (session, signal, take) =>
+      contend({ ...queue, session }, signal, (entry) => take({ ...entry, session })),
+    contendNow: (session, signal, take) =>
+      contendNow({ ...queue, session }, signal, (entry) => take({ ...entry, session })),
+  }
+}
+
+export function plainHandle(ownership: Ownership): LockHandle {
+  return ownership
+}

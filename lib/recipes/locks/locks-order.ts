@@ -1,0 +1,112 @@
+/**
+ * Gives the requests of one session the results that they would have if each were decided at its call, as in a browser.
+ *
+ * The session's order is not enough in two cases. A request with `ifAvailable` takes several steps, and its znode may
+ * stand in the queue although it fails. An aborted request deletes its znode only after it has rejected.
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import type { Session } from '../../app/session/session.js'
+import { PerPath } from '../common/per-path.js'
+
+/** The undecided requests with `ifAvailable` for one name, and the calls behind them. */
+interface Gate {
+  undecided: number
+  mode: string | undefined
+  readonly waiting: Fifo<{ readonly mode: string | undefined; readonly start: () => void }>
+}
+
+const orders = new PerPath<LocksOrder>()
+
+export class LocksOrder {
+  readonly #session: Session
+  readonly #forget: () => void
+  readonly #gates = new Map<string, Gate>()
+  /** Resolves when the znodes of all aborted requests are gone. */
+  #withdrawal: Promise<void> | undefined
+
+  private constructor(session: Session, path: string) {
+    this.#session = session
+    this.#forget = orders.set(session, path, this)
+  }
+
+  /** Calls `acquire` at once, or when the earlier requests with `ifAvailable` for that name are decided. */
+  static request<T>(
+    session: Session,
+    path: string,
+    name: string,
+    acquire: () => Promise<T>,
+  ): Promise<T> {
+    const order = orders.get(session, path)
+    const gate = order === undefined ? undefined : order.#gates.get(name)
+    if (gate === undefined) return acquire()
+    return new Promise((resolve) => {
+      gate.waiting.push({ mode: undefined, start: () => resolve(acquire()) })
+    })
+  }
+
+  /** Like `request`, for one with `ifAvailable`. Consecutive ones of one mode cannot change each other's result. */
+  static tryRequest<T>(
+    session: Session,
+    path: string,
+    { name, mode }: { readonly name: string; readonly mode: string },
+    acquire: () => Promise<T>,
+  ): Promise<T> {
+    const order = orders.get(session, path) ?? new LocksOrder(session, path)
+    const gate = order.#gates.get(name) ?? { undecided: 0, mode, waiting: new Fifo() }
+    order.#gates.set(name, gate)
+    return new Promise((resolve) => {
+      const start = (): void => {
+        const result = order.#withdrawal?.then(acquire) ?? acquire()
+        resolve(
+          result.finally(() => {
+            gate.undecided -= 1
+            order.#admit(name, gate)
+          }),
+        )
+      }
+      gate.waiting.push({ mode, start })
+      order.#admit(name, gate)
+    })
+  }
+
+  /** Call this when a request is aborted. */
+  static onAbort(session: Session, path: string): void {
+    const order = orders.get(session, path) ?? new LocksOrder(session, path)
+    // After the first sync the create is answered, and after the second one the delete.
+    const sync = (): Promise<void> => order.#session.patient.sync().catch(() => undefined)
+    const withdrawal = sync()
+      .then(sync)
+      .then(() => {
+        if (order.#withdrawal === withdrawal) order.#withdrawal = undefined
+        order.#endIfIdle()
+      })
+    order.#withdrawal = withdrawal
+  }
+
+  /** Resolves when all earlier requests are sent or withdrawn. `undefined` if they are already. */
+  static sent(session: Session, path: string): Promise<unknown> | undefined {
+    const order = orders.get(session, path)
+    if (order === undefined) return undefined
+    const passed = [...order.#gates.values()].map(
+      ({ waiting }) => new Promise<void>((start) => waiting.push({ mode: undefined, start })),
+    )
+    return Promise.all([order.#withdrawal, ...passed])
+  }
+
+  #admit(name: string, gate: Gate): void {
+    for (let next; (next = gate.waiting.first) !== undefined;) {
+      if (gate.undecided > 0 && next.mode !== gate.mode) return
+      gate.waiting.shift()
+      gate.mode = next.mode
+      if (next.mode !== undefined) gate.undecided += 1
+      next.start()
+    }
+    if (gate.undecided > 0) return
+    this.#gates.delete(name)
+    this.#endIfIdle()
+  }
+
+  #endIfIdle(): void {
+    if (this.#gates.size === 0 && this.#withdrawal === undefined) this.#forget()
+  }
+}

@@ -1,0 +1,205 @@
+/** The Web Locks API across processes and machines. Each name is a `ReadWriteLock` below one path. */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
+import { checkRequestOptions } from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { attempt, Deferred } from '../../app/api/deferred.js'
+import { decodeName, encodeName } from '../../app/api/names.js'
+import type { Session } from '../../app/session/session.js'
+import { contendersOf } from '../common/contenders.js'
+import { isExpected, quiet } from '../common/endings.js'
+import { checkPlace } from './lock-base.js'
+import type { LockHandle } from './lock-handle.js'
+import { LocksOrder } from './locks-order.js'
+import { toRequest } from './locks-request.js'
+import type { LockMode, LockRequest, LockRequestOptions } from './locks-request.js'
+import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
+import { abortable, childrenOf } from '../common/requests.js'
+
+/** The standard's `Lock`, with the fields of a `LockHandle`. */
+export interface GrantedLock extends Pick<LockHandle, 'token' | 'held' | 'lost' | 'session'> {
+  readonly name: string
+  readonly mode: LockMode
+}
+
+export interface LockInfo {
+  readonly name: string
+  readonly mode: LockMode
+  /** The id of the session that has made the request. */
+  readonly clientId: string
+}
+
+/** Both lists are in the order of the requests. */
+export interface LocksSnapshot {
+  readonly held: LockInfo[]
+  readonly pending: LockInfo[]
+}
+
+/** @see https://w3c.github.io/web-locks/ */
+export class Locks {
+  readonly path: string
+  readonly #session: Session
+
+  /** Sends no request. */
+  constructor(session: Session, path: string) {
+    checkPlace(session, path)
+    this.path = path
+    this.#session = session
+  }
+
+  /**
+   * Waits for the lock, calls `run`, and releases the lock when the result of `run` settles.
+   *
+   * @param name At most 512 UTF-16 code units. It must not begin with `-`.
+   * @returns The result of `run`, after the release.
+   * @throws `lock.lost.reason` as soon as the lock is lost, even if `run` goes on.
+   */
+  request<T>(name: string, run: (lock: GrantedLock) => T): Promise<Awaited<T>>
+  request<T>(
+    name: string,
+    options: LockRequestOptions & { readonly ifAvailable?: false | undefined },
+    run: (lock: GrantedLock) => T,
+  ): Promise<Awaited<T>>
+  request<T>(
+    name: string,
+    options: LockRequestOptions,
+    run: (lock: GrantedLock | null) => T,
+  ): Promise<Awaited<T>>
+  request(name: string, ...rest: readonly unknown[]): Promise<unknown> {
+    return attempt(() => {
+      const answer = new Deferred<unknown>()
+      void this.#serve(toRequest(name, rest), answer)
+      return answer.promise
+    })
+  }
+
+  /** Lists the requests of all processes, as they were at one moment during the call. */
+  query(options?: RequestOptions): Promise<LocksSnapshot> {
+    return quiet(this.#session, options?.signal, this.#query(options))
+  }
+
+  /** Never rejects. */
+  async #serve(request: LockRequest, answer: Deferred<unknown>): Promise<void> {
+    const { signal, ifAvailable } = request
+    // A drain waits for the function even after the lock is lost.
+    const endJob = this.#session.jobs.begin({ name: `the lock ${this.#pathOf(request.name)}` })
+    try {
+      let handle = await this.#acquire(request)
+      // The abort or the loss may come between the grant and this code.
+      while (handle !== undefined && (!handle.held || signal?.aborted === true)) {
+        handle.release().catch(() => undefined)
+        handle = ifAvailable ? undefined : await this.#acquire(request)
+      }
+      await runWith(handle, request, answer).catch((error: unknown) => answer.reject(error))
+    } catch (error) {
+      if (isExpected(this.#session, signal, error)) answer.rejectQuietly(error)
+      else answer.reject(error)
+    }
+    endJob()
+  }
+
+  async #acquire(request: LockRequest): Promise<LockHandle | undefined> {
+    const { name, mode, ifAvailable, signal } = request
+    signal?.throwIfAborted()
+    const [session, path] = [this.#session, this.path]
+    const both = new ReadWriteLock(session, this.#pathOf(name))
+    const lock = mode === 'shared' ? both.read : both.write
+    if (ifAvailable) return LocksOrder.tryRequest(session, path, request, () => lock.tryAcquire())
+    const stop = signal && onAbort(signal, () => LocksOrder.onAbort(session, path))
+    try {
+      const acquiring = LocksOrder.request(session, path, name, () => lock.acquire({ signal }))
+      return await abortable(
+        acquiring,
+        signal,
+        (late) => void late.release().catch(() => undefined),
+      )
+    } finally {
+      stop?.()
+    }
+  }
+
+  async #query(options: RequestOptions | undefined): Promise<LocksSnapshot> {
+    checkRequestOptions(options)
+    const session = this.#session
+    const sent = LocksOrder.sent(session, this.path)
+    if (sent !== undefined) await abortable(sent, options?.signal, () => undefined)
+    for (;;) {
+      await session.patient.sync('/', options)
+      try {
+        return this.#snapshot()
+      } catch (error) {
+        // CONNECTION_LOSS: the replica has diverged. The next sync waits for its repair.
+        if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+      }
+    }
+  }
+
+  #snapshot(): LocksSnapshot {
+    const session = this.#session
+    const found: { info: LockInfo; czxid: number; isHeld: boolean }[] = []
+    for (const child of childrenOf(session, this.path)) {
+      const name = toName(child)
+      if (name === undefined) continue
+      const line = contendersOf(session, joinPath(this.path, child), READ_WRITE_RULE.labels)
+      let isHeld = true
+      for (const [index, contender] of line.entries()) {
+        const before = line[index - 1]
+        isHeld &&= before === undefined || READ_WRITE_RULE.admits(contender, index, before)
+        const { czxid = 0, ephemeralOwner = 0 } = session.existsSync(contender.path) ?? {}
+        const mode = isReader(contender) ? 'shared' : 'exclusive'
+        found.push({ info: { name, mode, clientId: String(ephemeralOwner) }, czxid, isHeld })
+      }
+    }
+    const snapshot: LocksSnapshot = { held: [], pending: [] }
+    for (const { info, isHeld } of found.sort((left, right) => left.czxid - right.czxid))
+      snapshot[isHeld ? 'held' : 'pending'].push(info)
+    return snapshot
+  }
+
+  #pathOf(name: string): string {
+    return joinPath(this.path, encodeName(name))
+  }
+}
+
+/** Runs the function and releases the lock. Rejects with the error of the function or of the release. */
+async function runWith(
+  handle: LockHandle | undefined,
+  { name, mode, run }: LockRequest,
+  answer: Deferred<unknown>,
+): Promise<void> {
+  if (handle === undefined) return answer.resolve(await run(null))
+  const { token, lost, session } = handle
+  onAbort(lost, () => {
+    if (codeOf(lost.reason) === 'SESSION_CLOSED') answer.rejectQuietly(lost.reason)
+    else answer.reject(lost.reason)
+  })
+  const lock: GrantedLock = {
+    name,
+    mode,
+    token,
+    lost,
+    session,
+    get held() {
+      return handle.held
+    },
+  }
+  const [outcome] = await Promise.allSettled([
+    attempt(() => Promise.resolve(run(Object.freeze(lock)))),
+  ])
+  // Reading `held` detects a loss that no event has reported yet.
+  if (!handle.held) return
+  const [release] = await Promise.allSettled([handle.release()])
+  if (outcome.status === 'rejected') throw outcome.reason
+  if (release.status === 'rejected') throw release.reason
+  answer.resolve(outcome.value)
+}
+
+/** @returns `undefined` for a znode that no request has created. */
+function toName(child: string): string | undefined {
+  try {
+    return decodeName(child)
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,54 @@
+/** A limited number of permits. Callers get them in the order of the calls. */
+import { badArguments, describe } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import type { Rule } from './line.js'
+import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
+import { LABEL } from '../common/znode-names.js'
+
+/**
+ * A lock with up to `permits` holders at a time, in the order of the calls.
+ *
+ * Each `acquire` creates an ephemeral sequential znode below `path`. The call gets a permit when fewer than `permits`
+ * znodes precede its own. A release wakes one contender, however many wait.
+ *
+ * All processes must use the same number of permits. The data of `path` stores that number, and a process with another
+ * number gets a `TypeError` (`BAD_ARGUMENTS`). When nobody uses the semaphore any more, the ensemble deletes `path`.
+ * Then a new number can be chosen.
+ *
+ * The guarantees are those of `Lock`, for `permits` holders: at no instant are more than `permits` handles `held`.
+ *
+ * @see Curator: InterProcessSemaphoreV2
+ */
+export class Semaphore extends LockBase {
+  readonly permits: number
+
+  /** Sends no request. */
+  constructor(session: Session, path: string, permits: number) {
+    checkPlace(session, path)
+    if (!Number.isSafeInteger(permits) || permits < 1) {
+      throw badArguments(`permits must be a positive integer, not ${describe(permits)}`)
+    }
+    const data = String(permits)
+    const rule: Rule = {
+      name: `${permits} permits`,
+      labels: [LABEL.permit],
+      admits: (_next, count) => count < permits,
+    }
+    const check = (current: Session): void => checkPermits(current, path, data)
+    super(
+      session,
+      path,
+      queued({ path, label: LABEL.permit, queueData: data, rule, check }),
+      plainHandle,
+    )
+    this.permits = permits
+  }
+}
+
+function checkPermits(session: Session, path: string, expected: string): void {
+  const { data } = session.getDataSync(path, { encoding: 'utf8' })
+  if (data === expected) return
+  throw badArguments(
+    `the semaphore ${path} has ${describe(data)} permits, not ${expected}: all processes must use the same number`,
+  )
+}

@@ -1,0 +1,135 @@
+/** The first lock of the ZooKeeper paper: one znode that all contenders try to create and watch. */
+import { codeOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Session } from '../../app/session/session.js'
+import { abortable, isThere } from '../common/requests.js'
+import { leave } from '../common/entry.js'
+import { endOf, onAliveChange } from '../common/session-life.js'
+import { plainHandle, checkPlace, LockBase } from './lock-base.js'
+import type { Contest, Own } from './lock-base.js'
+import { withParent } from '../common/parents.js'
+import { inTurn } from '../common/per-path.js'
+
+/**
+ * A lock that consists of one ephemeral znode. The process that creates `path` holds the lock. All others watch the
+ * znode and try again when it is deleted.
+ *
+ * This lock is for learning, and shows the herd effect: with n waiting processes, each release costs n creates, and
+ * chance decides who is next. `Lock` is better except for one point: here `tryAcquire` is a single write.
+ *
+ * The guarantees are those of `Lock`, with two exceptions. First, waiters are not served in order. Second, the znode
+ * always has the same name. So if another client deletes it while its holder is releasing the lock, that release can
+ * delete the next holder's znode.
+ *
+ * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks"
+ */
+export class SimpleLock extends LockBase {
+  /** Sends no request. `path` is the znode itself. Missing ancestors are created later. */
+  constructor(session: Session, path: string) {
+    checkPlace(session, path)
+    super(session, path, contest(path), plainHandle)
+  }
+}
+
+function contest(path: string): Contest {
+  return {
+    contend: async (session, signal, take) => {
+      const first = await tryTake(session, path, signal, take)
+      // The waiting calls of one session take turns. Otherwise each release would cost one create for each of them.
+      return (
+        first ?? (await inTurn(session, path, signal, () => wait(session, path, signal, take)))
+      ).value
+    },
+    contendNow: async (session, signal, take) =>
+      (await tryTake(session, path, signal, take))?.value,
+  }
+}
+
+async function wait<T>(
+  session: Session,
+  path: string,
+  signal: AbortSignal,
+  take: (own: Own) => T,
+): Promise<{ readonly value: T }> {
+  for (;;) {
+    signal.throwIfAborted()
+    await goneOrAborted(session, path, signal)
+    const taken = await tryTake(session, path, signal, take)
+    if (taken !== undefined) return taken
+  }
+}
+
+/** @returns `undefined` if another contender holds the lock. */
+async function tryTake<T>(
+  session: Session,
+  path: string,
+  signal: AbortSignal,
+  take: (own: Own) => T,
+): Promise<{ readonly value: T } | undefined> {
+  for (;;) {
+    signal.throwIfAborted()
+    const made = await tryCreate(session, path, signal)
+    if (made === undefined) return undefined
+    // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
+    if (!isThere(session, path, made.czxid)) continue
+    if (session.alive) return { value: take(made) }
+    await abortable(leave(session, path), signal, () => undefined)
+  }
+}
+
+/**
+ * Resolves with `undefined` if another process holds the lock. An aborted call rejects at once. If its znode is created
+ * afterwards, it is deleted.
+ */
+async function tryCreate(
+  session: Session,
+  path: string,
+  signal: AbortSignal,
+): Promise<Own | undefined> {
+  return abortable(createOwn(session, path), signal, (made) => {
+    if (made !== undefined) leave(session, path).catch(() => undefined)
+  })
+}
+
+async function createOwn(session: Session, path: string): Promise<Own | undefined> {
+  try {
+    const { stat } = await withParent(session, parentOf(path), () =>
+      session.patient.create(path, undefined, { ephemeral: true, stat: true }),
+    )
+    return { session, path, czxid: stat.czxid }
+  } catch (error) {
+    if (codeOf(error) === 'NODE_EXISTS') return undefined
+    throw endOf(session) ?? error
+  }
+}
+
+/**
+ * Resolves when the znode is deleted. All waiting processes wake at the same time: this is the herd effect. Rejects if
+ * the signal is aborted or the session ends.
+ */
+function goneOrAborted(session: Session, path: string, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let isOver = false
+    const check = (): void => {
+      // Ignore calls after the wait has ended: removing the watch calls this listener once more.
+      if (isOver) return
+      try {
+        if (session.existsSync(path, { watch: check }) === null) finish(resolve)
+      } catch (error) {
+        if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(error))
+      }
+    }
+    const stopAbort = onAbort(signal, () => finish(() => reject(signal.reason)))
+    const stopLife = onAliveChange(session, check)
+    const finish = (settle: () => void): void => {
+      if (isOver) return
+      isOver = true
+      stopAbort()
+      stopLife()
+      session.removeWatches(path, check, { type: 'data' }).catch(() => undefined)
+      settle()
+    }
+    check()
+  })
+}

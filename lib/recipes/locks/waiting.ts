@@ -1,0 +1,169 @@
+/**
+ * Makes a contender (for a lock, a permit or leadership) wait for its turn. The contender reads the local state, which
+ * contains all earlier contenders. So waiting sends no requests to the ensemble. line.ts decides whose turn it is.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Session } from '../../app/session/session.js'
+import { abortable } from '../common/requests.js'
+import { enter, leave } from '../common/entry.js'
+import type { EntryOptions, Entry } from '../common/entry.js'
+import { endOf, onAliveChange } from '../common/session-life.js'
+import { Line } from './line.js'
+import type { Rule } from './line.js'
+
+/** A queue, and the contender that enters it. Its session must not resume, because it owns the contender's znode. */
+export interface TurnRules extends EntryOptions {
+  readonly rule: Rule
+  /** Throws if this contender must not enter the queue. */
+  readonly check?: ((session: Session) => void) | undefined
+}
+
+/** `gone`: the contender's own znode was deleted by another client. */
+type TurnState = 'turn' | 'wait' | 'gone'
+
+type Outcome<T> = { readonly kind: 'taken'; readonly value: T } | { readonly kind: 'gone' }
+
+/**
+ * Adds a contender to the queue and waits for its turn, without a time limit. If the contender's znode is deleted
+ * meanwhile, a new znode is created at the end of the queue. A call that rejects removes its znode.
+ *
+ * @param take Called at the moment when the contender has its turn and the session's lease is valid. Must not throw.
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws The error that ended the session, if it ends first.
+ * @throws The error of `queue.check`, if it throws.
+ */
+export async function contend<T>(
+  queue: TurnRules,
+  signal: AbortSignal | undefined,
+  take: (entry: Entry) => T,
+): Promise<T> {
+  const outlook = new Outlook(queue)
+  try {
+    for (;;) {
+      const entry = await enter(queue, signal)
+      try {
+        const outcome = await awaitTurn(outlook, entry, signal, take)
+        if (outcome.kind === 'taken') return outcome.value
+      } catch (error) {
+        leaveQuietly(queue, entry)
+        throw error
+      }
+    }
+  } finally {
+    outlook.end()
+  }
+}
+
+/** Like `contend`, but if it would have to wait, it leaves the queue and resolves with `undefined`. */
+export async function contendNow<T>(
+  queue: TurnRules,
+  signal: AbortSignal | undefined,
+  take: (entry: Entry) => T,
+): Promise<T | undefined> {
+  const { session } = queue
+  const outlook = new Outlook(queue)
+  try {
+    if (outlook.isTaken()) {
+      // The local state may be stale. Check with a sync, not by entering the queue: a new znode could block others.
+      await session.patient.sync('/', { signal })
+      if (outlook.isTaken()) return undefined
+    }
+    const entry = await enter(queue, signal)
+    try {
+      if (outlook.turnOf(entry) === 'turn' && session.alive) return take(entry)
+    } catch (error) {
+      leaveQuietly(queue, entry)
+      throw error
+    }
+    await abortable(leave(session, entry.path), signal, () => undefined)
+    return undefined
+  } finally {
+    outlook.end()
+  }
+}
+
+/** What one call sees of its queue. It uses the line only if there are other contenders. */
+class Outlook {
+  readonly queue: TurnRules
+  #line: Line | undefined
+
+  constructor(queue: TurnRules) {
+    this.queue = queue
+  }
+
+  get line(): Line {
+    const { session, path, rule } = this.queue
+    this.#line ??= Line.use(session, path, rule)
+    return this.#line
+  }
+
+  turnOf({ path, name, czxid }: Entry): TurnState {
+    const { session, check } = this.queue
+    if (session.existsSync(path)?.czxid !== czxid) return 'gone'
+    check?.(session)
+    return this.#children === 1 || this.line.hasTurn(name) ? 'turn' : 'wait'
+  }
+
+  /** True if a new contender would have to wait, according to this process's copy of the tree. */
+  isTaken(): boolean {
+    const { session, check, label } = this.queue
+    try {
+      if (this.#children === 0) return false
+      check?.(session)
+      return !this.line.isOpenTo(label)
+    } catch {
+      // A read or `check` threw. The local state may be stale, so let the caller try to enter.
+      return false
+    }
+  }
+
+  end(): void {
+    this.#line?.release()
+  }
+
+  get #children(): number {
+    return this.queue.session.existsSync(this.queue.path)?.numChildren ?? 0
+  }
+}
+
+/** Resolves when it is the contender's turn or its znode was deleted. */
+function awaitTurn<T>(
+  outlook: Outlook,
+  entry: Entry,
+  signal: AbortSignal | undefined,
+  take: (entry: Entry) => T,
+): Promise<Outcome<T>> {
+  const { session } = outlook.queue
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted()
+    let stops: (() => void)[] | undefined = []
+    const finish = (settle: () => void): void => {
+      if (stops === undefined) return
+      for (const stop of stops) stop()
+      stops = undefined
+      settle()
+    }
+    const check = (): void => {
+      if (stops === undefined) return
+      try {
+        const state = outlook.turnOf(entry)
+        if (state === 'gone') finish(() => resolve({ kind: 'gone' }))
+        // A session whose lease has lapsed cannot own anything. The next change of its state calls this function again.
+        else if (state === 'turn' && session.alive)
+          finish(() => resolve({ kind: 'taken', value: take(entry) }))
+      } catch (error) {
+        // CONNECTION_LOSS: the replica has diverged. The session's next state event calls this function again.
+        if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(endOf(session) ?? error))
+      }
+    }
+    check()
+    stops?.push(outlook.line.onTurn(entry.name, check), onAliveChange(session, check))
+    if (signal !== undefined)
+      stops?.push(onAbort(signal, () => finish(() => reject(signal.reason))))
+  })
+}
+
+function leaveQuietly({ session }: TurnRules, { path }: Entry): void {
+  leave(session, path).catch(() => undefined)
+}

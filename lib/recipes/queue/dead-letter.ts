@@ -1,0 +1,83 @@
+/**
+ * Dead letters: queue items whose processing has failed for good. `<queue>/dead/<name>` has the original data of the
+ * item. Its child `failure` has the error as JSON.
+ */
+import { assert } from '../../core/base/assert.js'
+import { explain } from '../../core/base/explanation.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import type { Session } from '../../app/session/session.js'
+import { itemCreation, multiInFolders } from './queue-folders.js'
+import { childrenOf } from '../common/requests.js'
+import { dateOf } from '../common/time.js'
+import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
+
+/** An item that has failed for good. */
+export class DeadLetter {
+  readonly data: Buffer
+  /** The message of the error, with its `code`, `cause` and `errors`. */
+  readonly error: string
+  /** The number of attempts to process the item. */
+  readonly attempts: number
+  /** The time of the last attempt. */
+  readonly time: Date
+  readonly path: string
+  readonly #session: Session
+  readonly #queue: string
+
+  /** Called only by `Queue`. */
+  constructor(session: Session, path: string, queue: string) {
+    const { data, stat } = session.getDataSync(path)
+    const { error, attempts } = failureAt(session, path)
+    this.data = data
+    this.error = error
+    this.attempts = attempts
+    this.time = dateOf(stat.ctime)
+    this.path = path
+    this.#session = session
+    this.#queue = queue
+  }
+
+  /**
+   * Puts the item back into the queue, behind all others of its priority. Its attempts are counted from the start
+   * again.
+   *
+   * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
+   */
+  async retry(): Promise<void> {
+    // The name of a dead letter is that of its item, a hyphen and the item's token.
+    const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
+    assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
+    const { data, stat } = this.#session.getDataSync(this.path)
+    const anew = itemCreation(this.#queue, item, data, stat.czxid)
+    await multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
+  }
+
+  /** @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before. */
+  async delete(): Promise<void> {
+    await this.#session.patient.multi(this.#removal())
+  }
+
+  #removal(): Op[] {
+    return [op.delete(`${this.path}/failure`), op.delete(this.path)]
+  }
+}
+
+/** Returns the operations that create the dead letter. */
+export function deadLetterOps(path: string, data: Buffer, error: unknown, attempts: number): Op[] {
+  const failure = { error: explain(error), attempts }
+  return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
+}
+
+export function deadLettersOf(session: Session, queue: string): DeadLetter[] {
+  const path = joinPath(queue, DEAD_LETTERS)
+  const names = childrenOf(session, path)
+  const letters = names.map((name) => new DeadLetter(session, `${path}/${name}`, queue))
+  return letters.toSorted((left, right) => left.time.getTime() - right.time.getTime())
+}
+
+function failureAt(session: Session, path: string): { error: string; attempts: number } {
+  const { data } = session.getDataSync(`${path}/failure`, { encoding: 'utf8' })
+  return JSON.parse(data) as { error: string; attempts: number }
+}

@@ -1,0 +1,216 @@
+/**
+ * Ends the delays of a queue's items. No taker accepts the name of a delayed item. When the item is due, one transaction
+ * replaces it by an ordinary item, which the takers of every release accept.
+ *
+ * The process that has put the item tries that, and so does every process that takes from the queue. Each needs one
+ * timer for all items. The leader's clock decides whether an item is due.
+ */
+import { explain } from '../../core/base/explanation.js'
+import { codeOf } from '../../core/base/kind.js'
+import { SortedSet } from '../../core/base/sorted-set.js'
+import { op } from '../../app/api/op.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import type { Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import { endOf } from '../common/session-life.js'
+import { PerQueue } from './per-queue.js'
+import { itemCreation, pathIn } from './queue-folders.js'
+import { isThere } from '../common/requests.js'
+import { folderOf } from '../common/znode-names.js'
+import type { ItemName } from '../common/znode-names.js'
+
+/** The number of items that are replaced at once. The next batch leaves out those that other processes have replaced. */
+const BATCH_MAX = 200
+/** A timer of Node.js cannot wait longer than 24 days. */
+const TIMER_MS_MAX = 86_400_000
+const RETRY_MS = 1000
+
+interface Delayed {
+  readonly item: ItemName
+  readonly path: string
+  readonly czxid: number
+  /** In ms since 1970, by the leader's clock. */
+  readonly dueAt: number
+}
+
+const all = new PerQueue<Delays>()
+
+/** Ends the item's delay when it is due. Does nothing if the item does not exist or the session cannot read. */
+export function awaitDelay(session: Session, queue: string, item: ItemName): void {
+  const path = pathIn(queue, folderOf(item), item.name)
+  let stat
+  try {
+    stat = session.existsSync(path)
+  } catch {
+    return
+  }
+  if (stat === null) return
+  const delayed = { item, path, czxid: stat.czxid, dueAt: stat.ctime + item.delayMs }
+  all.get(session, queue, (forget) => new Delays(session, queue, forget)).add(delayed)
+}
+
+/** Call it when a delayed item was deleted. */
+export function forgetDelay(session: Session, queue: string, name: string): void {
+  all.find(session, queue)?.delete(name)
+}
+
+class Delays {
+  readonly #session: Session
+  readonly #queue: string
+  readonly #forget: () => void
+  readonly #byName = new Map<string, Delayed>()
+  readonly #inOrder = new SortedSet<Delayed>(compare)
+  /** An estimate of the leader's clock minus this process's monotonic clock. */
+  #offsetMs: number
+  #timer: TimerHandle
+  /** The item for which the timer is set. */
+  #next: Delayed | undefined
+  /** True while requests are unanswered, and during the pause after a failure. */
+  #isBusy = false
+  #hasWarned = false
+  #isOver = false
+
+  constructor(session: Session, queue: string, forget: () => void) {
+    this.#session = session
+    this.#queue = queue
+    this.#forget = forget
+    this.#offsetMs = session.clock.wall() - session.clock.mono()
+    session.on('state', this.#onState)
+  }
+
+  add(delayed: Delayed): void {
+    const { item, dueAt, czxid } = delayed
+    const known = this.#byName.get(item.name)
+    if (known?.czxid === czxid) return
+    if (known !== undefined) this.#inOrder.delete(known)
+    this.#byName.set(item.name, delayed)
+    this.#inOrder.add(delayed)
+    // The leader's clock has passed the time at which the item was created.
+    this.#offsetMs = Math.max(this.#offsetMs, dueAt - item.delayMs - this.#session.clock.mono())
+    this.#schedule()
+  }
+
+  delete(name: string): void {
+    const delayed = this.#byName.get(name)
+    if (delayed === undefined) return
+    this.#byName.delete(name)
+    this.#inOrder.delete(delayed)
+    this.#schedule()
+  }
+
+  readonly #onState = (): void => {
+    if (endOf(this.#session) !== undefined) this.#end()
+  }
+
+  #schedule(): void {
+    if (this.#isBusy || this.#isOver) return
+    const first = this.#inOrder.first()
+    if (first === undefined) return this.#end()
+    if (first === this.#next) return
+    this.#next = first
+    const restMs = first.dueAt - this.#offsetMs - this.#session.clock.mono()
+    this.#setTimer(Math.min(Math.max(Math.ceil(restMs), 0), TIMER_MS_MAX))
+  }
+
+  #setTimer(ms: number): void {
+    const { clock } = this.#session
+    if (this.#timer !== undefined) clock.clearTimer(this.#timer)
+    this.#timer = clock.setTimer(ms, () => void this.#wake())
+  }
+
+  async #wake(): Promise<void> {
+    this.#isBusy = true
+    this.#next = undefined
+    try {
+      const now = await this.#leaderTime()
+      if (now !== undefined) await this.#replaceUntil(now)
+    } catch (error) {
+      if (endOf(this.#session) !== undefined) return this.#end()
+      this.#setTimer(RETRY_MS)
+      if (this.#hasWarned || codeOf(error) === 'CONNECTION_LOSS') return
+      this.#hasWarned = true
+      return warn(`the delayed items of ${this.#queue} cannot be made ready: ${explain(error)}`)
+    }
+    this.#isBusy = false
+    this.#schedule()
+  }
+
+  /**
+   * Writes the first item's data again, because the answer has the leader's time. A quota never refuses that write.
+   *
+   * @returns `undefined` if the item is gone.
+   */
+  async #leaderTime(): Promise<number | undefined> {
+    const first = this.#dropGone()
+    const data = first && this.#read(first)
+    if (first === undefined || data === undefined) return undefined
+    const stat = await this.#session.patient.setData(first.path, data).catch(unlessGone)
+    if (stat !== undefined) this.#offsetMs = stat.mtime - this.#session.clock.mono()
+    return stat?.mtime
+  }
+
+  /**
+   * Forgets the first items as far as other processes have replaced them.
+   *
+   * @returns The first item that is left; `undefined` if it is not the one for which the timer was set.
+   */
+  #dropGone(): Delayed | undefined {
+    const awaited = this.#inOrder.first()
+    let first = awaited
+    while (first !== undefined && !isThere(this.#session, first.path, first.czxid)) {
+      this.delete(first.item.name)
+      first = this.#inOrder.first()
+    }
+    return first === awaited ? first : undefined
+  }
+
+  async #replaceUntil(now: number): Promise<void> {
+    for (;;) {
+      const batch: Delayed[] = []
+      while (batch.length < BATCH_MAX && (this.#inOrder.first()?.dueAt ?? Infinity) <= now) {
+        batch.push(this.#inOrder.shift() as Delayed)
+      }
+      if (batch.length === 0) return
+      const results = await Promise.allSettled(batch.map((delayed) => this.#replace(delayed)))
+      for (const result of results) if (result.status === 'rejected') throw result.reason
+    }
+  }
+
+  async #replace(delayed: Delayed): Promise<void> {
+    const { item, path, czxid } = delayed
+    try {
+      const data = this.#read(delayed)
+      if (data !== undefined) {
+        const ops = [op.delete(path), itemCreation(this.#queue, item, data, czxid)]
+        await this.#session.patient.multi(ops).catch(unlessGone)
+      }
+      this.delete(item.name)
+    } catch (error) {
+      if (this.#byName.get(item.name) === delayed) this.#inOrder.add(delayed)
+      throw error
+    }
+  }
+
+  /** @returns `undefined` if the item is gone. */
+  #read({ path, czxid }: Delayed): Buffer | undefined {
+    if (this.#session.existsSync(path)?.czxid !== czxid) return undefined
+    return this.#session.getDataSync(path).data
+  }
+
+  #end(): void {
+    if (this.#isOver) return
+    this.#isOver = true
+    if (this.#timer !== undefined) this.#session.clock.clearTimer(this.#timer)
+    this.#session.off('state', this.#onState)
+    this.#forget()
+  }
+}
+
+function compare(left: Delayed, right: Delayed): number {
+  return left.dueAt - right.dueAt || left.czxid - right.czxid
+}
+
+function unlessGone(error: unknown): undefined {
+  if (codeOf(error) !== 'NO_NODE') throw error
+  return undefined
+}

@@ -1,0 +1,83 @@
+/**
+ * The folders of a queue are the children of its znode (znode-names.ts). This file creates them and the items in them.
+ *
+ * A taker deletes or locks an item by its name, and its request can be late. So no name may be used twice. The folder
+ * `items` would begin its sequence numbers again if it were deleted, so it stays. The name of a temporary item contains
+ * a zxid instead. So the folders that are created for such items can go away when they are empty.
+ */
+import { codeOf, isError } from '../../core/base/kind.js'
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import type { OperationResult } from '../../core/protocol/request.js'
+import { handled } from '../../app/api/deferred.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { createScaffolds } from '../common/parents.js'
+import { PerQueue } from './per-queue.js'
+import { ITEMS, folderOf, itemLabel } from '../common/znode-names.js'
+import type { ItemName } from '../common/znode-names.js'
+
+const creating = new PerQueue<Promise<unknown>>()
+
+/** Returns the path of a znode in a folder of the queue. */
+export function pathIn(queue: string, folder: string, name: string): string {
+  return `${joinPath(queue, folder)}/${name}`
+}
+
+/**
+ * Returns the operation that puts an item again, without a delay, behind all others of its priority.
+ *
+ * @param zxid The czxid of a znode that the same transaction deletes. So no other item gets a name from it.
+ */
+export function itemCreation(queue: string, item: ItemName, data: Data, zxid: number): Op {
+  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, 0))
+  if (item.isTemporary) return op.create(`${stem}${zxid}.0`, data)
+  return op.create(stem, data, { sequential: true })
+}
+
+/** Sends a multi. The creates of the missing folders go in front of it, in the same round trip. */
+export async function multiInFolders(
+  session: Session,
+  ops: readonly Op[],
+  isTemporary: boolean,
+): Promise<OperationResult[]> {
+  const create = isTemporary ? createScaffolds : createLasting
+  for (;;) {
+    const folders = foldersOf(ops).flatMap((path) => create(session, path))
+    try {
+      return await session.patient.multi(ops)
+    } catch (error) {
+      if (codeOf(error) !== 'NO_NODE' || failedOp(ops, error)?.kind !== 'create') throw error
+    }
+    await Promise.all(folders)
+  }
+}
+
+/** Sends the create of a folder that stays, unless the folder exists. Concurrent calls share it. */
+function createLasting(session: Session, path: string): Promise<unknown>[] {
+  try {
+    if (session.existsSync(path) !== null) return []
+  } catch {
+    // The session refuses reads. The create tells whether the folder exists.
+  }
+  // A full state still has room for scaffolds. So consumers can shrink it, although they lack a folder.
+  const inFullState = (error: unknown): Promise<unknown> => {
+    if (codeOf(error) !== 'QUOTA_EXCEEDED' || nameOf(path) === ITEMS) throw error
+    return Promise.all(createScaffolds(session, path))
+  }
+  const make = (forget: () => void): Promise<unknown> =>
+    handled(session.patient.createPath(path, '').catch(inFullState).finally(forget))
+  return [creating.get(session, path, make)]
+}
+
+/** Returns the parents of the creates, without those that the operations create themselves. */
+function foldersOf(ops: readonly Op[]): string[] {
+  const paths = ops.filter(({ kind }) => kind === 'create').map(({ path }) => path)
+  return paths.map((path) => parentOf(path)).filter((parent) => !paths.includes(parent))
+}
+
+/** Returns the operation for which a multi was refused. */
+export function failedOp(ops: readonly Op[], error: unknown): Op | undefined {
+  const index = isError(error) && 'index' in error ? error.index : undefined
+  return typeof index === 'number' ? ops[index] : undefined
+}

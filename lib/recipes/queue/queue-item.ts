@@ -1,0 +1,172 @@
+/** A queue item that is locked for this process. It stays in the queue until `done`. */
+import { onAbort } from '../../app/api/abort.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import type { Session } from '../../app/session/session.js'
+import { deadLetterOps } from './dead-letter.js'
+import { leave } from '../common/entry.js'
+import { Ownership } from '../common/ownership.js'
+import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
+import type { Claim } from './queue-index.js'
+import type { Mark } from './queue-mark.js'
+import { DEAD_LETTERS } from '../common/znode-names.js'
+
+/** A locked item with its lock, its mark and its earlier failures. */
+export interface LockedPlace {
+  readonly claim: Claim
+  readonly lock: string
+  /** The czxid of the lock. */
+  readonly token: number
+  readonly mark: Mark
+  /** The number of times that a consumer has failed with the item. */
+  readonly failures: number
+  /** The time in ms between the latest failure and the moment when this process locked the item. */
+  readonly idleMs: number
+}
+
+export interface RequeueOptions {
+  /** Put the item behind all others of its priority. Default: the item keeps its place. */
+  readonly atEnd?: boolean | undefined
+}
+
+export class QueueItem {
+  readonly data: Buffer
+  /** Used only by `Queue`. */
+  readonly place: LockedPlace
+  readonly #ownership: Ownership
+  #stopping: AbortController | undefined
+
+  /** Called only by `Queue`. */
+  constructor(data: Buffer, place: LockedPlace, onEnd: () => void) {
+    this.data = data
+    this.place = place
+    const { claim, lock, token, mark } = place
+    this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
+      mark.remove()
+      claim.giveBack()
+      onEnd()
+    })
+    this.#ownership.check()
+  }
+
+  /** The path of the item's znode. */
+  get path(): string {
+    return this.place.claim.item.path
+  }
+
+  /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
+  get session(): Session {
+    return this.place.claim.session
+  }
+
+  /** Fencing token. If another process locks the item later, its token is greater. */
+  get token(): number {
+    return this.place.token
+  }
+
+  /**
+   * The number of this attempt. It is 1 at first, and grows with each failure in a `consume` with the option
+   * `attempts`.
+   */
+  get attempt(): number {
+    return this.place.failures + 1
+  }
+
+  /** True while no other process can have the item. Once false, it stays false, even if the session survives. */
+  get held(): boolean {
+    return this.#ownership.held
+  }
+
+  /** Aborted when the item is lost. */
+  get lost(): AbortSignal {
+    return this.#ownership.lost
+  }
+
+  /** Aborted when the work on the item should stop: the item is lost, or the `timeout` of `consume` is over. */
+  get signal(): AbortSignal {
+    return this.#controller().signal
+  }
+
+  /** Aborts `signal`. Used only by `Queue`. */
+  interrupt(reason: unknown): void {
+    this.#controller().abort(reason)
+  }
+
+  /**
+   * Ends this handle, but leaves the lock. Used only by `Queue`.
+   *
+   * @returns false if the handle had ended before.
+   */
+  surrender(): boolean {
+    return this.#ownership.surrender()
+  }
+
+  /**
+   * Deletes the item and its lock in one transaction.
+   *
+   * @throws ZooKeeperError if `held` is false. If the lock was lost, another process has the item or will get it.
+   */
+  async done(): Promise<void> {
+    await this.#settle([])
+  }
+
+  /** Unlocks the item, so that any process can take it at once. Has no effect if the item is not held any more. */
+  async requeue(options?: RequeueOptions): Promise<void> {
+    if (options?.atEnd !== true) return this.#ownership.release()
+    if (!this.held) return
+    const { queue, item } = this.place.claim
+    await this.#settle([itemCreation(queue, item, this.data, this.token)])
+  }
+
+  /**
+   * Moves the item to the dead letters of the queue.
+   *
+   * @param error The reason. Its message, `code`, `cause` and `errors` are stored as text.
+   * @throws ZooKeeperError if `held` is false.
+   */
+  async bury(error: unknown): Promise<void> {
+    const { session, queue, item } = this.place.claim
+    if (!this.held) throw this.#ownership.whyNotHeld()
+    // The data is read again, because the consumer may have changed its copy.
+    const { data } = session.getDataSync(item.path)
+    const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
+    await this.#settle(deadLetterOps(path, data, error, this.attempt))
+  }
+
+  /** Unlocks the item, unless `done` was called. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#ownership.release()
+  }
+
+  #controller(): AbortController {
+    if (this.#stopping !== undefined) return this.#stopping
+    const { lost } = this
+    const stopping = new AbortController()
+    if (lost.aborted) stopping.abort(lost.reason)
+    else onAbort(lost, () => stopping.abort(lost.reason))
+    this.#stopping = stopping
+    return stopping
+  }
+
+  /** Deletes the item, its lock and its mark, and applies `creations`, in one transaction. */
+  async #settle(creations: readonly Op[]): Promise<void> {
+    const { claim, lock, mark } = this.place
+    const { session, item } = claim
+    if (!this.held) throw this.#ownership.whyNotHeld()
+    // The multi may have to be sent again, so a drain must wait for more than its first answer.
+    const endJob = session.jobs.begin({ name: `the item ${item.path}` })
+    try {
+      await mark.removeWith((unmarking) => {
+        const ops = [op.delete(item.path), op.delete(lock), ...unmarking, ...creations]
+        const answer = multiInFolders(session, ops, item.isTemporary)
+        this.#ownership.surrender()
+        return answer
+      })
+    } catch (error) {
+      leave(session, lock).catch(() => undefined)
+      throw error
+    } finally {
+      endJob()
+    }
+  }
+}

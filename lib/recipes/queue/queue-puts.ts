@@ -1,0 +1,138 @@
+/**
+ * The unanswered `put` calls of one session for one folder of a queue. They take effect in the order of the calls.
+ *
+ * A session's requests keep their order, but a put that misses its folder is sent again. So all puts wait here until the
+ * folder exists. The leader may delete the folder of temporary items whenever it is empty. An ephemeral child, the
+ * anchor, prevents that until the puts are answered. The anchor's czxid also makes the names of the items unique.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
+import { op } from '../../app/api/op.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { leave } from '../common/entry.js'
+import { PerQueue } from './per-queue.js'
+import { multiInFolders } from './queue-folders.js'
+import { folderOf } from '../common/znode-names.js'
+
+export interface NewItem {
+  readonly label: string
+  readonly data: Data
+  readonly isTemporary: boolean
+  readonly signal: AbortSignal | undefined
+}
+
+interface Put {
+  readonly item: NewItem
+  readonly number: number
+  readonly resolve: (path: string) => void
+  readonly reject: (error: unknown) => void
+}
+
+const all = new PerQueue<Puts>()
+
+/** @returns The path of the item. */
+export function putItem(session: Session, queue: string, item: NewItem): Promise<string> {
+  item.signal?.throwIfAborted()
+  const folder = joinPath(queue, folderOf(item))
+  const make = (forget: () => void): Puts => new Puts(session, folder, item.isTemporary, forget)
+  return all.get(session, folder, make).add(item)
+}
+
+class Puts {
+  readonly #session: Session
+  readonly #folder: string
+  readonly #isTemporary: boolean
+  readonly #forget: () => void
+  readonly #endJob: () => void
+  #calls = 0
+  #unanswered = 0
+  #anchor: { readonly path: string; readonly czxid: number } | undefined
+  /** The puts that wait for the folder, each with the function that stops listening to its signal. */
+  #waiting: Map<Put, (() => void) | undefined> | undefined
+
+  constructor(session: Session, folder: string, isTemporary: boolean, forget: () => void) {
+    this.#session = session.patient
+    this.#folder = folder
+    this.#isTemporary = isTemporary
+    this.#forget = forget
+    this.#endJob = session.jobs.begin({ name: `a put into ${folder}` })
+  }
+
+  add(item: NewItem): Promise<string> {
+    return new Promise((resolve, reject) => {
+      this.#calls += 1
+      const put = { item, number: this.#calls, resolve, reject }
+      if (this.#waiting === undefined && this.#hasFolder()) void this.#send(put)
+      else this.#hold(put)
+    })
+  }
+
+  #hasFolder(): boolean {
+    if (this.#isTemporary) return this.#anchor !== undefined
+    try {
+      return this.#session.existsSync(this.#folder) !== null
+    } catch {
+      // The replica has diverged, or the session has ended. The answer to the put will tell.
+      return true
+    }
+  }
+
+  async #send(put: Put): Promise<void> {
+    const { label, data, signal } = put.item
+    const id = this.#anchor === undefined ? '' : `${this.#anchor.czxid}.${put.number}`
+    const options = { sequential: !this.#isTemporary, signal }
+    this.#unanswered += 1
+    try {
+      put.resolve(await this.#session.create(`${this.#folder}/${label}${id}`, data, options))
+    } catch (error) {
+      if (codeOf(error) === 'NO_NODE') this.#hold(put)
+      else put.reject(error)
+    }
+    this.#unanswered -= 1
+    this.#endIfIdle()
+  }
+
+  #hold(put: Put): void {
+    const { signal } = put.item
+    const isFirst = this.#waiting === undefined
+    const waiting = (this.#waiting ??= new Map<Put, (() => void) | undefined>())
+    const abort = (): void => {
+      waiting.delete(put)
+      put.reject(signal?.reason)
+    }
+    waiting.set(put, signal && onAbort(signal, abort))
+    if (isFirst) void this.#open(waiting)
+  }
+
+  async #open(waiting: ReadonlyMap<Put, (() => void) | undefined>): Promise<void> {
+    let proceed = (put: Put): void => void this.#send(put)
+    try {
+      if (this.#isTemporary) await this.#createAnchor()
+      else await this.#session.createPath(this.#folder, '')
+    } catch (error) {
+      proceed = (put) => put.reject(error)
+    }
+    this.#waiting = undefined
+    for (const put of [...waiting.keys()].sort((left, right) => left.number - right.number)) {
+      waiting.get(put)?.()
+      proceed(put)
+    }
+    this.#endIfIdle()
+  }
+
+  async #createAnchor(): Promise<void> {
+    this.#anchor = undefined
+    const stem = `${this.#folder}/anchor-${this.#session.id}-`
+    const ops = [op.create(stem, '', { ephemeral: true, sequential: true })]
+    const [made] = await multiInFolders(this.#session, ops, true)
+    if (made?.kind === 'create') this.#anchor = { path: made.path, czxid: made.stat.czxid }
+  }
+
+  #endIfIdle(): void {
+    if (this.#unanswered > 0 || this.#waiting !== undefined) return
+    if (this.#anchor !== undefined) leave(this.#session, this.#anchor.path).catch(() => undefined)
+    this.#forget()
+    this.#endJob()
+  }
+}

@@ -1,0 +1,101 @@
+/** The two ways to take a claimed item: to delete it, and to lock it. Both end the claim when it is not needed any more. */
+import { codeOf } from '../../core/base/kind.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import { op } from '../../app/api/op.js'
+import { leave } from '../common/entry.js'
+import { endOf } from '../common/session-life.js'
+import { failedOp, multiInFolders, pathIn } from './queue-folders.js'
+import type { Claim } from './queue-index.js'
+import { QueueItem } from './queue-item.js'
+import { Mark } from './queue-mark.js'
+import { abortable } from '../common/requests.js'
+import { historyOf } from './retries.js'
+import { LOCKS } from '../common/znode-names.js'
+
+/** @returns The item's data; `undefined` if another process has taken the item. */
+export async function deleteItem(claim: Claim): Promise<Buffer | undefined> {
+  try {
+    const data = read(claim)
+    if (data !== undefined) await claim.session.patient.delete(claim.item.path)
+    return data
+  } catch (error) {
+    if (codeOf(error) === 'NO_NODE') return undefined
+    throw error
+  } finally {
+    claim.giveBack()
+  }
+}
+
+/**
+ * An aborted call rejects at once, and leaves no lock and no mark behind.
+ *
+ * @param marking If given, a mark is set with the lock.
+ * @returns `undefined` if another process has the item or has already processed it.
+ */
+export async function lockItem(
+  claim: Claim,
+  signal: AbortSignal | undefined,
+  marking?: { readonly isAlone: boolean },
+): Promise<QueueItem | undefined> {
+  const { session, queue, item } = claim
+  let isTaken = false
+  try {
+    signal?.throwIfAborted()
+    const data = read(claim)
+    if (data === undefined) return undefined
+    const lock = pathIn(queue, LOCKS, item.name)
+    const mark = new Mark(session, queue, item.name)
+    // `close` is an orderly end, also while the lock is on its way.
+    const endJob = session.jobs.begin({
+      name: `the item ${item.path}`,
+      onClose: () => mark.remove(),
+    })
+    const undo = (made: Stat | undefined): void => {
+      mark.remove()
+      if (made !== undefined) leave(session, lock).catch(() => undefined)
+      endJob()
+    }
+    const locking = createLock(claim, lock, mark, marking)
+    locking.catch(endJob)
+    const made = await abortable(locking, signal, undo)
+    if (made === undefined) {
+      endJob()
+      return undefined
+    }
+    isTaken = true
+    const history = historyOf(session, item.path, made.ctime)
+    return new QueueItem(data, { claim, lock, token: made.czxid, mark, ...history }, endJob)
+  } finally {
+    if (!isTaken) claim.giveBack()
+  }
+}
+
+/** @returns The stat of the lock; `undefined` if the item was taken or locked by another process. */
+async function createLock(
+  { session, item }: Claim,
+  lock: string,
+  mark: Mark,
+  marking: { readonly isAlone: boolean } | undefined,
+): Promise<Stat | undefined> {
+  const locking = [op.check(item.path), op.create(lock, '', { ephemeral: true })]
+  const ops = marking === undefined ? locking : [...locking, mark.set(marking.isAlone)]
+  try {
+    const [, made] = await multiInFolders(session, ops, item.isTemporary)
+    return made?.kind === 'create' ? made.stat : undefined
+  } catch (error) {
+    mark.forget()
+    const isTaken = codeOf(error) === 'NO_NODE' || codeOf(error) === 'NODE_EXISTS'
+    if (isTaken && failedOp(locking, error) !== undefined) return undefined
+    throw error
+  }
+}
+
+/** @returns `undefined` if another process has taken the item. */
+function read({ session, item }: Claim): Buffer | undefined {
+  try {
+    return session.getDataSync(item.path).data
+  } catch (error) {
+    if (codeOf(error) === 'NO_NODE') return undefined
+    throw endOf(session) ?? error
+  }
+}

@@ -1,0 +1,285 @@
+/**
+ * A queue with any number of producers and consumers. Items are sequential znodes below `<path>/items`. The lock
+ * of an item is an ephemeral znode of the same name below `<path>/locks`. znode-names.ts lists the other znodes.
+ *
+ * @see org.apache.curator.framework.recipes.queue
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { nameOf } from '../../core/protocol/path.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkOptions,
+  checkPath,
+  checkRequestOptions,
+  checkSignal,
+  copyData,
+  describe,
+} from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Data, Session } from '../../app/session/session.js'
+import { deadLettersOf } from './dead-letter.js'
+import type { DeadLetter } from './dead-letter.js'
+import { checkSession, endless, quiet, untilDrain, writing } from '../common/endings.js'
+import { inSessions } from '../common/session-life.js'
+import { Consumption, RunningItems } from './queue-consumption.js'
+import type { Consumer } from './queue-consumption.js'
+import { awaitDelay } from './queue-delays.js'
+import { claimItem, releaseIndex } from './queue-index.js'
+import type { Claim } from './queue-index.js'
+import type { QueueItem } from './queue-item.js'
+import { putItem } from './queue-puts.js'
+import { deleteItem, lockItem } from './queue-taking.js'
+import { checkCount, retryRules } from './retries.js'
+import type { RetryOptions } from './retries.js'
+import { itemLabel, parseItemName } from '../common/znode-names.js'
+
+const PRIORITY_DEFAULT = 100
+const PRIORITY_MAX = 9999
+const DAY_MS = 86_400_000
+const DELAY_MS_MAX = 3650 * DAY_MS
+/** A timer of Node.js cannot wait longer. */
+const TIMEOUT_MS_MAX = 24 * DAY_MS
+
+export interface QueueOptions {
+  /**
+   * The items that this object puts leave no znode behind, as is needed for a queue per key. Takers of a release without
+   * this option do not see them. Default: false.
+   */
+  readonly temporary?: boolean | undefined
+}
+
+export interface PutOptions extends RequestOptions {
+  /** From 0 to 9,999. Items with lower numbers are taken first. Default: 100. */
+  readonly priority?: number | undefined
+  /** The time in ms before the item can be taken. It then goes behind all others of its priority. Default: 0. */
+  readonly delay?: number | undefined
+}
+
+export interface ConsumeOptions extends RequestOptions, RetryOptions {
+  /** The number of items that are processed at the same time. Default: 1. */
+  readonly concurrency?: number | undefined
+  /** The time in ms after which `item.signal` is aborted and the attempt has failed. Default: no limit. */
+  readonly timeout?: number | undefined
+}
+
+/**
+ * There are two ways to take an item:
+ *
+ * - `take` and iteration, **at most once**: the item is deleted before it is returned, so it is never returned twice.
+ *   If the process dies before it has processed the item, the item is lost.
+ * - `takeLocked` and `consume`, **at least once**: the item stays until it is processed, and is removed together with
+ *   its lock in one transaction. If the process dies or loses its session, the lock ends and another process gets the
+ *   item. So no item is lost. But an item may be processed again if its removal was not confirmed. `item.token` is
+ *   greater for the later attempt.
+ *
+ * All consumers of one queue should use the same way: `take` may delete an item whose lock this process does not know
+ * yet.
+ *
+ * Items are taken by priority, then in the order in which they were put. An item that is unlocked keeps its place. If
+ * two items are taken at the same time, either may be finished first.
+ *
+ * Each consumer tries to take the first free item that it sees. If several try the same one, one gets it and the others
+ * try the next.
+ *
+ * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
+ * queue for thousands of items, not for millions.
+ */
+export class Queue {
+  readonly path: string
+  readonly #session: Session
+  readonly #isTemporary: boolean
+  readonly #closing = new AbortController()
+  /** The latest session in which this object has waited for an item. */
+  #taker: Session | undefined
+
+  /** @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid. */
+  constructor(session: Session, path: string, options?: QueueOptions) {
+    checkSession(session)
+    checkPath(path)
+    checkOptions(options, ['temporary'])
+    checkBoolean('temporary', options?.temporary)
+    this.path = path
+    this.#session = session
+    this.#isTemporary = options?.temporary === true
+  }
+
+  /**
+   * Adds an item. Resolves when the item is on the disks of a majority. Any number of calls may be made at once; they
+   * take effect in their order.
+   *
+   * @returns The path of the item. A delayed item gets another path when it is due.
+   */
+  put(data: Data, options?: PutOptions): Promise<string> {
+    return writing(this.#session, this.path, options?.signal, this.#put(data, options))
+  }
+
+  async #put(data: Data, options: PutOptions | undefined): Promise<string> {
+    checkOptions(options, ['priority', 'delay', 'signal'])
+    const { priority = PRIORITY_DEFAULT, delay = 0, signal } = options ?? {}
+    checkPriority(priority)
+    checkDuration('delay', delay, 0, DELAY_MS_MAX)
+    checkSignal(signal)
+    const path = await putItem(this.#session, this.path, {
+      label: itemLabel(priority, Math.ceil(delay)),
+      // The item may be sent later, and the caller may change its bytes meanwhile.
+      data: typeof data === 'string' || data === undefined ? data : copyData(data),
+      isTemporary: this.#isTemporary,
+      signal,
+    })
+    const delayed = delay === 0 ? undefined : parseItemName(nameOf(path))
+    if (delayed !== undefined) awaitDelay(this.#session.current, this.path, delayed)
+    return path
+  }
+
+  /**
+   * Removes and returns the first item. While the call waits for an item, an abort rejects at once. After the delete
+   * was sent, an abort has no effect: the call waits for the answer and returns the item, so that it is not lost.
+   */
+  take(options?: RequestOptions): Promise<Buffer> {
+    return quiet(this.#session, options?.signal, this.#takeFirst(options, deleteItem))
+  }
+
+  /**
+   * Returns the first unlocked item and locks it for this session. An aborted call rejects at once and leaves no lock
+   * behind.
+   */
+  takeLocked(options?: RequestOptions): Promise<QueueItem> {
+    return quiet(this.#session, options?.signal, this.#takeFirst(options, lockItem))
+  }
+
+  /** @param take Resolves with `undefined` if another process was faster. */
+  async #takeFirst<T>(
+    options: RequestOptions | undefined,
+    take: (claim: Claim, stop: AbortSignal) => Promise<T | undefined>,
+  ): Promise<T> {
+    checkRequestOptions(options)
+    return untilDrain(this.#session, `a take from ${this.path}`, options?.signal, (stop) =>
+      this.#inSessions(stop, async (session) => {
+        for (;;) {
+          const claim = await claimItem(session, this.path, [this.#closing.signal, stop])
+          const taken = await take(claim, stop)
+          if (taken !== undefined) return taken
+        }
+      }),
+    )
+  }
+
+  /**
+   * Processes items, up to `concurrency` at a time. Each is locked while the consumer processes it, and removed when the
+   * consumer has resolved. If the lock is lost meanwhile, another process has the item, and `consume` continues with the
+   * next one.
+   *
+   * If the consumer throws or exceeds its `timeout`, the item is unlocked and `consume` rejects with that error. With the
+   * option `attempts`, `consume` continues instead, and the item is tried again after a delay. It becomes a dead letter
+   * when it has failed `attempts` times, or when `deaths` processes have died on it.
+   *
+   * The running items are processed before the call rejects.
+   *
+   * @throws The consumer's error, if it throws and `attempts` is not set.
+   * @throws `signal.reason` if the signal is aborted.
+   * @throws The error that ended the session, when it ends.
+   */
+  consume(consumer: Consumer, options?: ConsumeOptions): Promise<never> {
+    const name = `the consumer of ${this.path}`
+    return endless(this.#session, name, options?.signal, async (stop) => {
+      checkOptions(options, [
+        'signal',
+        'attempts',
+        'retryDelay',
+        'deaths',
+        'concurrency',
+        'timeout',
+      ])
+      if (typeof consumer !== 'function') {
+        throw badArguments(`a consumer must be a function, not ${describe(consumer)}`)
+      }
+      const { concurrency = 1, timeout: timeoutMs } = options ?? {}
+      checkCount('concurrency', concurrency)
+      if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMEOUT_MS_MAX)
+      const rules = retryRules(options)
+      const signals = [this.#closing.signal, stop]
+      const { resumes } = this.#session
+      const plan = { queue: this.path, consumer, concurrency, timeoutMs, rules, resumes, signals }
+      const running = new RunningItems()
+      try {
+        return await this.#inSessions(stop, (one) => new Consumption(one, plan, running).run())
+      } finally {
+        await running.fewerThan(1)
+      }
+    })
+  }
+
+  /**
+   * Returns the items that have failed too often or were given up with `QueueItem.bury`, the oldest first. The list
+   * includes everything that was committed before the call. The call locks no item.
+   */
+  deadLetters(options?: RequestOptions): Promise<DeadLetter[]> {
+    return quiet(this.#session, options?.signal, this.#deadLetters(options))
+  }
+
+  async #deadLetters(options: RequestOptions | undefined): Promise<DeadLetter[]> {
+    checkOptions(options, ['signal'])
+    await this.#session.patient.sync(this.path, options)
+    return deadLettersOf(this.#session, this.path)
+  }
+
+  /** Calls `take` in an endless loop and yields each item. `drain` waits until the loop's body has processed its item. */
+  async *items(options?: RequestOptions): AsyncGenerator<Buffer, never, undefined> {
+    for (;;) {
+      const taking = this.#takeFirst(options, (claim) => this.#takeForLoop(claim))
+      const { data, endJob } = await quiet(this.#session, options?.signal, taking)
+      try {
+        yield data
+      } finally {
+        endJob()
+      }
+    }
+  }
+
+  /** Begins the job of the loop's body while the take still runs. Otherwise a drain could end between the two. */
+  async #takeForLoop(claim: Claim): Promise<{ data: Buffer; endJob: () => void } | undefined> {
+    const data = await deleteItem(claim)
+    return data && { data, endJob: this.#session.jobs.begin({ name: `a loop over ${this.path}` }) }
+  }
+
+  [Symbol.asyncIterator](): AsyncGenerator<Buffer, never, undefined> {
+    return this.items()
+  }
+
+  /**
+   * Ends the waiting calls of this object with `SESSION_CLOSED`. Locked items stay locked. The watch is removed as soon
+   * as the session neither waits for an item of this queue nor holds one.
+   */
+  close(): void {
+    this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' }))
+    if (this.#taker !== undefined) releaseIndex(this.#taker, this.path)
+    this.#taker = undefined
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  #inSessions<T>(signal: AbortSignal, attempt: (session: Session) => Promise<T>): Promise<T> {
+    return inSessions(this.#session, { signal }, async (session) => {
+      this.#taker = session
+      try {
+        return await attempt(session)
+      } catch (error) {
+        // An aborted call waits for its last request. If that finds the session expired, the abort is the reason.
+        if (this.#session.resumes && codeOf(error) === 'SESSION_EXPIRED') signal.throwIfAborted()
+        throw error
+      }
+    })
+  }
+}
+
+function checkPriority(priority: unknown): void {
+  const isInteger = typeof priority === 'number' && Number.isInteger(priority)
+  if (isInteger && priority >= 0 && priority <= PRIORITY_MAX) return
+  const range = `an integer from 0 to ${PRIORITY_MAX}`
+  throw badArguments(`option 'priority' must be ${range}, not ${describe(priority)}`)
+}

@@ -1,0 +1,215 @@
+/**
+ * Repeats the processing of queue items after a failure. An item is tried again after a delay, which doubles with each
+ * failure. After the last attempt it becomes a dead letter.
+ *
+ * Each failure writes the item's data again. So the item's version is the number of failures, and its mtime is the time
+ * of the latest one.
+ *
+ * During the delay the process keeps the lock of the item. If the process dies, the next one that locks the item waits
+ * for the rest of the delay. A process that runs an earlier release of Vivarium sees an ordinary locked item.
+ *
+ * An item also becomes a dead letter when too many processes have died on it (queue-mark.ts). A death leaves a mark on
+ * every item that was running. So an item has its last chance alone, and only a death alone makes it a dead letter.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { badArguments, checkDuration, describe } from '../../app/api/arguments.js'
+import { op } from '../../app/api/op.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import type { Session } from '../../app/session/session.js'
+import { leave } from '../common/entry.js'
+import { endOf } from '../common/session-life.js'
+import { multiInFolders } from './queue-folders.js'
+import type { Claim } from './queue-index.js'
+import type { QueueItem } from './queue-item.js'
+import { wasAlone } from './queue-mark.js'
+import { isThere } from '../common/requests.js'
+
+const DELAY_MS = 1000
+const DELAY_MS_MAX = 3_600_000
+const DEATHS = 5
+
+export interface RetryOptions {
+  /** The number of attempts before an item becomes a dead letter. Default: the first failure ends `consume`. */
+  readonly attempts?: number | undefined
+  /** The delay in ms before the second attempt. Each later delay is twice as long, up to an hour. Default: 1,000. */
+  readonly retryDelay?: number | undefined
+  /** The number of processes that may die on an item before it becomes a dead letter, or `Infinity`. Default: 5. */
+  readonly deaths?: number | undefined
+}
+
+/** The checked `RetryOptions`. */
+export interface RetryRules {
+  readonly attempts: number
+  readonly delayMs: number
+  readonly deaths: number
+}
+
+/** What must happen next with an item. */
+export type Step = 'run' | 'runAlone' | 'wait' | 'bury'
+
+interface Lock {
+  readonly path: string
+  readonly czxid: number
+}
+
+interface History {
+  /** The number of earlier failures. */
+  readonly failures: number
+  /** The time in ms since the latest failure. */
+  readonly idleMs: number
+}
+
+/** @returns `undefined` without the option `attempts`. */
+export function retryRules(options: RetryOptions | undefined): RetryRules | undefined {
+  const { attempts, retryDelay, deaths } = options ?? {}
+  if (attempts === undefined) {
+    if (retryDelay === undefined && deaths === undefined) return undefined
+    const name = retryDelay === undefined ? 'deaths' : 'retryDelay'
+    throw badArguments(`option '${name}' needs the option 'attempts'`)
+  }
+  checkCount('attempts', attempts)
+  if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
+  if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, DELAY_MS_MAX)
+  return { attempts, delayMs: retryDelay ?? DELAY_MS, deaths: deaths ?? DEATHS }
+}
+
+export function checkCount(name: string, value: number): void {
+  if (Number.isInteger(value) && value >= 1) return
+  throw badArguments(`option '${name}' must be a positive integer, not ${describe(value)}`)
+}
+
+export class Retries {
+  readonly #session: Session
+  readonly #rules: RetryRules
+  /** The locks of the items that await a retry, each with the timer that deletes it. */
+  readonly #kept = new Map<Lock, TimerHandle>()
+
+  constructor(session: Session, rules: RetryRules) {
+    this.#session = session
+    this.#rules = rules
+  }
+
+  /** Estimates the step by this process's state and clock. `prepare` corrects the estimate. */
+  stepBeforeLock(claim: Claim): Step {
+    const deaths = claim.marks()
+    const history = historyOf(this.#session, claim.item.path, this.#session.clock.wall())
+    const step = this.#step(history, deaths)
+    // This clock may be behind the leader's. After the lock it is too late to ask for a run alone.
+    return step === 'wait' && this.#isLastChance(deaths) ? 'runAlone' : step
+  }
+
+  /**
+   * Deals with a locked item that must not run now: it buries the item, keeps it until its delay is over, or gives it
+   * back.
+   *
+   * @returns true if the item can be processed. It then has its mark.
+   */
+  async prepare(item: QueueItem, isAlone: boolean): Promise<boolean> {
+    if (!item.held) return false
+    const { place } = item
+    const { claim, mark } = place
+    const deaths = claim.marks().filter((path) => path !== mark.path)
+    const step = this.#step(place, deaths)
+    if (step === 'run' || (step === 'runAlone' && isAlone)) {
+      if (mark.isSet) return true
+      const ops = [op.check(place.lock), mark.set(isAlone)]
+      await this.#orRequeue(item, multiInFolders(this.#session, ops, claim.item.isTemporary))
+      return true
+    }
+    mark.remove()
+    if (step === 'wait') this.#keep(item, this.#restMs(place))
+    else if (step === 'bury') await this.#orRequeue(item, item.bury(deadly(deaths.length)))
+    else await item.requeue()
+    return false
+  }
+
+  /** Counts a failure. Does nothing if the lock is lost, because another process may have the item by now. */
+  async fail(item: QueueItem, error: unknown): Promise<void> {
+    if (!item.held) return
+    const isLast = item.attempt >= this.#rules.attempts
+    await this.#orRequeue(item, isLast ? item.bury(error) : this.#count(item))
+  }
+
+  /** Unlocks all items that await a retry. The next process that takes such an item waits for the rest of its delay. */
+  end(): void {
+    const isOpen = endOf(this.#session) === undefined
+    for (const [lock, timer] of this.#kept) {
+      this.#session.clock.clearTimer(timer)
+      if (isOpen) this.#unlock(lock)
+    }
+  }
+
+  /** @param deaths The marks that other sessions have left. */
+  #step(history: History, deaths: readonly string[]): Step {
+    const deathsMax = this.#rules.deaths
+    const isDeadly =
+      deaths.length >= deathsMax && deaths.some((mark) => wasAlone(this.#session, mark))
+    if (isDeadly) return 'bury'
+    if (this.#restMs(history) > 0) return 'wait'
+    return this.#isLastChance(deaths) ? 'runAlone' : 'run'
+  }
+
+  #isLastChance(deaths: readonly string[]): boolean {
+    return deaths.length >= Math.max(this.#rules.deaths - 1, 1)
+  }
+
+  #restMs({ failures, idleMs }: History): number {
+    if (failures === 0 || this.#rules.delayMs === 0) return 0
+    return Math.min(this.#rules.delayMs * 2 ** (failures - 1), DELAY_MS_MAX) - idleMs
+  }
+
+  async #count(item: QueueItem): Promise<void> {
+    const { lock, mark } = item.place
+    const { data } = this.#session.getDataSync(item.path)
+    await mark.removeWith((unmarking) =>
+      this.#session.patient.multi([op.check(lock), op.setData(item.path, data), ...unmarking]),
+    )
+    this.#keep(item, this.#restMs({ failures: item.attempt, idleMs: 0 }))
+  }
+
+  /** Gives the item back if the write fails. */
+  async #orRequeue(item: QueueItem, write: Promise<unknown>): Promise<void> {
+    try {
+      await write
+    } catch (failure) {
+      await item.requeue()
+      // Go on if another client has deleted the item (NO_NODE), or if the replica has diverged and refuses reads
+      // (CONNECTION_LOSS).
+      if (codeOf(failure) !== 'NO_NODE' && codeOf(failure) !== 'CONNECTION_LOSS') throw failure
+    }
+  }
+
+  /** Keeps only the lock. Thousands of items may wait, and an ownership for each would make the session's end slow. */
+  #keep(item: QueueItem, ms: number): void {
+    if (!item.surrender()) return
+    const lock = { path: item.place.lock, czxid: item.token }
+    const timer = this.#session.clock.setTimer(ms, () => this.#unlock(lock))
+    this.#kept.set(lock, timer)
+  }
+
+  #unlock(lock: Lock): void {
+    this.#kept.delete(lock)
+    if (!isThere(this.#session, lock.path, lock.czxid)) return
+    leave(this.#session, lock.path).catch(() => undefined)
+  }
+}
+
+function deadly(deaths: number): string {
+  const processes = deaths === 1 ? '1 process has' : `${deaths} processes have`
+  return `${processes} died while processing this item`
+}
+
+/**
+ * Returns the number of earlier failures of an item, and the time since the latest one.
+ *
+ * @param now The result is exact for the ctime of the item's new lock, because that is from the leader's clock too.
+ */
+export function historyOf(session: Session, item: string, now: number): History {
+  try {
+    const stat = session.existsSync(item)
+    if (stat !== null) return { failures: stat.version, idleMs: Math.max(now - stat.mtime, 0) }
+  } catch {
+    // The read failed: the replica has diverged, or the session has ended. Assume that the item has never failed.
+  }
+  return { failures: 0, idleMs: 0 }
+}

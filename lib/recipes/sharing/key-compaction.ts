@@ -1,0 +1,92 @@
+/**
+ * Replaces the batches of one set of keys by a checkpoint. An ephemeral lets one session do that at a time, and a
+ * session that has lost it can write no more. The keys are the same after each step, so a process may die at any point.
+ */
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import type { KeyCopy } from './key-copy.js'
+import type { Row } from './key-table.js'
+import {
+  checkpointPath,
+  createBatch,
+  createPart,
+  listKeysZnodes,
+  lockPath,
+  useReserve,
+} from './key-znodes.js'
+import type { Answer, KeysPlace, RowFields } from './key-znodes.js'
+
+/** A part has at most this many UTF-16 units, unless it has a single item. */
+const PART_UNITS_MAX = 256 * 1024
+
+/**
+ * @param done The position of a batch whose results this process has got.
+ * @throws ZooKeeperError `NODE_EXISTS` if another session compacts, or the error of a write.
+ */
+export async function compact(
+  given: KeysPlace,
+  copy: KeyCopy,
+  done: number | undefined,
+): Promise<void> {
+  const place = { ...given, session: given.session.current.patient }
+  const { session } = place
+  const lock = lockPath(place)
+  // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
+  await session.multi([op.create(lock, '', { ephemeral: true }), createBatch(place, [], done)])
+  try {
+    await replaceBatches(place, copy)
+  } catch (error) {
+    if (session.existsSync(lock)?.ephemeralOwner === session.id) await session.delete(lock)
+    throw error
+  }
+}
+
+async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
+  const { session, path } = place
+  const { rows, time, shiftMs } = copy.read()
+  const { position, base } = copy
+  const keys = rows.size
+  const items = [...rows.values(), ...copy.answers.values()]
+  const lock = lockPath(place)
+  const start = [op.check(lock), ...useReserve(place)]
+  const step = MULTI_OPERATIONS_MAX - start.length
+  const write = async (ops: readonly Op[]): Promise<void> => {
+    for (let at = 0; at < ops.length; at += step)
+      await session.multi([...start, ...ops.slice(at, at + step)])
+  }
+  const needed: Op[] = []
+  const leftovers: Op[] = []
+  for (const { name, role, position: at } of listKeysZnodes(place)) {
+    const isNeeded = role === 'batch' ? at > base : at === base
+    if (role !== 'lock') (isNeeded ? needed : leftovers).push(op.delete(joinPath(path, name)))
+  }
+  await write(leftovers)
+  let parts = 0
+  let texts: string[] = []
+  let units = 0
+  for (const item of items) {
+    const text = textOf(item)
+    if (units + text.length > PART_UNITS_MAX && texts.length > 0) {
+      await write([createPart(place, checkpointPath(place, position, parts++), texts)])
+      ;[texts, units] = [[], 0]
+    }
+    texts.push(text)
+    units += text.length + 1
+  }
+  const head = checkpointPath(place, position)
+  await write([
+    createPart(place, head, texts, { time, shiftMs, parts, keys }),
+    ...needed,
+    // No checkpoint means the same as an empty one, once everything before it is gone.
+    ...(items.length === 0 ? [op.delete(head)] : []),
+    op.delete(lock),
+  ])
+}
+
+function textOf(item: Row | Answer): string {
+  if ('results' in item) return JSON.stringify(item)
+  // JSON writes `Infinity` as null.
+  return JSON.stringify([item.key, item.value, item.version, item.expiresAt] satisfies RowFields)
+}

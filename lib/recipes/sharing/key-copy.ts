@@ -1,0 +1,198 @@
+/**
+ * A process's copy of the keys of one path. It applies each new batch. After any unusual event, such as a snapshot or a
+ * deletion by hand, it reads all znodes again. So it always equals the copy of a process that has just started.
+ */
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { microtask } from '../../app/api/microtask.js'
+import type { Clock } from '../../app/session/port.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { KeyTable } from './key-table.js'
+import type { OnChange, Row } from './key-table.js'
+import { checkpointPath, listKeysZnodes, parseKeysName, readKeysZnode } from './key-znodes.js'
+import type { Answer, Batch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
+import type { WatchEvent } from '../common/persistent-watch.js'
+
+/** The bytes that a znode takes in the state besides its data. */
+const ZNODE_BYTES = 640
+
+export class KeyCopy {
+  table: KeyTable = new KeyTable()
+  /** The results that their writers may still need, by position. */
+  answers: Map<number, Answer> = new Map()
+  /** The positions of the last batch and of the newest checkpoint; −1 if there is none. */
+  position = -1
+  base = -1
+  /** The bytes of the batches since the newest checkpoint. */
+  logBytes = 0
+  isCompacting = false
+  /** They are called after each batch, for each of its changes. */
+  readonly listeners: Set<OnChange> = new Set()
+  readonly #place: KeysPlace
+  readonly #clock: Clock
+  /** The tree that the copy was read from; `undefined` if it must be read again. */
+  #tree: object | undefined
+  #readZxid = 0
+  #isRefreshDue = false
+  /** The leader's wall clock is ahead of this process's by this time. */
+  #aheadMs = 0
+
+  constructor(place: KeysPlace) {
+    this.#place = place
+    this.#clock = place.session.clock
+  }
+
+  /**
+   * Returns the table as of this replica's state.
+   *
+   * @throws The error of `session.getDataSync`, or `BAD_DATA`.
+   */
+  read(): KeyTable {
+    const { syncRefusal, localState } = this.#place.session.scope.core
+    if (syncRefusal !== undefined) throw refusalError(syncRefusal)
+    if (this.#tree !== localState.tree) this.#readAll()
+    return this.table
+  }
+
+  /** Like `read`. After a failure the next `read` tries again, and reports the error. */
+  tryRead(): KeyTable | undefined {
+    try {
+      return this.read()
+    } catch {
+      return undefined
+    }
+  }
+
+  /** Estimates the table's time of a write that the leader would make now. */
+  now(): number {
+    const { time, shiftMs } = this.table
+    return Math.max(this.#clock.wall() + this.#aheadMs + shiftMs, time)
+  }
+
+  /** Learns from a write that the leader made at `time`. This process sent it at `sentAt`, by its own wall clock. */
+  onOwnWrite(time: number, sentAt: number): void {
+    const leastMs = time - this.#clock.wall()
+    this.#aheadMs = Math.max(Math.min(this.#aheadMs, time - sentAt), leastMs)
+  }
+
+  onEvent({ type, path, zxid }: WatchEvent): void {
+    const { session, path: folder, kind } = this.#place
+    const name = parentOf(path) === folder ? parseKeysName(nameOf(path)) : undefined
+    if (name?.kind !== kind) return
+    if (this.#tree === session.scope.core.localState.tree) {
+      if (zxid <= this.#readZxid || this.#follow(type, name)) return
+      this.#tree = undefined
+    }
+    if (type === 'NodeCreated' && name.role === 'batch') return void this.tryRead()
+    // Thousands of deletions in a row must not cause as many readings.
+    if (this.#isRefreshDue) return
+    this.#isRefreshDue = true
+    microtask(() => {
+      this.#isRefreshDue = false
+      this.tryRead()
+    })
+  }
+
+  /** @returns false if the event is unusual. */
+  #follow(type: WatchEvent['type'], { name, role, position }: KeysName): boolean {
+    if (role === 'lock') {
+      this.isCompacting = type !== 'NodeDeleted'
+      return true
+    }
+    if (type === 'NodeDeleted') {
+      return role === 'batch' ? position <= this.base : position !== this.base
+    }
+    if (type !== 'NodeCreated') return false
+    if (role === 'batch') return position > this.position && this.#tryApply(name, position)
+    if (role === 'head') [this.base, this.logBytes] = [position, 0]
+    return this.isCompacting
+  }
+
+  #tryApply(name: string, position: number): boolean {
+    const { table } = this
+    const changes: [Row | undefined, Row | undefined][] = []
+    if (this.listeners.size > 0) table.onChange = (before, after) => changes.push([before, after])
+    try {
+      this.#apply(name, position)
+    } catch {
+      return false
+    } finally {
+      table.onChange = undefined
+    }
+    const leastMs = table.time - table.shiftMs - this.#clock.wall()
+    this.#aheadMs = Math.max(this.#aheadMs, leastMs)
+    for (const [before, after] of changes) this.#tell(before, after)
+    return true
+  }
+
+  #apply(name: string, position: number): void {
+    const path = joinPath(this.#place.path, name)
+    readKeysZnode<Batch>(this.#place.session, path, (batch, time, bytes) => {
+      const { session, seen, done = -1, commands } = batch
+      const version = [position, seen.toString(36)].join('-')
+      const results = this.table.apply(commands, time, version)
+      if (this.answers.get(done)?.session === session) this.answers.delete(done)
+      if (results.length > 0) this.answers.set(position, { position, session, results })
+      this.position = position
+      this.logBytes += bytes + ZNODE_BYTES
+    })
+  }
+
+  #readAll(): void {
+    const { tree } = this.#place.session.scope.core.localState
+    const names = listKeysZnodes(this.#place)
+    const before = this.table
+    this.table = new KeyTable()
+    this.answers = new Map()
+    this.base = names.findLast(({ role }) => role === 'head')?.position ?? -1
+    this.position = this.base
+    this.logBytes = 0
+    this.isCompacting = names.some(({ role }) => role === 'lock')
+    try {
+      if (this.base >= 0) this.#readCheckpoint()
+      for (const { name, role, position } of names) {
+        if (role === 'batch' && position > this.base) this.#apply(name, position)
+      }
+    } catch (error) {
+      this.table = before
+      throw error
+    }
+    this.#tree = tree
+    this.#readZxid = tree.lastZxid
+    if (this.listeners.size > 0) this.#tellDifference(before, this.table)
+  }
+
+  #readCheckpoint(): void {
+    const { session } = this.#place
+    readKeysZnode<Head>(session, checkpointPath(this.#place, this.base), (head) => {
+      if (![head.time, head.shiftMs].every(Number.isFinite)) throw new TypeError('it has no time')
+      this.table.time = head.time
+      this.table.shiftMs = head.shiftMs
+      for (let index = 0; index < head.parts; index++) {
+        const path = checkpointPath(this.#place, this.base, index)
+        // `deleteRecursive` may have deleted the part before the head.
+        if (session.existsSync(path) === null) continue
+        readKeysZnode<Part>(session, path, (part) => this.#load(part))
+      }
+      this.#load(head)
+    })
+  }
+
+  #load({ items }: Part): void {
+    for (const item of items) {
+      if ('results' in item) this.answers.set(item.position, item)
+      else this.table.load(item[0], item[1], item[3] ?? Infinity, item[2])
+    }
+  }
+
+  #tellDifference({ rows: old }: KeyTable, { rows }: KeyTable): void {
+    for (const row of old.values()) if (!rows.has(row.key)) this.#tell(row, undefined)
+    for (const row of rows.values()) {
+      const before = old.get(row.key)
+      if (before?.version !== row.version) this.#tell(before, row)
+    }
+  }
+
+  #tell(before: Row | undefined, after: Row | undefined): void {
+    for (const listener of this.listeners) listener(before, after)
+  }
+}

@@ -1,0 +1,239 @@
+/**
+ * The keys of a store or of a rate limiter, and the commands that change them. Each process applies the same commands
+ * with the same times, and so gets the same keys and results. The meaning of a command is a part of the stored format.
+ */
+import { KeyedHeap } from '../../core/base/keyed-heap.js'
+import { judge, withPoints, withoutPoints } from './key-points.js'
+import type { Consumption, Points } from './key-points.js'
+
+/** A number, the text of another value (store-values.ts), or the points of a rate limiter's key. */
+export type Stored = number | string | Points
+
+/** One key. A change makes a new row, so a checkpoint can be written while commands go on. */
+export interface Row {
+  readonly key: string
+  readonly value: Stored
+  readonly version: string
+  /** By the table's time; `Infinity` for never. */
+  readonly expiresAt: number
+  /** The value as the application has read it. */
+  decoded: unknown
+  /** The `validate` that made `decoded`, or `undefined` for none; `null` before the first read. */
+  decodedBy: unknown
+}
+
+/** The version that the key must have; `null` if it must be absent, 0 if anything will do. */
+export type Condition = string | null | 0
+
+/** A `ttlMs` of 0 means for ever. A `room` is the greatest number of keys: 0 for any, negative to evict. */
+export type Command =
+  | readonly [
+      kind: 'set' | 'replace',
+      key: string,
+      value: number | string,
+      ttlMs: number,
+      room: number,
+      condition: Condition,
+    ]
+  | readonly [kind: 'add', key: string, n: number, ttlMs: number, room: number]
+  | readonly [kind: 'touch', key: string, ttlMs: number]
+  | readonly [kind: 'delete', key: string, condition: Condition]
+  | readonly [kind: 'clear', key: '']
+  | readonly [kind: 'take', key: string, points: number, limit: number, intervalMs: number]
+  | readonly [kind: 'refund', key: string, points: number]
+
+export type Result = boolean | number | Consumption | 'full' | 'no number' | 'unsafe'
+
+export type OnChange = (before: Row | undefined, after: Row | undefined) => void
+
+/** The approximate bytes of a row in a checkpoint, without its key and value. */
+const ROW_BYTES = 40
+const NO_POINTS: Points = []
+
+export class KeyTable {
+  /** For a cache, in the order of the last writes. */
+  readonly rows: Map<string, Row> = new Map()
+  /** The time of the latest commands: the leader's clock plus `shiftMs`. It never goes back. */
+  time = 0
+  /** The sum of all steps by which the leader's clock went back. */
+  shiftMs = 0
+  /** The approximate size of a checkpoint. */
+  bytes = 0
+  onChange: OnChange | undefined
+  /** A key's rank is not after its expiry. Most writes make an expiry later, and need not move the key. */
+  readonly #expiries = new KeyedHeap<string>()
+  #version = ''
+  /** Stands at the oldest row. A new iterator for each eviction would pass the holes of all earlier ones. */
+  #oldest: Iterator<string, undefined> | undefined
+
+  /** @param wall The leader's time of the write. */
+  apply(commands: readonly Command[], wall: number, version: string): Result[] {
+    this.shiftMs = Math.max(this.shiftMs, this.time - wall)
+    this.time = wall + this.shiftMs
+    this.#version = version
+    for (const key of this.expiredAt(this.time)) this.#remove(key)
+    const results = commands.map((command) => this.#run(command))
+    this.#oldest = undefined
+    return results
+  }
+
+  /** Returns the keys that have expired at that time. */
+  expiredAt(now: number): string[] {
+    return this.#expiries.keysBelow(now + 1).filter((key) => this.#hasExpired(key, now))
+  }
+
+  /** True if the command may add a key, or make a value longer. */
+  isGrownBy([kind, key, value]: Command): boolean {
+    const before = this.rows.get(key)?.value
+    if (kind === 'add' || kind === 'take') return before === undefined
+    if (kind !== 'set' && kind !== 'replace') return false
+    return before === undefined || lengthOf(value) > lengthOf(before)
+  }
+
+  pointsOf(key: string): Points {
+    return pointsIn(this.rows.get(key))
+  }
+
+  /** Adds a row of a checkpoint. */
+  load(key: string, value: Stored, expiresAt: number, version: string): void {
+    this.#put(this.rows.get(key), key, value, expiresAt, version)
+  }
+
+  #put(
+    before: Row | undefined,
+    key: string,
+    value: Stored,
+    expiresAt: number,
+    version = this.#version,
+  ): void {
+    // The Map keeps its first string for the key. Another one in the row would double the memory.
+    const row: Row = {
+      key: before?.key ?? key,
+      value,
+      version,
+      expiresAt,
+      decoded: undefined,
+      decodedBy: null,
+    }
+    this.rows.set(row.key, row)
+    this.bytes += bytesOf(row) - (before === undefined ? 0 : bytesOf(before))
+    if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(row.key, expiresAt)
+    if (this.onChange === undefined) return
+    if (before?.value !== value || before.version !== version) this.onChange(before, row)
+  }
+
+  /** Ranks the key by its expiry if that is still to come. */
+  #hasExpired(key: string, now: number): boolean {
+    const { expiresAt } = this.rows.get(key)!
+    if (expiresAt <= now) return true
+    if (expiresAt === Infinity) this.#expiries.delete(key)
+    else this.#expiries.set(key, expiresAt)
+    return false
+  }
+
+  #run(command: Command): Result {
+    const key = command[1]
+    const row = this.rows.get(key)
+    switch (command[0]) {
+      case 'set':
+      case 'replace': {
+        if (!meets(row, command[5])) return false
+        const kept = command[0] === 'replace' ? row?.expiresAt : undefined
+        return (
+          this.#store(row, key, command[2], kept ?? this.#after(command[3]), command[4]) || 'full'
+        )
+      }
+      case 'add':
+        return this.#add(row, command)
+      case 'touch':
+        if (row !== undefined) this.#put(row, key, row.value, this.#after(command[2]), row.version)
+        return row !== undefined
+      case 'delete':
+        if (!meets(row, command[2])) return false
+        this.#remove(key)
+        return row !== undefined || command[2] === null
+      case 'clear':
+        for (const each of this.rows.keys()) this.#remove(each)
+        return true
+      case 'take':
+        return this.#take(row, command)
+      case 'refund':
+        this.#putPoints(row, key, withoutPoints(pointsIn(row), this.time, command[2]))
+        return true
+      default:
+        throw new TypeError(`no command is named ${JSON.stringify(command[0])}`)
+    }
+  }
+
+  #add(row: Row | undefined, [, key, n, ttlMs, room]: Command & { 0: 'add' }): Result {
+    const before = row?.value ?? 0
+    if (typeof before !== 'number') return 'no number'
+    const sum = before + n
+    if (!Number.isSafeInteger(sum)) return 'unsafe'
+    return this.#store(row, key, sum, row?.expiresAt ?? this.#after(ttlMs), room) ? sum : 'full'
+  }
+
+  #take(row: Row | undefined, command: Command & { 0: 'take' }): Consumption {
+    const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
+    const points = pointsIn(row)
+    const consumption = judge(points, this.time, count, limit, intervalMs)
+    if (consumption.allowed)
+      this.#putPoints(row, key, withPoints(points, this.time, count, intervalMs))
+    return consumption
+  }
+
+  #putPoints(row: Row | undefined, key: string, points: Points): void {
+    if (points.length === 0) this.#remove(key)
+    else this.#put(row, key, points, points[points.length - 2]!, '')
+  }
+
+  /** @returns false if there is no room for a new key. */
+  #store(
+    before: Row | undefined,
+    key: string,
+    value: Stored,
+    expiresAt: number,
+    room: number,
+  ): boolean {
+    const { rows } = this
+    if (room > 0 && rows.size >= room && before === undefined) return false
+    if (room < 0) rows.delete(key)
+    this.#put(before, key, value, expiresAt)
+    if (room >= 0) return true
+    while (rows.size > -room) {
+      this.#oldest ??= rows.keys()
+      this.#remove(this.#oldest.next().value!)
+    }
+    return true
+  }
+
+  #remove(key: string): void {
+    const row = this.rows.get(key)
+    if (row === undefined) return
+    this.rows.delete(key)
+    this.#expiries.delete(key)
+    this.bytes -= bytesOf(row)
+    this.onChange?.(row, undefined)
+  }
+
+  #after(ttlMs: number): number {
+    return ttlMs === 0 ? Infinity : this.time + ttlMs
+  }
+}
+
+function pointsIn(row: Row | undefined): Points {
+  return typeof row?.value === 'object' ? row.value : NO_POINTS
+}
+
+function meets(row: Row | undefined, condition: Condition): boolean {
+  return condition === 0 || condition === (row?.version ?? null)
+}
+
+function bytesOf({ key, value }: Row): number {
+  return ROW_BYTES + key.length + lengthOf(value)
+}
+
+function lengthOf(value: Stored): number {
+  if (typeof value === 'number') return 0
+  return typeof value === 'string' ? value.length : 8 * value.length
+}

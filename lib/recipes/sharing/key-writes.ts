@@ -1,0 +1,240 @@
+/**
+ * Sends the commands of one process to one set of keys. One batch is on its way at a time, and the calls that are made
+ * meanwhile form the next one. No batch can fail because of another, so nothing is repeated.
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import { codeOf } from '../../core/base/kind.js'
+import { DATA_BYTES_MAX, STATE_RESERVE_BYTES } from '../../core/base/limits.js'
+import { nameOf } from '../../core/protocol/path.js'
+import { Deferred } from '../../app/api/deferred.js'
+import { microtask } from '../../app/api/microtask.js'
+import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
+import { isExpected } from '../common/endings.js'
+import type { KeyCopy } from './key-copy.js'
+import { judge } from './key-points.js'
+import type { Consumption } from './key-points.js'
+import type { Command, Result } from './key-table.js'
+import { createBatch, parseKeysName, useReserve } from './key-znodes.js'
+import type { KeysPlace } from './key-znodes.js'
+import { withParent } from '../common/parents.js'
+
+const COMMANDS_MAX = 1000
+/** More than the bytes of a command without its key and value, together with those of a batch without commands. */
+const COMMAND_BYTES = 256
+/** One set of keys may take this share of the state. During a compaction the state has it three times, as JSON. */
+const STATE_SHARE = 1 / 5
+/** The limit on the state is read again after this time. */
+const LIMIT_MS = 1000
+
+/** Stands for a sync among the calls. It is never written. */
+export const SYNC: Command = ['refund', '', 0]
+
+/** Makes the result for the caller, or throws the error. */
+export type Convert<T> = (result: Result, key: string) => T
+
+interface Call {
+  /** `SYNC` for a call that only waits. */
+  readonly command: Command
+  readonly convert: Convert<unknown>
+  readonly answer: Deferred<unknown>
+  isSent: boolean
+}
+
+export class KeyWrites {
+  readonly #place: KeysPlace
+  readonly #copy: KeyCopy
+  readonly #prepare: () => Promise<void> | undefined
+  readonly #waiting = new Fifo<Call>()
+  /** For each key of a rate limiter, the number of unsettled calls that give points back. */
+  readonly #refunds = new Map<string, number>()
+  #limit = { at: -Infinity, bytes: Infinity }
+  #isBusy = false
+  #last: number | undefined
+
+  /** @param prepare Called before each batch, which waits for the promise. Must not fail. */
+  constructor(place: KeysPlace, copy: KeyCopy, prepare: () => Promise<void> | undefined) {
+    this.#place = place
+    this.#copy = copy
+    this.#prepare = prepare
+  }
+
+  get isBusy(): boolean {
+    return this.#isBusy
+  }
+
+  /** The position of this process's last batch, while the others keep its results. */
+  get done(): number | undefined {
+    if (!this.#copy.answers.has(this.#last ?? -1)) this.#last = undefined
+    return this.#last
+  }
+
+  submit<T>(command: Command, convert: Convert<T>, signal: AbortSignal | undefined): Promise<T> {
+    const answer: Deferred<unknown> = new Deferred(
+      signal,
+      signal && ((reason) => answer.rejectQuietly(call.isSent ? aborted(reason) : reason)),
+    )
+    const call: Call = { command, convert, answer, isSent: false }
+    this.#waiting.push(call)
+    this.#countRefund(command, 1)
+    this.flush()
+    return answer.promise as Promise<T>
+  }
+
+  /** Returns the refusal of a `take` if memory shows that its points do not fit. */
+  refusalOf(command: Command): Consumption | undefined {
+    if (command[0] !== 'take') return undefined
+    const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
+    const points = this.#copy.tryRead()?.pointsOf(key)
+    if (points === undefined || points.length === 0 || this.#refunds.has(key)) return undefined
+    const consumption = judge(points, this.#copy.now(), count, limit, intervalMs)
+    return consumption.allowed ? undefined : consumption
+  }
+
+  /** Sends the waiting calls at the end of this turn. Without calls the batch is empty, and only tells the time. */
+  flush(): void {
+    if (this.#isBusy) return
+    this.#isBusy = true
+    const { session, path } = this.#place
+    const endJob = session.jobs.begin({ name: `a write to ${path}`, onClose: this.#sendAll })
+    const isTick = this.#waiting.length === 0
+    microtask(() => void this.#run(isTick).then(endJob))
+  }
+
+  async #run(isTick: boolean): Promise<void> {
+    if (isTick) await this.#send([], true)
+    while (this.#waiting.length > 0) {
+      await this.#prepare()
+      await this.#sendNext()
+    }
+    this.#isBusy = false
+  }
+
+  /** Like any other write, a call that was made before `close` takes effect. */
+  readonly #sendAll = (): void => {
+    while (this.#waiting.length > 0) void this.#sendNext()
+  }
+
+  /** Sends one batch, and one sync for all calls that want one. Never rejects. */
+  async #sendNext(): Promise<void> {
+    const calls = this.#takeCalls()
+    const writes = calls.filter(({ command }) => command !== SYNC)
+    const sending = writes.length > 0 ? this.#send(writes, false) : undefined
+    if (writes.length < calls.length) {
+      const syncs = calls.filter(({ command }) => command === SYNC)
+      try {
+        // The batch may have to be sent again. So its own answer must come first.
+        await Promise.all([sending, this.#place.session.patient.sync()])
+        for (const call of syncs) settle(call, true)
+      } catch (error) {
+        this.#reject(syncs, error)
+      }
+    }
+    await sending
+  }
+
+  #reject(calls: readonly Call[], error: unknown): void {
+    const isQuiet = isExpected(this.#place.session, undefined, error)
+    for (const { answer } of calls) {
+      if (isQuiet) answer.rejectQuietly(error)
+      else answer.reject(error)
+    }
+  }
+
+  #takeCalls(): Call[] {
+    const calls: Call[] = []
+    const fullError = this.#fullError()
+    let bytes = 0
+    for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
+      // The batch before may have used up the key's points.
+      const refusal = this.refusalOf(call.command)
+      if (refusal !== undefined) settle(call, refusal)
+      else if (fullError && this.#copy.table.isGrownBy(call.command)) call.answer.reject(fullError)
+      if (call.answer.isOpen) {
+        bytes += bytesAtMost(call.command)
+        if (calls.length === COMMANDS_MAX || (bytes > DATA_BYTES_MAX && calls.length > 0)) break
+        call.isSent = call.command !== SYNC
+        calls.push(call)
+      } else this.#countRefund(call.command, -1)
+      this.#waiting.shift()
+    }
+    return calls
+  }
+
+  /** Returns an error if the keys may not grow. Otherwise a state could become too full for their next checkpoint. */
+  #fullError(): Error | undefined {
+    const { bytes } = this.#copy.table
+    const { session, path } = this.#place
+    if (bytes < STATE_RESERVE_BYTES * STATE_SHARE) return undefined
+    const now = session.clock.mono()
+    // A status costs as much as many commands.
+    if (now - this.#limit.at > LIMIT_MS)
+      this.#limit = { at: now, bytes: session.replica.status().bytesLimit }
+    const bytesLimit = this.#limit.bytes
+    if (bytes < bytesLimit * STATE_SHARE) return undefined
+    const message = `the keys of ${path} take ${bytes} bytes; their limit is a fifth of the limit on the state, which is ${bytesLimit}`
+    return refusalError({ code: 'QUOTA_EXCEEDED', message })
+  }
+
+  /** Settles the calls. Never rejects. */
+  async #send(calls: readonly Call[], usesReserve: boolean): Promise<void> {
+    let failed = calls
+    try {
+      const results = await this.#write(calls, usesReserve)
+      for (const [index, call] of calls.entries()) settle(call, results[index]!)
+    } catch (error) {
+      // In a full state, keys can still be deleted.
+      const mayRetry = codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve
+      if (mayRetry) failed = calls.filter((call) => !isDeletion(call))
+      this.#reject(failed, error)
+    }
+    for (const { command } of failed) this.#countRefund(command, -1)
+    if (failed.length < calls.length) await this.#send(calls.filter(isDeletion), true)
+  }
+
+  async #write(calls: readonly Call[], usesReserve: boolean): Promise<readonly Result[]> {
+    const { session, path } = this.#place
+    // Nothing may be written after a batch that cannot be read.
+    if (session.scope.core.syncRefusal === undefined) this.#copy.read()
+    const commands = calls.map(({ command }) => command)
+    const batch = createBatch(this.#place, commands, this.done)
+    const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]
+    const sentAt = session.clock.wall()
+    const [created] = await withParent(session, path, () => session.patient.multi(ops))
+    if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
+    this.#copy.onOwnWrite(created.stat.ctime, sentAt)
+    if (calls.length === 0) return []
+    this.#last = parseKeysName(nameOf(created.path))?.position
+    this.#copy.tryRead()
+    const results = this.#copy.answers.get(this.#last ?? -1)?.results
+    if (results?.length === calls.length) return results
+    throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
+  }
+
+  #countRefund([kind, key]: Command, change: 1 | -1): void {
+    if (kind === 'take' || this.#place.kind !== 'limits') return
+    const count = (this.#refunds.get(key) ?? 0) + change
+    if (count === 0) this.#refunds.delete(key)
+    else this.#refunds.set(key, count)
+  }
+}
+
+function settle({ command, convert, answer }: Call, result: Result): void {
+  try {
+    answer.resolve(convert(result, command[1]))
+  } catch (error) {
+    answer.reject(error)
+  }
+}
+
+function isDeletion({ command: [kind] }: Call): boolean {
+  return kind === 'delete' || kind === 'clear'
+}
+
+function aborted(reason: unknown): Error {
+  return outcomeUnknown('it was aborted after it had been sent', reason)
+}
+
+/** JSON needs at most six bytes for a unit of a key, and three for a unit of a value that is JSON text itself. */
+function bytesAtMost([, key, value]: Command): number {
+  return COMMAND_BYTES + 6 * key.length + (typeof value === 'string' ? 3 * value.length : 0)
+}

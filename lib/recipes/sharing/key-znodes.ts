@@ -1,0 +1,158 @@
+/**
+ * The znodes of a store or of the keys of a rate limiter. All are children of the recipe's path, and contain JSON.
+ *
+ * - `<kind>-batch-<position>`: the commands of one write. The position is a sequence number.
+ * - `<kind>-keys-<position>`: the head of a checkpoint, which has the keys after the batch at that position.
+ * - `<kind>-keys-<position>-<part>`: further keys of that checkpoint. They are written before its head.
+ * - `<kind>-compacting`: an ephemeral of the session that writes a checkpoint.
+ *
+ * The keys are those of the newest checkpoint, changed by all later batches.
+ */
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import type { Acl } from '../../core/protocol/acl.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import type { Command, Result, Stored } from './key-table.js'
+
+export type KeysKind = 'store' | 'limits'
+
+/** Where the znodes of one set of keys are. */
+export interface KeysPlace {
+  readonly session: Session
+  readonly path: string
+  readonly kind: KeysKind
+}
+
+export interface Batch {
+  readonly session: number
+  /** The last zxid that the writer had seen. It makes versions unique, also if the positions begin anew. */
+  readonly seen: number
+  /** The position of an earlier batch whose results the writer has got. */
+  readonly done?: number | undefined
+  readonly commands: readonly Command[]
+}
+
+/** The results of a batch. Checkpoints keep them for a writer that catches up by a snapshot. */
+export interface Answer {
+  readonly position: number
+  readonly session: number
+  readonly results: readonly Result[]
+}
+
+export type RowFields = readonly [
+  key: string,
+  value: Stored,
+  version: string,
+  expiresAt: number | null,
+]
+
+export interface Part {
+  readonly items: readonly (RowFields | Answer)[]
+}
+
+export interface Head extends Part {
+  readonly time: number
+  readonly shiftMs: number
+  /** The number of parts before the head. */
+  readonly parts: number
+  /** The number of keys in the whole checkpoint. */
+  readonly keys: number
+}
+
+export interface KeysName {
+  readonly name: string
+  readonly kind: KeysKind
+  readonly role: 'batch' | 'head' | 'part' | 'lock'
+  /** −1 for the lock. */
+  readonly position: number
+}
+
+const FORMAT = 1
+const NAME = /^(store|limits)-(?:compacting|batch-(\d{10,})|keys-(\d+)(-\d+)?)$/
+
+/** @returns `undefined` for the name of any other znode. */
+export function parseKeysName(name: string): KeysName | undefined {
+  const match = NAME.exec(name)
+  if (match === null) return undefined
+  const [, found, batch, checkpoint, part] = match
+  const kind = found as KeysKind
+  if (batch !== undefined) return { name, kind, role: 'batch', position: Number(batch) }
+  if (checkpoint === undefined) return { name, kind, role: 'lock', position: -1 }
+  return { name, kind, role: part === undefined ? 'head' : 'part', position: Number(checkpoint) }
+}
+
+/** Lists the znodes in the order of their positions. */
+export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
+  if (session.existsSync(path) === null) return []
+  const names = session.getChildrenSync(path).children.map(parseKeysName)
+  const own = names.filter((name): name is KeysName => name?.kind === kind)
+  return own.sort((left, right) => left.position - right.position)
+}
+
+export function lockPath({ path, kind }: KeysPlace): string {
+  return joinPath(path, `${kind}-compacting`)
+}
+
+/** The path of a part, or else of the head. */
+export function checkpointPath({ path, kind }: KeysPlace, position: number, part?: number): string {
+  return joinPath(path, `${kind}-keys-${position}${part === undefined ? '' : `-${part}`}`)
+}
+
+export function createBatch(
+  place: KeysPlace,
+  commands: readonly Command[],
+  done: number | undefined,
+): Op {
+  const { session, path, kind } = place
+  const seen = session.scope.core.localState.tree.lastZxid
+  const data = JSON.stringify({ format: FORMAT, session: session.id, seen, done, commands })
+  return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
+}
+
+/** @param items The JSON text of each item. */
+export function createPart(
+  place: KeysPlace,
+  path: string,
+  items: readonly string[],
+  head?: Omit<Head, 'items'>,
+): Op {
+  const start = JSON.stringify({ format: FORMAT, ...head }).slice(0, -1)
+  return op.create(path, `${start},"items":[${items.join(',')}]}`, { acl: aclOf(place) })
+}
+
+/** These operations change nothing. But a multi that creates an ephemeral may use the reserve of a full state. */
+export function useReserve({ path, kind }: KeysPlace): Op[] {
+  const ephemeral = joinPath(path, `${kind}-reserve`)
+  return [op.create(ephemeral, '', { ephemeral: true }), op.delete(ephemeral)]
+}
+
+/** Keys and values get the ACL of the path, because they may be secrets. */
+function aclOf({ session: { scope }, path }: KeysPlace): readonly Acl[] | undefined {
+  const acl = scope.core.localState.tree.get(scope.toTreePath(path))?.acl
+  return acl === OPEN_ACL ? undefined : acl
+}
+
+/**
+ * Passes the content of a znode to `use`.
+ *
+ * @throws ZooKeeperError `BAD_DATA` if the znode has other data, so that `use` fails.
+ */
+export function readKeysZnode<T>(
+  session: Session,
+  path: string,
+  use: (content: T, time: number, bytes: number) => void,
+): void {
+  // With an encoding, the tree would keep the decoded text as long as the znode exists.
+  const { data, stat } = session.getDataSync(path)
+  try {
+    const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
+    if (content.format !== FORMAT) throw new TypeError(`its format is not ${FORMAT}`)
+    use(content, stat.ctime, data.length)
+  } catch (cause) {
+    const message = `${path} does not hold the keys of a store or a rate limiter`
+    throw refusalError({ code: 'BAD_DATA', message, cause })
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * The keys of one path, for all stores or rate limiters of a session. They are a state machine on top of the tree:
+ * key-writes.ts appends batches of commands, key-copy.ts applies all batches to a key-table.ts, and key-compaction.ts
+ * replaces them by a checkpoint. This file decides when, and ends the watch when no key and no znode is left.
+ */
+import { explain } from '../../core/base/explanation.js'
+import { codeOf } from '../../core/base/kind.js'
+import { badArguments, describe } from '../../app/api/arguments.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import type { Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import { isExpected } from '../common/endings.js'
+import { compact } from './key-compaction.js'
+import { KeyCopy } from './key-copy.js'
+import { KeyWrites } from './key-writes.js'
+import { listKeysZnodes } from './key-znodes.js'
+import type { KeysKind, KeysPlace } from './key-znodes.js'
+import { endOf } from '../common/session-life.js'
+import { observe } from '../common/persistent-watch.js'
+import { PerPath } from '../common/per-path.js'
+
+/** The greatest length of a key, in UTF-16 units. */
+const KEY_UNITS_MAX = 1024
+const CHECK_MS = 1000
+/** Batches are compacted when they are larger than this and than a checkpoint. */
+const LOG_BYTES_MIN = 1024 * 1024
+/** They are also compacted after this time, and later if checkpoints would write more than `IDLE_BYTES_PER_MS`. */
+const LOG_MS_MIN = 5000
+const IDLE_BYTES_PER_MS = 20
+
+const open = new PerPath<SharedKeys>()
+
+export function checkKey(key: unknown): asserts key is string {
+  if (typeof key !== 'string') throw badArguments(`a key must be a string, not ${describe(key)}`)
+  if (key.length <= KEY_UNITS_MAX) return
+  throw badArguments(
+    `the key ${describe(key)}… has ${key.length} characters; the limit is ${KEY_UNITS_MAX}`,
+  )
+}
+
+export class SharedKeys {
+  readonly copy: KeyCopy
+  readonly writes: KeyWrites
+  /** If false, the object no longer follows the tree. `of` then makes a new one. */
+  isOpen = true
+  readonly #place: KeysPlace
+  readonly #stops: (() => void)[] = []
+  #timer: TimerHandle
+  #compaction: Promise<void> | undefined
+  /** The time before which a failed compaction is not repeated, by the monotonic clock. */
+  #retryAt = 0
+  #isWarned = false
+  /** The positions of the last batch and checkpoint at the last check, and since when that checkpoint is known. */
+  #seen: { readonly position: number; readonly base: number; readonly baseAt: number }
+
+  private constructor(place: KeysPlace) {
+    const { session, path, kind } = place
+    this.#place = place
+    this.copy = new KeyCopy(place)
+    this.writes = new KeyWrites(place, this.copy, () => this.#beforeWrite())
+    this.#seen = { position: -1, base: -1, baseAt: session.clock.mono() }
+    // Each call reports the end of the session.
+    if (endOf(session) !== undefined) return
+    const stop = observe(session, path, 'persistentRecursive', {
+      onEvent: (event) => this.copy.onEvent(event),
+      onEnd: () => this.#close(),
+    })
+    this.#stops.push(stop, open.set(session, path, this, kind))
+    this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
+  }
+
+  static of(session: Session, path: string, kind: KeysKind): SharedKeys {
+    return open.get(session, path, kind) ?? new SharedKeys({ session, path, kind })
+  }
+
+  readonly #onTimer = (): void => {
+    const { session } = this.#place
+    this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
+    try {
+      this.copy.read()
+      if (session.alive && !session.draining) this.#check()
+    } catch {
+      // The calls of the application report why the znodes cannot be read.
+      if (!this.writes.isBusy && this.copy.listeners.size === 0) this.#close()
+    }
+  }
+
+  #check(): void {
+    const { copy, writes } = this
+    const { table, answers, position, base } = copy
+    const { session } = this.#place
+    const now = session.clock.mono()
+    const isQuiet = position === this.#seen.position && !writes.isBusy
+    this.#seen = { position, base, baseAt: base === this.#seen.base ? this.#seen.baseAt : now }
+    const { sessions } = session.scope.core.localState.tree
+    for (const answer of answers.values()) {
+      if (!sessions.has(answer.session)) answers.delete(answer.position)
+    }
+    // An empty table has a checkpoint until every writer has said that it has got its results.
+    if (table.rows.size === 0 && answers.size > 1 && writes.done !== undefined)
+      return writes.flush()
+    if (this.#compaction !== undefined || copy.isCompacting || now < this.#retryAt) return
+    const names = listKeysZnodes(this.#place)
+    if (names.length === 0) {
+      if (isQuiet && copy.listeners.size === 0) this.#close()
+      return
+    }
+    const expired = table.expiredAt(copy.now()).length
+    const isEmpty = expired === table.rows.size && isQuiet
+    const hasLog = names.some(({ role, position: at }) => role === 'batch' || at !== base)
+    const isOld = now - this.#seen.baseAt >= Math.max(LOG_MS_MIN, table.bytes / IDLE_BYTES_PER_MS)
+    const isDue = isEmpty
+      ? hasLog || expired > 0 || answers.size === 0 || writes.done !== undefined
+      : hasLog && isOld
+    if (isDue) void this.#compact()
+    else if (expired > 0 && isQuiet) writes.flush()
+  }
+
+  #beforeWrite(): Promise<void> | undefined {
+    const { logBytes, table, isCompacting } = this.copy
+    const bytesMax = Math.max(LOG_BYTES_MIN, table.bytes)
+    if (logBytes < bytesMax) return undefined
+    const isFree = !isCompacting && this.#place.session.clock.mono() >= this.#retryAt
+    const compaction = this.#compaction ?? (isFree ? this.#compact() : undefined)
+    // Otherwise processes that end right after their write would never finish a compaction.
+    return logBytes > 2 * bytesMax ? compaction : undefined
+  }
+
+  /** Never rejects. */
+  async #compact(): Promise<void> {
+    const { session, path } = this.#place
+    const endJob = session.jobs.begin({ name: `the compaction of ${path}` })
+    this.#compaction = compact(this.#place, this.copy, this.writes.done).catch((error: unknown) => {
+      const isRace = ['NODE_EXISTS', 'NO_NODE', 'CONNECTION_LOSS'].includes(codeOf(error) ?? '')
+      if (isRace || isExpected(session, undefined, error)) return
+      this.#retryAt = session.clock.mono() + LOG_MS_MIN
+      // A session may be allowed to read only.
+      if (this.#isWarned || ['NO_AUTH', 'OUTCOME_UNKNOWN'].includes(codeOf(error) ?? '')) return
+      this.#isWarned = true
+      warn(`the znodes of ${path} cannot be compacted: ${explain(error)}`)
+    })
+    await this.#compaction
+    this.#compaction = undefined
+    endJob()
+  }
+
+  #close(): void {
+    this.isOpen = false
+    this.#place.session.clock.clearTimer(this.#timer)
+    for (const stop of this.#stops.splice(0)) stop()
+  }
+}

@@ -1,0 +1,42 @@
+/**
+ * The values of a store in commands and checkpoints. A number stays a number, so that `add` can add to it. Any other JSON
+ * value is its text, and bytes are `b` and their Base64. So only a process that reads a value parses it.
+ */
+import { isBytes } from '../../core/base/kind.js'
+import { argumentError, copyData } from '../../app/api/arguments.js'
+import { deepFreeze } from '../../app/api/data.js'
+import type { Stored } from './key-table.js'
+import { toJson } from '../common/requests.js'
+
+/** As a string in JSON, a value takes up to twice this. It must then fit into a znode. */
+const VALUE_BYTES_MAX = 500_000
+/** No JSON text begins with this. */
+const BYTES = 'b'
+
+/** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
+export function encodeValue(value: unknown): number | string {
+  if (isBytes(value)) {
+    checkSize(value.byteLength)
+    return BYTES + Buffer.from(copyData(value)).toString('base64')
+  }
+  const text = toJson(value)
+  if (3 * text.length > VALUE_BYTES_MAX) checkSize(Buffer.byteLength(text))
+  return /^-?\d/.test(text) ? Number(text) : text
+}
+
+export function isEncodedBytes(stored: Stored): boolean {
+  return typeof stored === 'string' && stored.startsWith(BYTES)
+}
+
+/** Returns a new Buffer, or a JSON value that is deeply frozen. */
+export function decodeValue(stored: Stored): unknown {
+  if (typeof stored !== 'string') return stored
+  if (isEncodedBytes(stored)) return Buffer.from(stored.slice(BYTES.length), 'base64')
+  return deepFreeze(JSON.parse(stored))
+}
+
+function checkSize(bytes: number): void {
+  if (bytes <= VALUE_BYTES_MAX) return
+  const message = `the value has ${bytes} bytes; the limit for a store is ${VALUE_BYTES_MAX}`
+  throw argumentError('DATA_TOO_LARGE', message)
+}

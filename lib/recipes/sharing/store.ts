@@ -1,0 +1,393 @@
+/** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
+import { explain } from '../../core/base/explanation.js'
+import { TTL_MS_MAX } from '../../core/protocol/retention.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkInteger,
+  checkOptions,
+  checkPath,
+  checkSignal,
+  describe,
+} from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { attempt, handled } from '../../app/api/deferred.js'
+import { Listeners } from '../../app/api/listeners.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import type { Validate } from '../state/config.js'
+import { checkSession, writing } from '../common/endings.js'
+import type { Command, Condition, OnChange, Result, Row } from './key-table.js'
+import { SYNC } from './key-writes.js'
+import type { Convert } from './key-writes.js'
+import { inTurn } from '../common/per-path.js'
+import { SharedKeys, checkKey } from './shared-keys.js'
+import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
+
+export interface StoreOptions<T = unknown> {
+  /** The time to live in ms of keys that are written without one. Default: `Infinity`. */
+  readonly ttl?: number | undefined
+  /** With this many keys, a write of a new key rejects with `QUOTA_EXCEEDED`. */
+  readonly maxKeys?: number | undefined
+  /** The store is a cache: at `maxKeys`, a new key replaces the one that was written longest ago. */
+  readonly evict?: boolean | undefined
+  /** Checks each value that is written or read. A stored value that it refuses counts as absent. */
+  readonly validate?: Validate<T> | undefined
+}
+
+export interface StoreWriteOptions extends RequestOptions {
+  /** The time to live in ms; `Infinity` for ever. Default: that of the store. */
+  readonly ttl?: number | undefined
+}
+
+export interface StoreDeleteOptions extends RequestOptions {
+  /** Writes only if the key has this version, which `entry` returns. */
+  readonly ifVersion?: string | undefined
+}
+
+export interface StoreSetOptions extends StoreWriteOptions, StoreDeleteOptions {
+  /** Writes only if the key is absent or has expired. */
+  readonly ifAbsent?: boolean | undefined
+}
+
+export interface StoreEntry<T> {
+  readonly value: T
+  /** Changes when the value is written. Only its equality has a meaning. */
+  readonly version: string
+  /** The ms until the key expires; `Infinity` if it never does. */
+  readonly ttl: number
+}
+
+export interface StoreChange<T> {
+  readonly key: string
+  /** `undefined` if the key was deleted, was evicted or has expired. */
+  readonly value: T | undefined
+  readonly previous: T | undefined
+}
+
+export type StoreEvents<T> = {
+  change: (change: StoreChange<T>) => void
+  /** `validate` has refused the stored value of a key. */
+  invalid: (error: unknown, key: string) => void
+}
+
+const WRITE_OPTIONS = ['ttl', 'signal']
+const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
+
+/**
+ * Guarantees: all writes to a store have one order, and each takes effect once. The calls of a session keep their order,
+ * except for `update`. A read shows one point of that order, with the session's own resolved writes.
+ *
+ * Not guaranteed: that a read shows the latest writes of other processes; call `await ready()` first.
+ */
+export class Store<T = unknown> {
+  readonly path: string
+  readonly #session: Session
+  readonly #ttlMs: number
+  readonly #room: number
+  readonly #validate: Validate<T> | undefined
+  readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
+  #shared: SharedKeys
+  #isWarned = false
+
+  /**
+   * Sends no request. Stores of one session and path share their memory, so a new object costs little.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   */
+  constructor(session: Session, path: string, options?: StoreOptions<T>) {
+    checkSession(session)
+    checkPath(path)
+    checkOptions(options, ['ttl', 'maxKeys', 'evict', 'validate'])
+    const { ttl, maxKeys, evict, validate } = options ?? {}
+    checkBoolean('evict', evict)
+    if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
+    else if (evict === true) throw badArguments("option 'evict' needs the option 'maxKeys'")
+    if (validate !== undefined) checkFunction("option 'validate'", validate)
+    this.path = path
+    this.#session = session
+    this.#ttlMs = ttlOf(ttl, 0)
+    this.#room = (maxKeys ?? 0) * (evict === true ? -1 : 1)
+    this.#validate = validate
+    this.#shared = SharedKeys.of(session, path, 'store')
+  }
+
+  /** The number of keys that have not expired. It includes those whose value `validate` refuses. */
+  get size(): number {
+    const { copy } = this.#keys()
+    const table = copy.read()
+    return table.rows.size - table.expiredAt(copy.now()).length
+  }
+
+  /** Reads from memory. A JSON value is deeply frozen, and bytes are a new Buffer. */
+  get(key: string): T | undefined {
+    return this.#valueOf(this.#rowOf(key))
+  }
+
+  has(key: string): boolean {
+    const row = this.#rowOf(key)
+    if (this.#validate === undefined) return row !== undefined
+    return this.#valueOf(row) !== undefined
+  }
+
+  /** Like `get`, with the version and the remaining time to live. */
+  entry(key: string): StoreEntry<T> | undefined {
+    const row = this.#rowOf(key)
+    const value = this.#valueOf(row)
+    if (row === undefined || value === undefined) return undefined
+    const ttl = Math.max(row.expiresAt - this.#shared.copy.now(), 1)
+    return { value, version: row.version, ttl }
+  }
+
+  /** Like `values` and `entries`, it shows the store as it was at the call. */
+  keys(): IterableIterator<string> {
+    const rows = this.#rows()
+    const valid = this.#validate ? rows.filter((row) => this.#valueOf(row) !== undefined) : rows
+    return valid.map(({ key }) => key).values()
+  }
+
+  values(): IterableIterator<T> {
+    return Array.from(this.entries(), ([, value]) => value).values()
+  }
+
+  entries(): IterableIterator<[string, T]> {
+    const all = this.#rows().map((row) => [row.key, this.#valueOf(row)])
+    return all.filter((entry): entry is [string, T] => entry[1] !== undefined).values()
+  }
+
+  [Symbol.iterator](): IterableIterator<[string, T]> {
+    return this.entries()
+  }
+
+  /** Resolves when reads show everything that any process had written before this call, and this session's earlier calls. */
+  ready(options?: RequestOptions): Promise<this> {
+    return attempt(() => {
+      checkOptions(options, ['signal'])
+      return this.#submit(SYNC, () => this, options)
+    })
+  }
+
+  /**
+   * Creates or replaces the key. Its time to live begins anew.
+   *
+   * @returns false if `ifAbsent` or `ifVersion` has prevented the write.
+   */
+  set(key: string, value: T, options?: StoreSetOptions): Promise<boolean> {
+    return attempt(() => {
+      checkOptions(options, SET_OPTIONS)
+      const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
+      const stored = this.#encode(value)
+      const command: Command = ['set', key, stored, ttlMs, this.#room, conditionOf(options)]
+      return this.#submit(command, this.#isDone, options)
+    })
+  }
+
+  /**
+   * Adds an integer to the key's number. An absent key counts as 0 and gets the `ttl`; a present one keeps its expiry.
+   *
+   * @returns The sum.
+   */
+  add(key: string, n = 1, options?: StoreWriteOptions): Promise<number> {
+    return attempt(() => {
+      checkOptions(options, WRITE_OPTIONS)
+      if (!Number.isSafeInteger(n))
+        throw badArguments(`the number to add must be a safe integer, not ${describe(n)}`)
+      const command: Command = ['add', key, n, ttlOf(options?.ttl, this.#ttlMs), this.#room]
+      return this.#submit(command, this.#sumOf, options)
+    })
+  }
+
+  /**
+   * Replaces the value by the result of `change`; `undefined` deletes the key. If another write comes between, `change`
+   * runs again. Without the option `ttl`, a present key keeps its expiry.
+   *
+   * @returns The result of `change` that was stored.
+   */
+  update<Next extends T | undefined>(
+    key: string,
+    change: (value: T | undefined) => Next | PromiseLike<Next>,
+    options?: StoreWriteOptions,
+  ): Promise<Next> {
+    return attempt(() => {
+      checkKey(key)
+      checkFunction('the second argument of update', change)
+      checkOptions(options, WRITE_OPTIONS)
+      checkSignal(options?.signal)
+      const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
+      const kind = options?.ttl === undefined ? 'replace' : 'set'
+      const run = async (): Promise<Next> => {
+        for (;;) {
+          const row = this.#rowOf(key)
+          const condition = row?.version ?? null
+          const next = await change(this.#valueOf(row))
+          const command: Command =
+            next === undefined
+              ? ['delete', key, condition]
+              : [kind, key, this.#encode(next), ttlMs, this.#room, condition]
+          if (await this.#submit(command, this.#isDone, options)) return next
+        }
+      }
+      const updating = inTurn(this.#session, this.path, options?.signal, run, `${key}\0`)
+      return writing(this.#session, this.path, options?.signal, updating)
+    })
+  }
+
+  /**
+   * Lets the key's time to live begin anew. The value and the version stay.
+   *
+   * @returns false if the key is absent.
+   */
+  touch(key: string, options?: StoreWriteOptions): Promise<boolean> {
+    return attempt(() => {
+      checkOptions(options, WRITE_OPTIONS)
+      return this.#submit(['touch', key, ttlOf(options?.ttl, this.#ttlMs)], this.#isDone, options)
+    })
+  }
+
+  /** @returns false if the key was absent, or `ifVersion` has prevented the deletion. */
+  delete(key: string, options?: StoreDeleteOptions): Promise<boolean> {
+    return attempt(() => {
+      checkOptions(options, ['ifVersion', 'signal'])
+      return this.#submit(['delete', key, conditionOf(options)], this.#isDone, options)
+    })
+  }
+
+  /** Deletes all keys in one step. */
+  clear(options?: RequestOptions): Promise<void> {
+    return attempt(() => {
+      checkOptions(options, ['signal'])
+      return this.#submit(['clear', ''], () => undefined, options)
+    })
+  }
+
+  /** `change` fires for the writes of all processes, in their order. After a snapshot it fires once for each key. */
+  on<Name extends keyof StoreEvents<T>>(name: Name, listener: StoreEvents<T>[Name]): this {
+    this.#listeners.add(name, listener, false)
+    if (name !== 'change') return this
+    const { copy } = this.#keys()
+    copy.tryRead()
+    copy.listeners.add(this.#onChange)
+    return this
+  }
+
+  off<Name extends keyof StoreEvents<T>>(name: Name, listener: StoreEvents<T>[Name]): this {
+    this.#listeners.remove(name, listener)
+    if (!this.#listeners.has('change')) this.#shared.copy.listeners.delete(this.#onChange)
+    return this
+  }
+
+  /** Removes all listeners of this object. A store without listeners need not be closed. */
+  close(): void {
+    this.#listeners.clear()
+    this.#shared.copy.listeners.delete(this.#onChange)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  readonly #onChange: OnChange = (before, after) => {
+    const [previous, value] = [this.#valueOf(before), this.#valueOf(after)]
+    if (previous === undefined && value === undefined) return
+    this.#listeners.emit('change', { key: (after ?? before)!.key, value, previous })
+  }
+
+  readonly #isDone = (result: Result, key: string): boolean => {
+    if (result !== 'full') return result === true
+    const message = `the store ${this.path} has no room for ${describe(key)}: 'maxKeys' is ${this.#room}`
+    throw refusalError({ code: 'QUOTA_EXCEEDED', message })
+  }
+
+  readonly #sumOf = (result: Result, key: string): number => {
+    if (typeof result === 'number') return result
+    this.#isDone(result, key)
+    const start = `cannot add to ${describe(key)} in the store ${this.path}`
+    if (result === 'unsafe') throw badArguments(`${start}: the sum is not a safe integer`)
+    throw refusalError({ code: 'BAD_DATA', message: `${start}: its value is not a number` })
+  }
+
+  #keys(): SharedKeys {
+    if (!this.#shared.isOpen) this.#shared = SharedKeys.of(this.#session, this.path, 'store')
+    return this.#shared
+  }
+
+  #submit<R>(command: Command, convert: Convert<R>, options?: RequestOptions): Promise<R> {
+    checkKey(command[1])
+    const signal = options?.signal
+    checkSignal(signal)
+    if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+    return this.#keys().writes.submit(command, convert, signal)
+  }
+
+  #rowOf(key: string): Row | undefined {
+    const { copy } = this.#keys()
+    const row = copy.read().rows.get(key)
+    if (row === undefined) {
+      if (typeof key !== 'string') checkKey(key)
+      return undefined
+    }
+    return row.expiresAt === Infinity || row.expiresAt > copy.now() ? row : undefined
+  }
+
+  #rows(): Row[] {
+    const { copy } = this.#keys()
+    const { rows } = copy.read()
+    const now = copy.now()
+    return [...rows.values()].filter(({ expiresAt }) => expiresAt > now)
+  }
+
+  #encode(value: unknown): number | string {
+    const stored = encodeValue(value)
+    // Readers get what JSON has made of the value.
+    this.#validate?.(decodeValue(stored))
+    return stored
+  }
+
+  #valueOf(row: Row | undefined): T | undefined {
+    if (row === undefined) return undefined
+    return row.decodedBy === this.#validate ? (row.decoded as T) : this.#decode(row)
+  }
+
+  #decode(row: Row): T | undefined {
+    const by = this.#validate
+    try {
+      const decoded = decodeValue(row.value)
+      const value = by === undefined ? (decoded as T) : by(decoded)
+      if (!isEncodedBytes(row.value)) [row.decoded, row.decodedBy] = [value, by]
+      return value
+    } catch (error) {
+      ;[row.decoded, row.decodedBy] = [undefined, by]
+      if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
+      this.#isWarned = true
+      // The key may be a secret, such as the id of a login.
+      warn(`a value of the store ${this.path} is invalid and counts as absent: ${explain(error)}`)
+      return undefined
+    }
+  }
+}
+
+/** Converts the option to whole ms; 0 stands for ever. */
+function ttlOf(ttl: number | undefined, defaultMs: number): number {
+  if (ttl === undefined) return defaultMs
+  if (ttl === Infinity) return 0
+  checkDuration('ttl', ttl, 1, TTL_MS_MAX)
+  return Math.ceil(ttl)
+}
+
+function conditionOf(options: StoreSetOptions | undefined): Condition {
+  const { ifAbsent, ifVersion } = options ?? {}
+  checkBoolean('ifAbsent', ifAbsent)
+  if (ifVersion === undefined) return ifAbsent === true ? null : 0
+  if (ifAbsent === true) throw badArguments("options 'ifAbsent' and 'ifVersion' exclude each other")
+  if (typeof ifVersion === 'string' && /^[\w-]{1,40}$/.test(ifVersion)) return ifVersion
+  throw badArguments(
+    `option 'ifVersion' must be a version from entry(), not ${describe(ifVersion)}`,
+  )
+}
+
+function checkFunction(what: string, value: unknown): void {
+  if (typeof value === 'function') return
+  throw badArguments(`${what} must be a function, not ${describe(value)}`)
+}

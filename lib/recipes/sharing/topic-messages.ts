@@ -1,0 +1,45 @@
+/**
+ * How a topic stores its messages. This is a stored format.
+ *
+ * A write replaces the data of one znode, with one message in each line. A line is JSON, or `b` and bytes in Base64.
+ * Subscribers read the data while the txn is applied, so the tree keeps no history. The znode's version counts the writes.
+ */
+import { isBytes } from '../../core/base/kind.js'
+import { argumentError } from '../../app/api/arguments.js'
+import { toJson } from '../common/requests.js'
+
+/** Bytes of one message, or of its JSON text. */
+export const MESSAGE_BYTES_MAX: number = 512 * 1024
+/** The leader deletes the znode this long after the last write. */
+export const IDLE_MS = 30_000
+
+/** No JSON text begins with this letter. */
+const BYTES = 'b'
+
+/** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) if the value cannot be a message. */
+export function toLine(value: unknown): string {
+  if (isBytes(value)) {
+    checkSize(value.length)
+    return BYTES + Buffer.from(value.buffer, value.byteOffset, value.length).toString('base64')
+  }
+  const json = toJson(value)
+  // A UTF-16 code unit takes at most three bytes.
+  if (json.length * 3 > MESSAGE_BYTES_MAX) checkSize(Buffer.byteLength(json))
+  return json
+}
+
+/** @throws SyntaxError if the line is not a message. */
+export function fromLine(line: string): unknown {
+  if (!line.startsWith(BYTES)) return JSON.parse(line)
+  const text = line.slice(1).trimEnd()
+  const bytes = Buffer.from(text, 'base64')
+  // Node.js skips what is not Base64.
+  if (Math.ceil(bytes.length / 3) * 4 !== text.length) throw new SyntaxError('invalid Base64')
+  return bytes
+}
+
+function checkSize(bytes: number): void {
+  if (bytes <= MESSAGE_BYTES_MAX) return
+  const message = `a message may have at most ${MESSAGE_BYTES_MAX} bytes, not ${bytes}`
+  throw argumentError('DATA_TOO_LARGE', message)
+}

@@ -1,0 +1,379 @@
+/**
+ * A live read-only Map of a subtree: path → data and stat. It is updated after each txn, before the next one is
+ * applied.
+ *
+ * This process already has the whole tree in memory. The cache also keeps the state that it has reported last. So a
+ * change event can include the state before the change, and data is decoded only once.
+ *
+ * Curator's caches read the subtree again after a reconnect. This cache need not, because a session loses no events
+ * while it lives, also if the replica catches up by a snapshot. There is no buffer that could overflow.
+ *
+ * @see org.apache.curator.framework.recipes.cache.CuratorCache; khepri's projections
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import { codeOf, isBytes } from '../../core/base/kind.js'
+import { joinPath, parentOf } from '../../core/protocol/path.js'
+import { checkOptions } from '../../app/api/arguments.js'
+import { checkEncoding } from '../../app/api/data.js'
+import type { Decoded, Encoding } from '../../app/api/data.js'
+import { Listeners } from '../../app/api/listeners.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import type { Session } from '../../app/session/session.js'
+import { Backlog } from './backlog.js'
+import { quiet } from '../common/endings.js'
+import { ResumingWatch } from '../common/resuming-watch.js'
+import type { Stat, WatchEvent } from '../common/persistent-watch.js'
+
+export interface CacheOptions<E extends Encoding = Encoding> {
+  /** Encoding of the data; default 'buffer'. All readers of an entry share one Buffer, so do not write to it. */
+  readonly encoding?: E | undefined
+}
+
+/** One cached znode. The entry and its stat are frozen; a change of the znode creates a new entry. */
+export interface CacheEntry<D> {
+  /** The decoded data; `undefined` if the znode's bytes are invalid in the chosen encoding. */
+  readonly data: D | undefined
+  readonly stat: Stat
+  /** The `BAD_DATA` error, if the data could not be decoded. */
+  readonly error?: unknown
+}
+
+/** One change of one znode. If a znode is deleted and created again, there are two changes. */
+export interface CacheChange<D> {
+  readonly kind: 'created' | 'changed' | 'deleted'
+  readonly path: string
+  readonly before: CacheEntry<D> | undefined
+  readonly after: CacheEntry<D> | undefined
+}
+
+// This is a type and not an interface, because only a type has the implicit index signature that `Listeners` requires.
+export type CacheEvents<D> = {
+  change: (change: CacheChange<D>) => void
+  /** The session has ended with this error. */
+  end: (error: Error) => void
+  /** Fires after a session expiry, with the new session that the cache now uses. */
+  resume: (session: Session) => void
+}
+
+/**
+ * Guarantees: a read returns the same state as `session.getDataSync` at that moment, also inside a watch listener that
+ * runs before the cache's own. Iteration shows the state between two txns, never a part of a txn. Changes are reported
+ * in zxid order, each before the next txn is applied. After a snapshot there is at most one change per path and kind.
+ *
+ * Not guaranteed: that the cache shows the latest writes of other processes. Like every local read it can be old; call
+ * `await ready()` first. A znode that the session may not read is missing. A change of its ACL shows with the next
+ * event.
+ *
+ * When the session expires, the cache continues in the next one and reports the changes made in between. While there is
+ * no session, the last state stays readable and `live` is false.
+ */
+export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
+  string,
+  CacheEntry<Decoded[E]>
+> {
+  readonly path: string
+  #session: Session
+  readonly #encoding: E | undefined
+  readonly #entries = new Map<string, CacheEntry<Decoded[E]>>()
+  /** The number of known children of each znode. */
+  readonly #children = new Map<string, number>()
+  readonly #listeners = new Listeners<CacheEvents<Decoded[E]>>(['change', 'end', 'resume'])
+  /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
+  readonly #pendingChanges = new Fifo<CacheChange<Decoded[E]>>()
+  readonly #watch: ResumingWatch
+  readonly #backlog: Backlog
+  #isLive = true
+
+  /**
+   * When the constructor returns, the cache has this replica's state of the subtree. It is updated until `close`.
+   *
+   * @param kind The recipe that owns this cache. After an expiry, only a cache of the same kind can replace it.
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws The error that ended the session, if it has ended.
+   */
+  constructor(session: Session, path: string, options?: CacheOptions<E>, kind = 'cache') {
+    checkOptions(options, ['encoding'])
+    checkEncoding(options?.encoding)
+    this.path = path
+    this.#session = session
+    this.#encoding = options?.encoding
+    checkReadable(session, path)
+    this.#backlog = new Backlog(path)
+    this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
+      kind,
+      onEvent: (event) => this.#onEvent(event),
+      onState: () => this.#onState(),
+      onEnd: (error) => this.#onEnd(error),
+      onResume: (next) => this.#onResume(next),
+      close: () => this.close(),
+    })
+    this.#catchUp()
+    this.#pendingChanges.clear()
+  }
+
+  /** True while the cache is updated. False after `close`, and between the end of a session and `resume`. */
+  get live(): boolean {
+    return this.#isLive
+  }
+
+  get size(): number {
+    this.#catchUp()
+    return this.#entries.size
+  }
+
+  get(path: string): CacheEntry<Decoded[E]> | undefined {
+    if (this.#isLive && this.#covers(path)) this.#tryUpdate(path)
+    return this.#entries.get(path)
+  }
+
+  has(path: string): boolean {
+    return this.get(path) !== undefined
+  }
+
+  keys(): MapIterator<string> {
+    this.#catchUp()
+    return this.#entries.keys()
+  }
+
+  values(): MapIterator<CacheEntry<Decoded[E]>> {
+    this.#catchUp()
+    return this.#entries.values()
+  }
+
+  entries(): MapIterator<[string, CacheEntry<Decoded[E]>]> {
+    this.#catchUp()
+    return this.#entries.entries()
+  }
+
+  [Symbol.iterator](): MapIterator<[string, CacheEntry<Decoded[E]>]> {
+    return this.entries()
+  }
+
+  forEach(
+    callback: (
+      entry: CacheEntry<Decoded[E]>,
+      path: string,
+      map: ReadonlyMap<string, CacheEntry<Decoded[E]>>,
+    ) => void,
+    thisArgument?: unknown,
+  ): void {
+    for (const [path, entry] of this.entries()) callback.call(thisArgument, entry, path, this)
+  }
+
+  /** Resolves when the cache shows everything that any process had committed before this call. */
+  ready(options?: RequestOptions): Promise<this> {
+    const syncing = this.#session.patient.sync(this.path, options)
+    return quiet(
+      this.#session,
+      options?.signal,
+      syncing.then(() => this),
+    )
+  }
+
+  /**
+   * `change` listeners run before the next txn is applied. No listener runs after `close`. If a listener throws, its
+   * error is rethrown later and does not affect the other listeners.
+   */
+  on<Name extends keyof CacheEvents<Decoded[E]>>(
+    name: Name,
+    listener: CacheEvents<Decoded[E]>[Name],
+  ): this {
+    this.#listeners.add(name, listener, false)
+    if (name === 'end') this.#watch.onEndListener()
+    return this
+  }
+
+  off<Name extends keyof CacheEvents<Decoded[E]>>(
+    name: Name,
+    listener: CacheEvents<Decoded[E]>[Name],
+  ): this {
+    this.#listeners.remove(name, listener)
+    return this
+  }
+
+  /** Stops the updates and removes the watch. The entries stay readable. Idempotent. */
+  close(): void {
+    this.#catchUp()
+    this.#isLive = false
+    this.#watch.end()
+    this.#listeners.clear()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  #onEvent({ path }: WatchEvent): void {
+    this.#tryUpdate(path)
+    this.#tryUpdateParent(path)
+    this.#notify()
+  }
+
+  /** Creating or deleting a child also changes the stat of its parent. A recursive watch has no event for that. */
+  #tryUpdateParent(path: string): void {
+    const parent = parentOf(path)
+    if (path !== this.path && this.#covers(parent)) this.#tryUpdate(parent)
+  }
+
+  /** Catches up when the session's state changes: reads that failed during a repair of the replica may work now. */
+  #onState(): void {
+    this.#catchUp()
+    this.#notify()
+  }
+
+  #onEnd(error: Error): boolean {
+    this.#isLive = false
+    return this.#listeners.emit('end', error)
+  }
+
+  #onResume(session: Session): void {
+    this.#session = session
+    this.#isLive = true
+    this.#listeners.emit('resume', session.current)
+    this.#onState()
+  }
+
+  /** Emits all queued changes. A listener that reads the cache may queue more changes, which are emitted too. */
+  #notify(): void {
+    for (
+      let change = this.#pendingChanges.shift();
+      change !== undefined;
+      change = this.#pendingChanges.shift()
+    ) {
+      this.#listeners.emit('change', change)
+    }
+  }
+
+  #covers(path: string): boolean {
+    if (path === this.path) return true
+    return path.startsWith(this.path === '/' ? '/' : `${this.path}/`)
+  }
+
+  /** Updates one entry. If the read fails, keeps the last known entry. */
+  #tryUpdate(path: string): void {
+    try {
+      this.#update(path)
+    } catch {
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      this.#backlog.reset()
+    }
+  }
+
+  /** Updates all entries to the current state. */
+  #catchUp(): void {
+    if (!this.#isLive) return
+    const paths = this.#backlog.take(this.#session)
+    if (paths === undefined) return this.#compareAll()
+    for (const path of paths) this.#tryUpdate(path)
+    for (const path of paths) this.#tryUpdateParent(path)
+  }
+
+  #compareAll(): void {
+    try {
+      if (this.#matchesTree()) return
+      const there = this.#walk()
+      const gone = [...this.#entries.keys()].filter((path) => !there.has(path))
+      for (const path of gone.sort((left, right) => right.length - left.length)) this.#update(path)
+      for (const path of there) this.#update(path)
+    } catch {
+      // Reads fail while the replica has diverged or the session is ending. Keep the last known entries.
+      this.#backlog.reset()
+    }
+  }
+
+  /**
+   * True if the cache matches the replica's tree. Every change of a znode or of its list of children replaces its stat
+   * object. So it is enough to compare the stat and the number of children of each cached znode.
+   */
+  #matchesTree(): boolean {
+    if (this.#statOf(this.path) !== this.#entries.get(this.path)?.stat) return false
+    for (const [path, { stat }] of this.#entries) {
+      if (this.#statOf(path) !== stat) return false
+      if (stat.numChildren !== (this.#children.get(path) ?? 0)) return false
+    }
+    return true
+  }
+
+  /** Returns all paths of the subtree, parents first. */
+  #walk(): Set<string> {
+    const paths = new Set<string>()
+    const waiting = [this.path]
+    for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
+      if (this.#statOf(path) === undefined) continue
+      paths.add(path)
+      for (const name of this.#session.getChildrenSync(path).children) {
+        waiting.push(joinPath(path, name))
+      }
+    }
+    return paths
+  }
+
+  /** Updates the entry of one znode. */
+  #update(path: string): void {
+    const stat = this.#statOf(path)
+    const before = this.#entries.get(path)
+    if (before?.stat === stat) return
+    if (before !== undefined && stat?.czxid === before.stat.czxid) {
+      const isSame = stat.mzxid === before.stat.mzxid
+      const after = isSame ? Object.freeze({ ...before, stat }) : this.#read(path, stat)
+      this.#entries.set(path, after)
+      if (!isSame) this.#pendingChanges.push({ kind: 'changed', path, before, after })
+      return
+    }
+    if (before !== undefined) this.#forget(path, before)
+    if (stat !== undefined) this.#add(path, this.#read(path, stat))
+  }
+
+  #add(path: string, after: CacheEntry<Decoded[E]>): void {
+    this.#entries.set(path, after)
+    this.#count(path, 1)
+    this.#pendingChanges.push({ kind: 'created', path, before: undefined, after })
+  }
+
+  #forget(path: string, before: CacheEntry<Decoded[E]>): void {
+    this.#entries.delete(path)
+    this.#count(path, -1)
+    this.#pendingChanges.push({ kind: 'deleted', path, before, after: undefined })
+  }
+
+  #count(path: string, change: 1 | -1): void {
+    if (path === this.path) return
+    const parent = parentOf(path)
+    const count = (this.#children.get(parent) ?? 0) + change
+    if (count === 0) this.#children.delete(parent)
+    else this.#children.set(parent, count)
+  }
+
+  #read(path: string, stat: Stat): CacheEntry<Decoded[E]> {
+    try {
+      const { data } = this.#session.getDataSync(path, { encoding: this.#encoding })
+      // A small Buffer is a part of a pool of 8 KiB, which it would keep in memory as long as the entry exists.
+      const own =
+        isBytes(data) && data.buffer.byteLength > data.length
+          ? Buffer.alloc(data.length, data)
+          : data
+      return Object.freeze({ data: own as Decoded[E], stat })
+    } catch (error) {
+      if (codeOf(error) !== 'BAD_DATA') throw error
+      return Object.freeze({ data: undefined, stat, error })
+    }
+  }
+
+  /** `undefined` if the znode does not exist or the session may not see it. */
+  #statOf(path: string): Stat | undefined {
+    try {
+      return this.#session.existsSync(path) ?? undefined
+    } catch (error) {
+      if (codeOf(error) === 'NO_AUTH') return undefined
+      throw error
+    }
+  }
+}
+
+function checkReadable(session: Session, path: string): void {
+  try {
+    session.existsSync(path)
+  } catch (error) {
+    if (codeOf(error) !== 'NO_AUTH' && codeOf(error) !== 'CONNECTION_LOSS') throw error
+  }
+}

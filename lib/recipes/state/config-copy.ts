@@ -1,0 +1,109 @@
+/** The last complete values of a `ConfigSet`. An update reads only the znodes that have changed. */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import type { Session } from '../../app/session/session.js'
+import { Backlog } from './backlog.js'
+
+/** The values by name. */
+export type ConfigValues = Readonly<Record<string, unknown>>
+
+/** Where the values are. */
+export interface Layout {
+  readonly path: string
+  /** The names of the children that are not values. */
+  readonly reserved: readonly string[]
+  /** The path of the znode that exists while the values are complete; `undefined` if they always are. */
+  readonly ready: string | undefined
+}
+
+interface Entry {
+  readonly value: unknown
+  /** An equal mzxid means an equal value. */
+  readonly mzxid: number
+}
+
+export function namesOf(session: Session, { path, reserved }: Layout): string[] {
+  if (session.existsSync(path) === null) return []
+  return session.getChildrenSync(path).children.filter((name) => !reserved.includes(name))
+}
+
+export class ConfigCopy {
+  readonly #layout: Layout
+  readonly #backlog: Backlog
+  /** `undefined` until there have been complete values. */
+  #entries: Map<string, Entry> | undefined
+  /** The entries as one object. It is made when somebody reads it, because that takes time for each name. */
+  #values: ConfigValues | undefined
+  /** The names that must be read again; `undefined` stands for all. */
+  #stale: Set<string> | undefined
+  /** The names that have changed since `takeChanged`; `undefined` if nothing has. */
+  #changed: Set<string> | undefined
+
+  constructor(layout: Layout) {
+    this.#layout = layout
+    this.#backlog = new Backlog(layout.path)
+  }
+
+  get values(): ConfigValues | undefined {
+    if (this.#entries === undefined) return undefined
+    return (this.#values ??= Object.freeze(
+      Object.fromEntries(Array.from(this.#entries, ([name, { value }]) => [name, value])),
+    ))
+  }
+
+  /**
+   * Call this in each txn that a recursive watch of the path reports.
+   *
+   * @returns false if the values are incomplete. The copy then stays as it is, also if a read throws.
+   */
+  update(session: Session): boolean {
+    const { path, reserved, ready } = this.#layout
+    const paths = this.#backlog.take(session)
+    if (paths === undefined) this.#stale = undefined
+    for (const changed of paths ?? []) {
+      const isValue = changed !== path && parentOf(changed) === path
+      if (isValue && !reserved.includes(nameOf(changed))) this.#stale?.add(nameOf(changed))
+    }
+    // This read throws if the session refuses reads, even when nothing else must be read.
+    if (session.existsSync(ready ?? path) === null && ready !== undefined) return false
+    const names =
+      this.#stale ?? new Set([...namesOf(session, this.#layout), ...(this.#entries?.keys() ?? [])])
+    this.#store(Array.from(names, (name) => [name, this.#read(session, name)]))
+    this.#stale = new Set()
+    return true
+  }
+
+  /** @returns `undefined` if the values are those of the last call. */
+  takeChanged(): string[] | undefined {
+    const changed = this.#changed
+    this.#changed = undefined
+    return changed && [...changed]
+  }
+
+  #store(read: readonly (readonly [name: string, entry: Entry | undefined])[]): void {
+    if (this.#entries === undefined) this.#changed = new Set()
+    const entries = (this.#entries ??= new Map())
+    for (const [name, entry] of read) {
+      if (entry === entries.get(name)) continue
+      if (entry === undefined) entries.delete(name)
+      else entries.set(name, entry)
+      this.#values = undefined
+      this.#changed = (this.#changed ?? new Set<string>()).add(name)
+    }
+  }
+
+  /** Returns the known entry if it is still right. */
+  #read(session: Session, name: string): Entry | undefined {
+    const path = joinPath(this.#layout.path, name)
+    const mzxid = session.existsSync(path)?.mzxid
+    if (mzxid === undefined) return undefined
+    const known = this.#entries?.get(name)
+    if (known?.mzxid === mzxid) return known
+    try {
+      return { value: session.getDataSync(path, { encoding: 'json' }).data, mzxid }
+    } catch (error) {
+      if (codeOf(error) === 'BAD_DATA') return { value: undefined, mzxid }
+      throw error
+    }
+  }
+}

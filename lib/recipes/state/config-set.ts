@@ -1,0 +1,423 @@
+/**
+ * Several values that change together. Each is the JSON data of one child of a path.
+ *
+ * The ZooKeeper paper (§2.3) uses a znode `ready` for this. A writer deletes it, writes the values one by one and
+ * creates it again. A reader that sees `ready` sees a complete configuration.
+ *
+ * With a multi, `ready` is not needed: all writes are one txn, so a reader sees the state before or after it. The
+ * option `{ ready: true }` is for changes that are too large for a multi, and for readers and writers that do not use
+ * multi.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkName,
+  checkOptions,
+  checkPath,
+} from '../../app/api/arguments.js'
+import { Listeners } from '../../app/api/listeners.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { warn } from '../../app/api/warning.js'
+import { abortable, toJson } from '../common/requests.js'
+import { awaitState } from '../common/await-state.js'
+import { ConfigCopy, namesOf } from './config-copy.js'
+import type { ConfigValues, Layout } from './config-copy.js'
+import { leave } from '../common/entry.js'
+import { Latest } from '../common/latest.js'
+import { ResumingWatch } from '../common/resuming-watch.js'
+import { quiet, writing } from '../common/endings.js'
+import { endOf, inSessions } from '../common/session-life.js'
+import type { WatchEvent } from '../common/persistent-watch.js'
+
+/** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
+const READY = 'ready'
+/**
+ * Name of the ephemeral znode of the process that is changing the values. Other writers wait until it is deleted. If
+ * the process dies, the ensemble deletes it.
+ */
+const WRITING = 'writing'
+const IN_FLIGHT_MAX = 500
+
+export interface ConfigSetOptions {
+  /** If true, readers see new values only while `<path>/ready` exists, and `replace` is allowed. Default: false. */
+  readonly ready?: boolean | undefined
+  /** Iterators continue when the session expires. Default: false; then they throw, unless the session resumes. */
+  readonly resume?: boolean | undefined
+}
+
+export type ConfigSetEvents = {
+  /** All values at one moment, and the names of those that changed. */
+  change: (values: ConfigValues, names: readonly string[]) => void
+  /** The session has ended with this error. */
+  end: (error: Error) => void
+  /** Fires after a session expiry, with the new session that the config set now uses. */
+  resume: (session: Session) => void
+}
+
+/**
+ * Guarantees: `values` is always a state that the ensemble was in. With `ready` it is a complete one. A partial change
+ * never shows, also after catching up by a snapshot. Each state is newer than the one shown before. A value that is not
+ * JSON is `undefined`.
+ *
+ * Without `ready`, readers see each call of `change` atomically. If another program changes the values znode by znode,
+ * readers see each step.
+ */
+export class ConfigSet {
+  readonly path: string
+  #session: Session
+  readonly #hasReady: boolean
+  readonly #listeners = new Listeners<ConfigSetEvents>(['change', 'end', 'resume'])
+  readonly #latest: Latest<ConfigValues>
+  readonly #watch: ResumingWatch
+  readonly #layout: Layout
+  readonly #copy: ConfigCopy
+  /** The zxid of the latest watch event. */
+  #eventZxid = 0
+  #isLive = true
+
+  /**
+   * Starts to watch.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws The error that ended the session, if it has ended.
+   */
+  constructor(session: Session, path: string, options?: ConfigSetOptions) {
+    checkPath(path)
+    checkOptions(options, ['ready', 'resume'])
+    checkBoolean('ready', options?.ready)
+    checkBoolean('resume', options?.resume)
+    this.path = path
+    this.#session = session
+    this.#hasReady = options?.ready === true
+    this.#latest = new Latest(options?.resume === true)
+    const end = endOf(session)
+    if (end !== undefined) throw end
+    this.#layout = this.#hasReady
+      ? { path, reserved: [READY, WRITING], ready: this.#at(READY) }
+      : { path, reserved: [], ready: undefined }
+    this.#copy = new ConfigCopy(this.#layout)
+    this.#refresh()
+    this.#copy.takeChanged()
+    this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
+      kind: 'config-set',
+      onEvent: (event) => this.#onEvent(event),
+      onState: () => this.#notify(),
+      onEnd: (error) => this.#onEnd(error),
+      onResume: (next) => this.#onResume(next),
+      close: () => this.close(),
+    })
+  }
+
+  /** The values of one moment, frozen; `undefined` until this process has seen complete values. */
+  get values(): ConfigValues | undefined {
+    this.#refresh()
+    return this.#copy.values
+  }
+
+  /** True while the values are updated. False after `close`, and between the end of a session and `resume`. */
+  get live(): boolean {
+    return this.#isLive
+  }
+
+  /**
+   * Resolves with complete values that include all changes committed before the call. Warns (`process.emitWarning`) if
+   * the values are incomplete and no `replace` is in progress.
+   */
+  ready(options?: RequestOptions): Promise<ConfigValues> {
+    return quiet(this.#session, options?.signal, this.#ready(options))
+  }
+
+  async #ready(options: RequestOptions | undefined): Promise<ConfigValues> {
+    checkOptions(options, ['signal'])
+    await this.#session.patient.sync(this.path, options)
+    const place = { session: this.#session, path: this.path, mode: 'persistentRecursive' } as const
+    let isFirst = true
+    const read = (): ConfigValues | undefined => {
+      // Without its watch, the object's own copy cannot be updated.
+      const copy = this.#isLive ? this.#copy : new ConfigCopy(this.#layout)
+      const isComplete = copy.update(this.#session)
+      if (!isComplete && isFirst) this.#warnIfAbandoned()
+      isFirst = false
+      return isComplete ? copy.values : undefined
+    }
+    return awaitState(place, read, options?.signal)
+  }
+
+  /**
+   * Warns if values exist without `ready` and no process is writing them. The process that wrote them may have died.
+   */
+  #warnIfAbandoned(): void {
+    if (this.#names().length === 0 || this.#isThere(this.#at(WRITING))) return
+    const message = `the values at ${this.path} are incomplete: waiting for ${this.#at(READY)}; if the writing process has died, call replace()`
+    warn(message)
+  }
+
+  /**
+   * Changes all given values in one transaction, or none. `undefined` removes a value. Values that are not named stay.
+   * Concurrent changes take effect one after the other. With the option `ready`, waits while a `replace` is in
+   * progress.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if a name is reserved or has a slash, a value is not JSON, or the changes do
+   *   not fit in one multi.
+   * @throws ZooKeeperError `NO_NODE` if the option `ready` is set and the present values are incomplete, for example
+   *   after a process died during `replace`. Call `replace` then.
+   */
+  change(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    return writing(this.#session, this.path, options?.signal, this.#change(values, options))
+  }
+
+  async #change(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    checkOptions(options, ['signal'])
+    const changes = this.#encode(values)
+    // The sync is needed because another process may have written values that this change removes or replaces, and this
+    // process may not know them yet.
+    await this.#session.patient.sync(this.path, options)
+    await this.#attempt(this.#session, options?.signal, () => {
+      const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
+      if (!this.#hasReady) return ops
+      // The txn creates and deletes the znode `writing` only as a check: the create fails if another process is in the
+      // middle of a `replace`.
+      const writing = this.#at(WRITING)
+      const begin = op.create(writing, '', { ephemeral: true })
+      return [begin, ...this.#completenessChecks(), ...ops, op.delete(writing)]
+    })
+  }
+
+  /**
+   * Replaces all values. Values that are not named are removed. The values need not fit in one multi: the method
+   * deletes the znode `ready`, writes them one by one, and creates the znode again. So it needs the option `ready`.
+   *
+   * No reader sees an incomplete state. Until the new values are complete, and also if the call fails, readers keep the
+   * former values. A process that starts meanwhile waits. The call waits for other writers.
+   */
+  replace(values: ConfigValues, options?: RequestOptions): Promise<void> {
+    return writing(this.#session, this.path, options?.signal, this.#replace(values, options))
+  }
+
+  async #replace(values: ConfigValues, options: RequestOptions | undefined): Promise<void> {
+    checkOptions(options, ['signal'])
+    if (!this.#hasReady)
+      throw badArguments("replace() needs a ConfigSet created with the option 'ready'")
+    const encoded = this.#encode(values)
+    const signal = options?.signal
+    // The znode `writing` ends with its session. So after an expiry the writes must not go on, but begin again.
+    await inSessions(this.#session, { signal }, (session) =>
+      this.#replaceIn(session, new Map(encoded), signal),
+    )
+  }
+
+  async #replaceIn(
+    session: Session,
+    changes: Map<string, string | undefined>,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const end = [op.delete(this.#at(WRITING)), op.create(this.#at(READY))]
+    let wasReady = false
+    const plan = (): Op[] => {
+      wasReady = this.#isThere(this.#at(READY))
+      return this.#beginning(wasReady)
+    }
+    // Restores `ready` only if it existed, because an earlier writer may have left incomplete values.
+    const undo = (): void =>
+      void session.patient.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
+    // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
+    const beginning = this.#attempt(session, undefined, plan, signal)
+    await abortable(beginning, signal, undo)
+    try {
+      for (const name of this.#names()) {
+        if (!changes.has(this.#at(name))) changes.set(this.#at(name), undefined)
+      }
+      await this.#write(session, [...changes], signal)
+      await session.patient.multi(end)
+    } catch (error) {
+      leave(session, this.#at(WRITING)).catch(() => undefined)
+      throw error
+    }
+  }
+
+  /**
+   * `change` listeners run once per txn, before the next txn is applied. If a listener throws, the others are not
+   * affected.
+   */
+  on<Name extends keyof ConfigSetEvents>(name: Name, listener: ConfigSetEvents[Name]): this {
+    this.#listeners.add(name, listener, false)
+    if (name === 'end') this.#watch.onEndListener()
+    return this
+  }
+
+  off<Name extends keyof ConfigSetEvents>(name: Name, listener: ConfigSetEvents[Name]): this {
+    this.#listeners.remove(name, listener)
+    return this
+  }
+
+  /**
+   * Iterates over the current values, if there are any, and then over later states. A slow reader gets only the newest.
+   */
+  [Symbol.asyncIterator](): AsyncIterableIterator<ConfigValues, undefined> {
+    const { values } = this
+    return this.#latest.iterate(values && { value: values })
+  }
+
+  /** Removes the watch. The values stay readable. Idempotent. */
+  close(): void {
+    this.#isLive = false
+    this.#watch.end()
+    this.#latest.close()
+    this.#listeners.clear()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
+  async #attempt(
+    session: Session,
+    signal: AbortSignal | undefined,
+    plan: () => readonly Op[],
+    waitSignal: AbortSignal | undefined = signal,
+  ): Promise<void> {
+    const isFree = (): true | undefined => !this.#isThere(this.#at(WRITING)) || undefined
+    for (;;) {
+      waitSignal?.throwIfAborted()
+      if (this.#hasReady) await awaitState({ session, path: this.#at(WRITING) }, isFree, waitSignal)
+      const ops = plan()
+      if (ops.length === 0) return
+      try {
+        await session.patient.multi(ops, { signal })
+        return
+      } catch (error) {
+        // These codes mean that another process wrote first. Its txn is applied locally by now, so the next plan sees
+        // it. NO_NODE can also mean that `this.path` does not exist yet.
+        const code = codeOf(error)
+        if (code === 'NODE_EXISTS' || code === 'BAD_VERSION') continue
+        if (code !== 'NO_NODE') throw error
+      }
+      await session.patient.createPath(this.path, '', { signal })
+    }
+  }
+
+  /**
+   * Returns the operations that begin a `replace`: they create the znode `writing` and delete the znode `ready`. They
+   * fail if this process has stale information on whether `ready` exists.
+   */
+  #beginning(isReady: boolean): Op[] {
+    const ready = this.#at(READY)
+    return [
+      // Increase the parent znode's version, so that the `#completenessChecks` of a concurrent `change` fail.
+      op.setData(this.path, ''),
+      op.create(this.#at(WRITING), '', { ephemeral: true }),
+      ...(isReady ? [] : [op.create(ready)]),
+      op.delete(ready),
+    ]
+  }
+
+  /**
+   * Returns operations that fail if the values are incomplete. If there are no values yet, the operations create the
+   * znode `ready` instead.
+   *
+   * @throws ZooKeeperError `NO_NODE` if the local state already shows that the values are incomplete.
+   */
+  #completenessChecks(): Op[] {
+    const ready = this.#at(READY)
+    if (this.#isThere(ready)) return [op.check(ready)]
+    const stat = this.#session.existsSync(this.path)
+    if (stat !== null && this.#names().length > 0) {
+      throw refusalError({
+        code: 'NO_NODE',
+        message: `the ConfigSet ${this.path} is incomplete (no znode 'ready'): call replace() with all values`,
+      })
+    }
+    // The version check fails if a `replace` has started since this process found no values.
+    return [op.check(this.path, stat?.version ?? 0), op.create(ready)]
+  }
+
+  /** Sends the writes in order, `IN_FLIGHT_MAX` at a time. */
+  async #write(
+    session: Session,
+    changes: readonly (readonly [path: string, data: string | undefined])[],
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    for (let begin = 0; begin < changes.length; begin += IN_FLIGHT_MAX) {
+      signal?.throwIfAborted()
+      const writes = changes.slice(begin, begin + IN_FLIGHT_MAX).flatMap(([path, data]) => {
+        const operation = this.#operation(path, data)
+        return operation === undefined ? [] : [session.patient.multi([operation])]
+      })
+      await abortable(Promise.all(writes), signal, () => undefined)
+    }
+  }
+
+  #operation(path: string, data: string | undefined): Op | undefined {
+    const isThere = this.#isThere(path)
+    if (data === undefined) return isThere ? op.delete(path) : undefined
+    return isThere ? op.setData(path, data) : op.create(path, data)
+  }
+
+  #encode(values: ConfigValues): (readonly [path: string, data: string | undefined])[] {
+    return Object.entries(values).map(([name, value]) => {
+      const path = this.#at(name)
+      checkPath(path)
+      checkName('a key of a ConfigSet', name)
+      if (this.#hasReady && (name === READY || name === WRITING))
+        throw badArguments(`the ConfigSet key '${name}' is reserved`)
+      return [path, value === undefined ? undefined : toJson(value)]
+    })
+  }
+
+  #onEvent({ zxid }: WatchEvent): void {
+    // A txn can cause several events. At the first one the local state already has the whole txn, so the others are
+    // ignored.
+    if (zxid !== this.#eventZxid) this.#notify()
+    this.#eventZxid = zxid
+  }
+
+  #notify(): void {
+    this.#refresh()
+    const names = this.#copy.takeChanged()
+    if (names === undefined || !(this.#latest.hasIterators || this.#listeners.has('change'))) return
+    const values = this.#copy.values ?? {}
+    this.#latest.push(values)
+    this.#listeners.emit('change', values, names)
+  }
+
+  #refresh(): void {
+    if (!this.#isLive) return
+    try {
+      this.#copy.update(this.#session)
+    } catch {
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+    }
+  }
+
+  #names(): string[] {
+    return namesOf(this.#session, this.#layout)
+  }
+
+  #isThere(path: string): boolean {
+    return this.#session.existsSync(path) !== null
+  }
+
+  #at(name: string): string {
+    return joinPath(this.path, name)
+  }
+
+  #onEnd(error: Error): boolean {
+    this.#isLive = false
+    this.#latest.end(error)
+    return this.#listeners.emit('end', error)
+  }
+
+  #onResume(session: Session): void {
+    this.#session = session
+    this.#isLive = true
+    this.#listeners.emit('resume', session.current)
+    this.#notify()
+  }
+}

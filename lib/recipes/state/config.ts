@@ -1,0 +1,447 @@
+/**
+ * One JSON value that is validated and kept up to date, for many readers and few writers. Values that must change
+ * together belong in one Config or in a ConfigSet.
+ *
+ * @see org.apache.curator.framework.recipes.shared.SharedValue
+ */
+import { explain } from '../../core/base/explanation.js'
+import { codeOf } from '../../core/base/kind.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkOptions,
+  checkPath,
+  describe,
+} from '../../app/api/arguments.js'
+import { Listeners } from '../../app/api/listeners.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { refusalError } from '../../app/api/refusal.js'
+import type { Session } from '../../app/session/session.js'
+import { createParents, toJson } from '../common/requests.js'
+import { awaitState } from '../common/await-state.js'
+import { Latest } from '../common/latest.js'
+import { inTurn } from '../common/per-path.js'
+import { ResumingWatch } from '../common/resuming-watch.js'
+import { quiet, writing } from '../common/endings.js'
+import { endOf } from '../common/session-life.js'
+import type { Stat } from '../common/persistent-watch.js'
+
+/** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
+export type Validate<T> = (value: unknown) => T
+
+export interface ConfigOptions<T> {
+  readonly validate: Validate<T>
+  /** The value until a valid one is read from the znode. `ready()` creates a missing znode with this value. */
+  readonly initial?: T
+  /** Iterators continue when the session expires. Default: false; then they throw, unless the session resumes. */
+  readonly resume?: boolean | undefined
+}
+
+export interface SetOptions extends RequestOptions {
+  /** Fails with `BAD_VERSION` unless the znode has this version. */
+  readonly version?: number | undefined
+}
+
+export type ConfigEvents<T> = {
+  change: (value: T, version: number) => void
+  /** The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason. */
+  invalid: (error: unknown) => void
+  /** The session has ended with this error. */
+  end: (error: Error) => void
+  /** Fires after a session expiry, with the new session that the config now uses. */
+  resume: (session: Session) => void
+}
+
+/** A validated value, as `Config.value` returns it. */
+interface Shown<T> {
+  readonly value: T
+  /** The version of the znode; −1 for `initial`. */
+  readonly version: number
+}
+
+/**
+ * Guarantees: `value` is always a result of `validate`. It is the newest value that this process knows. If the newest
+ * is invalid, the last valid one stays, and `invalid` fires. Changes are reported in order, each before the next txn is
+ * applied. A slow iterator gets only the newest. `update` is a compare-and-set, so it never overwrites a concurrent
+ * change.
+ *
+ * Not guaranteed: that all processes see a change at the same instant, or that `value` is the latest write of another
+ * process. After `await ready()` it is at least as new as that call.
+ *
+ * When the session expires, the object continues in the next one. Without a session the last value stays readable and
+ * `live` is false.
+ */
+export class Config<T> {
+  readonly path: string
+  #session: Session
+  readonly #validate: Validate<T>
+  readonly #initial: { readonly value: T } | undefined
+  readonly #listeners = new Listeners<ConfigEvents<T>>(['change', 'invalid', 'end', 'resume'])
+  readonly #latest: Latest<T>
+  readonly #watch: ResumingWatch
+  #shown: Shown<T> | undefined
+  /** The error from reading or validating the stored value; `undefined` if that value is valid. */
+  #fault: unknown
+  /** The stat of the znode that was read last. */
+  #seen: Stat | null | undefined
+  #pendingEvents: (() => void)[] = []
+  #isLive = true
+
+  /**
+   * Starts to watch.
+   *
+   * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
+   * @throws The error of `validate`, if it refuses `initial`.
+   * @throws The error that ended the session, if it has ended.
+   */
+  constructor(session: Session, path: string, options: ConfigOptions<T>) {
+    checkPath(path)
+    checkOptions(options, ['validate', 'initial', 'resume'])
+    checkBoolean('resume', options?.resume)
+    if (typeof options?.validate !== 'function') {
+      const found = describe(options?.validate)
+      throw badArguments(`option 'validate' must be a function, not ${found}`)
+    }
+    const end = endOf(session)
+    if (end !== undefined) throw end
+    this.path = path
+    this.#session = session
+    this.#validate = options.validate
+    this.#latest = new Latest(options.resume === true)
+    if (options.initial !== undefined) {
+      toJson(options.initial)
+      this.#initial = { value: options.validate(options.initial) }
+      this.#shown = { value: this.#initial.value, version: -1 }
+    }
+    this.#refresh()
+    this.#pendingEvents.length = 0
+    this.#watch = new ResumingWatch(session, path, 'persistent', {
+      kind: 'config',
+      onEvent: () => this.#notify(),
+      onState: () => this.#notify(),
+      onEnd: (error) => this.#onEnd(error),
+      onResume: (next) => this.#onResume(next),
+      close: () => this.close(),
+    })
+  }
+
+  /**
+   * @throws The error in `fault`, if there was no valid value since this object was made and no `initial` was given.
+   */
+  get value(): T {
+    this.#refresh()
+    if (this.#shown !== undefined) return this.#shown.value
+    // If no read has succeeded yet (the replica has diverged), read again to throw the session's error.
+    if (this.#seen === undefined) this.#session.existsSync(this.path)
+    throw this.#fault
+  }
+
+  /** The znode version from which `value` was read; −1 for `initial`. */
+  get version(): number {
+    this.#refresh()
+    return this.#shown?.version ?? -1
+  }
+
+  /** The error that explains why the stored value is invalid or missing; `undefined` if there is no such error. */
+  get fault(): unknown {
+    this.#refresh()
+    return this.#fault
+  }
+
+  /** True while the value is updated. False after `close`, and between the end of a session and `resume`. */
+  get live(): boolean {
+    return this.#isLive
+  }
+
+  /**
+   * Resolves with a value that includes all changes committed before the call. If the znode is missing or empty, writes
+   * `initial`; without `initial`, waits until a valid value is written.
+   *
+   * @throws ZooKeeperError `BAD_DATA` if the value at the time of the call is invalid and has not changed since.
+   */
+  ready(options?: RequestOptions): Promise<T> {
+    return quiet(this.#session, options?.signal, this.#ready(options))
+  }
+
+  async #ready(options: RequestOptions | undefined): Promise<T> {
+    checkOptions(options, ['signal'])
+    const session = this.#session
+    const there = await this.#statAtCall(options)
+    const hasNoValue = this.#hasNoValue(there)
+    if (hasNoValue && this.#initial !== undefined) {
+      await this.#write(toJson(this.#initial.value), there?.version ?? -1, options?.signal)
+    }
+    const read = (): Shown<T> | undefined => {
+      const shown = this.#shownNow()
+      // Reject if the invalid value was already stored when `ready` was called, because it may stay forever. Keep
+      // waiting if it was written later, because its writer may still correct it.
+      const isOld = !hasNoValue && this.#seen?.mzxid === there?.mzxid
+      if (shown === undefined && isOld) throw invalid(this.path, this.#fault)
+      return shown
+    }
+    return (await awaitState({ session, path: this.path }, read, options?.signal)).value
+  }
+
+  /** Syncs, and returns the znode's stat as of that sync. The znode may have changed again when this resolves. */
+  async #statAtCall(options: RequestOptions | undefined): Promise<Stat | null> {
+    for (;;) {
+      const syncing = this.#session.patient.sync(this.path, options)
+      // This read waits for the sync, and is evaluated before any later change is applied.
+      const reading = this.#session.patient.exists(this.path, options)
+      reading.catch(() => undefined)
+      await syncing
+      try {
+        return await reading
+      } catch (error) {
+        // CONNECTION_LOSS: there was no leader at the time of the read, so the loop tries again.
+        if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+      }
+    }
+  }
+
+  /**
+   * @returns The new version.
+   * @throws The error of `validate`, if it refuses `value`.
+   * @throws ZooKeeperError `BAD_VERSION` if `version` is given and the znode has another version.
+   * @throws ZooKeeperError `NO_NODE` if `version` is given and there is no znode.
+   */
+  set(value: T, options?: SetOptions): Promise<number> {
+    return writing(this.#session, this.path, options?.signal, this.#set(value, options))
+  }
+
+  async #set(value: T, options?: SetOptions): Promise<number> {
+    checkOptions(options, ['version', 'signal'])
+    const { version = -1, signal } = options ?? {}
+    const data = toJson(this.#validate(value))
+    for (;;) {
+      try {
+        return (await this.#session.patient.setData(this.path, data, version, { signal })).version
+      } catch (error) {
+        if (codeOf(error) !== 'NO_NODE' || version !== -1) throw error
+      }
+      if (await this.#create(data, signal)) return 0
+    }
+  }
+
+  /**
+   * Replaces the value by the result of `change`. If another process was faster, calls `change` again with the new
+   * value.
+   *
+   * @param change  Gets the stored value, or `initial` if there is no znode. Must not modify it.
+   * @returns The new value.
+   * @throws The error of `change` or `validate`, if one of them throws. `validate` checks the stored value too, so that
+   *   an invalid one is not overwritten unseen.
+   * @throws ZooKeeperError `BAD_DATA` if the stored value is not JSON.
+   * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
+   */
+  update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
+    return writing(this.#session, this.path, options?.signal, this.#update(change, options))
+  }
+
+  async #update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
+    checkOptions(options, ['signal'])
+    if (typeof change !== 'function')
+      throw badArguments('the first argument of Config.update() must be a function')
+    const signal = options?.signal
+    // The sync is needed because this process may not know a recent change yet.
+    await this.#session.patient.sync(this.path, options)
+    let isAsync = false
+    const observed = (value: T): T | Promise<T> => {
+      const result = change(value)
+      isAsync ||= typeof (result as Partial<Promise<T>> | null | undefined)?.then === 'function'
+      return result
+    }
+    const first = await this.#tryUpdate(observed, signal)
+    if (first !== undefined) return first.value
+    const repeat = async (): Promise<T> => {
+      for (;;) {
+        const updated = await this.#tryUpdate(change, signal)
+        if (updated !== undefined) return updated.value
+      }
+    }
+    // Calls that have met a conflict take turns, so that they do not make each other fail again and again. An
+    // asynchronous `change` must not hold a turn, because it may wait for another update.
+    return isAsync ? repeat() : inTurn(this.#session, this.path, signal, repeat)
+  }
+
+  /** @returns `undefined` if another write came first. */
+  async #tryUpdate(
+    change: (value: T) => T | Promise<T>,
+    signal: AbortSignal | undefined,
+  ): Promise<{ readonly value: T } | undefined> {
+    signal?.throwIfAborted()
+    const { value, version } = this.#current()
+    const next = this.#validate(await change(value))
+    return (await this.#write(toJson(next), version, signal)) ? { value: next } : undefined
+  }
+
+  /**
+   * @param version The version that the znode must have; −1 if it must not exist.
+   * @returns false if another write came first.
+   */
+  async #write(data: string, version: number, signal: AbortSignal | undefined): Promise<boolean> {
+    if (version === -1) return this.#create(data, signal)
+    try {
+      await this.#session.patient.setData(this.path, data, version, { signal })
+      return true
+    } catch (error) {
+      if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
+      return false
+    }
+  }
+
+  /** `change` and `invalid` fire before the next txn is applied. If a listener throws, the others are not affected. */
+  on<Name extends keyof ConfigEvents<T>>(name: Name, listener: ConfigEvents<T>[Name]): this {
+    this.#listeners.add(name, listener, false)
+    if (name === 'end') this.#watch.onEndListener()
+    return this
+  }
+
+  off<Name extends keyof ConfigEvents<T>>(name: Name, listener: ConfigEvents<T>[Name]): this {
+    this.#listeners.remove(name, listener)
+    return this
+  }
+
+  /**
+   * Iterates over the current value, if there is one, and then over later ones. A slow reader gets only the newest. The
+   * loop ends after `close`. If the session ends, the loop throws its error, except after an expiry with `resume` set.
+   */
+  [Symbol.asyncIterator](): AsyncIterableIterator<T, undefined> {
+    this.#refresh()
+    return this.#latest.iterate(this.#shown)
+  }
+
+  /** Removes the watch. The value stays readable. Idempotent. */
+  close(): void {
+    this.#isLive = false
+    this.#watch.end()
+    this.#latest.close()
+    this.#listeners.clear()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+
+  /** Returns the stored value and its znode version, for a compare-and-set. */
+  #current(): Shown<T> {
+    const there = this.#session.existsSync(this.path)
+    if (this.#initial !== undefined && this.#hasNoValue(there))
+      return { value: this.#initial.value, version: there?.version ?? -1 }
+    if (there === null) throw noNode(this.path)
+    const { data, stat } = this.#session.getDataSync(this.path, { encoding: 'json' })
+    return { value: this.#validate(data), version: stat.version }
+  }
+
+  /** An empty znode has no value yet, unless `validate` makes one of it. */
+  #hasNoValue(stat: Stat | null): boolean {
+    if (stat === null) return true
+    if (stat.dataLength > 0) return false
+    try {
+      this.#validate(null)
+      return false
+    } catch {
+      return true
+    }
+  }
+
+  /** @returns `undefined` while the stored value is invalid or missing (`#fault` is set). */
+  #shownNow(): Shown<T> | undefined {
+    this.#refresh()
+    return this.#fault === undefined ? this.#shown : undefined
+  }
+
+  /**
+   * Calls the listeners for all changes found so far. Only the callbacks of the watch call this method, so no listener
+   * runs inside a getter such as `value`.
+   */
+  #notify(): void {
+    this.#refresh()
+    for (
+      let emit = this.#pendingEvents.shift();
+      emit !== undefined;
+      emit = this.#pendingEvents.shift()
+    )
+      emit()
+  }
+
+  #refresh(): void {
+    if (!this.#isLive) return
+    try {
+      const stat = this.#session.existsSync(this.path)
+      const before = this.#seen
+      if (stat === before) return
+      this.#seen = stat
+      // The data is the same: only the ACL or the list of children has changed.
+      if (stat !== null && stat.mzxid === before?.mzxid) return
+      this.#loadValue(stat)
+    } catch {
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+    }
+  }
+
+  /** The znode has new data or was deleted: validates the data and stores the result. */
+  #loadValue(stat: Stat | null): void {
+    if (this.#shown?.version === -1 && this.#hasNoValue(stat)) {
+      this.#fault = undefined
+      return
+    }
+    if (stat === null) return this.#refuse(noNode(this.path))
+    const { version } = stat
+    try {
+      const { data } = this.#session.getDataSync(this.path, { encoding: 'json' })
+      const value = this.#validate(data)
+      this.#shown = { value, version }
+      this.#fault = undefined
+      this.#latest.push(value)
+      this.#pendingEvents.push(() => this.#listeners.emit('change', value, version))
+    } catch (error) {
+      this.#refuse(error)
+    }
+  }
+
+  #refuse(error: unknown): void {
+    this.#fault = error
+    this.#pendingEvents.push(() => this.#listeners.emit('invalid', error))
+  }
+
+  /** @returns false if the znode already exists. */
+  async #create(data: string, signal: AbortSignal | undefined): Promise<boolean> {
+    for (;;) {
+      try {
+        await this.#session.patient.create(this.path, data, { signal })
+        return true
+      } catch (error) {
+        if (codeOf(error) === 'NODE_EXISTS') return false
+        if (codeOf(error) !== 'NO_NODE') throw error
+      }
+      await createParents(this.#session, this.path, signal)
+    }
+  }
+
+  #onEnd(error: Error): boolean {
+    this.#isLive = false
+    this.#latest.end(error)
+    return this.#listeners.emit('end', error)
+  }
+
+  #onResume(session: Session): void {
+    this.#session = session
+    this.#isLive = true
+    this.#listeners.emit('resume', session.current)
+    this.#notify()
+  }
+}
+
+function invalid(path: string, fault: unknown): Error {
+  const reason = explain(fault)
+  const message = `the value at ${path} is invalid: ${reason}`
+  return refusalError({ code: 'BAD_DATA', message, cause: fault })
+}
+
+function noNode(path: string): Error {
+  return refusalError({
+    code: 'NO_NODE',
+    message: `the config has no value: its znode ${path} does not exist`,
+  })
+}

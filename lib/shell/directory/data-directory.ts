@@ -1,0 +1,87 @@
+/** Creates the directory of `join` if it is missing, and checks which other users may write to it. */
+import { mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { accessErrorOf } from '../storage/file-access.js'
+
+const PRIVATE = 0o700
+/** The usual mode of a new directory. The system removes the bits of the process's umask. */
+const USUAL = 0o777
+const EVERYBODY_WRITES = 0o002
+const STICKY = 0o1000
+
+/**
+ * Creates the directory with access only for this user. Creates missing parents with the process's default mode.
+ *
+ * @returns The path without symbolic links, so that a link and its target are the same directory.
+ * @throws ZooKeeperError STORAGE if the directory cannot be created, or `dir` is not a directory.
+ */
+export function makeDirectory(dir: string): string {
+  try {
+    makeWithParents(resolve(dir), PRIVATE)
+    const real = realpathSync(dir)
+    if (statSync(real).isDirectory()) return real
+    throw new Error(`ENOTDIR: ${real} is not a directory`)
+  } catch (error) {
+    const reason = reasonOf(error)
+    throw unusable(dir, accessErrorOf(resolve(dir), error)?.message ?? reason, error)
+  }
+}
+
+/**
+ * Creates a directory and its missing parents. `mkdirSync` with `recursive` is not used, because it never returns where
+ * the system refuses a new entry with ENOENT, as in /proc.
+ */
+function makeWithParents(path: string, mode: number): void {
+  if (tryMakeDirectory(path, mode)) return
+  makeWithParents(dirname(path), USUAL)
+  if (!tryMakeDirectory(path, mode))
+    throw new Error(`ENOENT: the file system refuses to create the directory ${path}`)
+}
+
+/** @returns false if a parent is missing; true if the directory was created or existed before. */
+function tryMakeDirectory(path: string, mode: number): boolean {
+  try {
+    mkdirSync(path, { mode })
+    return true
+  } catch (error) {
+    const code = codeOf(error)
+    if (code === 'EEXIST') return true
+    if (code === 'ENOENT' && dirname(path) !== path) return false
+    throw error
+  }
+}
+
+/**
+ * Checks whether every user of this machine may write to the directory.
+ *
+ * @param isShared  True if the ensemble consists of the processes that share `dir`; false with `peers`.
+ * @returns A warning if every user may write there; otherwise `undefined`.
+ * @throws ZooKeeperError STORAGE if a new shared ensemble would start in a directory of all users, such as /tmp.
+ */
+export function exposureOf(dir: string, isShared: boolean): string | undefined {
+  // Windows has no POSIX permission bits.
+  if (process.geteuid === undefined) return undefined
+  const { mode } = statSync(dir)
+  if ((mode & EVERYBODY_WRITES) === 0) return undefined
+  const bits = (mode & 0o7777).toString(8).padStart(4, '0')
+  if (isShared && (mode & STICKY) !== 0 && !hasOwnDatabase(dir, process.geteuid())) {
+    const reason = `it is common to all users (mode ${bits}); use a directory of its own below it`
+    throw unusable(dir, reason, undefined)
+  }
+  return (
+    `every user of this machine may write to ${dir} (mode ${bits}), and could put false data there; ` +
+    'allow only its own user or group to write'
+  )
+}
+
+function hasOwnDatabase(dir: string, user: number): boolean {
+  return readdirSync(dir).some((name) => {
+    return /^\d+\.db$/.test(name) && statSync(join(dir, name)).uid === user
+  })
+}
+
+function unusable(dir: string, reason: string, cause: unknown): ZooKeeperError {
+  return new ZooKeeperError('STORAGE', `directory ${dir} cannot be used: ${reason}`, { cause })
+}

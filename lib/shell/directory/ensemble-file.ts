@@ -1,0 +1,367 @@
+/**
+ * The file with the facts on which all processes of one shared directory agree: how many slots vote, and where the
+ * sockets are. The log has the voters too, but a new process must know them before it opens a slot.
+ *
+ * The sockets are in the directory itself (shared-directory.ts). Earlier releases identify the directory by the path in
+ * this file. If that path is long, or the directory has another owner, they keep the sockets in the temporary
+ * directory. While processes of such a release live, new ones listen there too.
+ *
+ * While a restore writes the databases, the file has a format version of its own, which no release accepts. So no
+ * replica opens the directory then.
+ */
+import { createHash, randomBytes } from 'node:crypto'
+import {
+  closeSync,
+  existsSync,
+  linkSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { codeOf } from '../../core/base/kind.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import { syncDirectory } from '../storage/database-file.js'
+import { openNewFile } from '../storage/file-access.js'
+import { isLocked } from '../storage/slot-lock.js'
+import { StorageError } from '../storage/storage-error.js'
+import { hasRoomForSocket } from './shared-directory.js'
+
+const FILE = 'ensemble.json'
+const VERSION = 1
+/** The format version while the databases of the directory are incomplete. */
+const INCOMPLETE_VERSION = 2
+/** The format version after the number of voters has changed. It locks out releases without voter changes. */
+const RESIZED_VERSION = 3
+
+interface EnsembleFile {
+  readonly size: number
+  /** The earlier sizes of the directory. Processes may still be started with them. */
+  readonly formerSizes: readonly number[]
+  /** The zxid of the last change of the size; 0 if it has never changed. */
+  readonly resizedAt: Zxid
+  /** The directory in which a process of an earlier release creates its socket and looks for others. */
+  readonly sockets: string
+  /** True if the members listen in the shared directory itself. Earlier releases do not have this field. */
+  readonly inside: boolean
+}
+
+/** The beginning of the name of the folder in which a recovery builds the new database. */
+export const FRESH_PREFIX = 'recovering-'
+
+/** The progress of a recovery that exchanges the databases of a directory. */
+export interface Exchange {
+  /** The name of the folder that takes the old files. */
+  readonly former: string
+  /** The name of the folder that has the new files. */
+  readonly fresh: string
+  /** True if all old files have left the directory, so that any database in it is new. */
+  readonly isCleared: boolean
+}
+
+/**
+ * Prevents replicas from starting until `markComplete` is called, also after this process was killed. Replaces the file
+ * of an earlier ensemble whose databases are gone, because the new one may have another size.
+ *
+ * @param ids  The replicas whose databases will be written.
+ * @param exchange  Set by a recovery, so that the next one can undo its work.
+ */
+export function markIncomplete(dir: string, ids: readonly number[], exchange?: Exchange): void {
+  write(dir, { version: INCOMPLETE_VERSION, ids, ...exchange }, renameSync)
+  syncDirectory(join(dir, FILE))
+}
+
+/**
+ * Allows replicas to start again. The change is on the disk when this function returns.
+ *
+ * @param size  The number of voting slots, if processes can share the directory.
+ * @param formerSizes  Earlier sizes with which they may still be started.
+ */
+export function markComplete(
+  dir: string,
+  size?: number,
+  formerSizes: readonly number[] = [],
+): void {
+  if (size === undefined) rmSync(join(dir, FILE), { force: true })
+  else {
+    const place = { sockets: earlierPlaceOf(dir), inside: true }
+    const resizedAt = formerSizes.length > 0 ? 1 : 0
+    write(dir, formatted({ size, formerSizes, resizedAt, ...place }), renameSync)
+  }
+  syncDirectory(join(dir, FILE))
+}
+
+/** Copies `ensemble.json` into another folder, if it exists. */
+export function copyEnsembleFile(dir: string, to: string): void {
+  const found = read(dir)
+  if (found !== undefined) write(to, formatted(found), renameSync)
+}
+
+/** Undoes `copyEnsembleFile`, and so removes the mark of `markIncomplete`. */
+export function putEnsembleFileBack(dir: string, from: string): void {
+  if (isShared(from)) renameSync(join(from, FILE), join(dir, FILE))
+  else unshare(dir)
+  syncDirectory(join(dir, FILE))
+}
+
+/** Returns the ids of the replicas whose databases may be incomplete. */
+export function incompleteIn(dir: string): readonly number[] {
+  const { ids } = markIn(dir)
+  return Array.isArray(ids) ? ids.map(Number) : []
+}
+
+/** Returns how far a recovery has exchanged the files of the directory; `undefined` if none has left a mark. */
+export function exchangeIn(dir: string): Exchange | undefined {
+  const { former, fresh, isCleared } = markIn(dir)
+  if (typeof former !== 'string' || typeof fresh !== 'string') return undefined
+  return { former: basename(former), fresh: basename(fresh), isCleared: isCleared === true }
+}
+
+function markIn(dir: string): Record<string, unknown> {
+  try {
+    const value = parse(FILE, readFileSync(join(dir, FILE), 'utf8'))
+    return value['version'] === INCOMPLETE_VERSION ? value : {}
+  } catch {
+    // There is no such file, or it is damaged. `read` reports the damage.
+    return {}
+  }
+}
+
+/** @throws ZooKeeperError DAMAGED if a restore or a recovery in the directory has not finished. */
+export function checkComplete(dir: string): void {
+  if (incompleteIn(dir).length === 0) return
+  checkNoRecovery(dir)
+  throw new ZooKeeperError(
+    'DAMAGED',
+    `${dir} is incomplete: a restore into it still runs or was interrupted. Run the same restore again`,
+  )
+}
+
+/** @throws ZooKeeperError DAMAGED if a recovery may not have finished. A restore would delete the survivor's files. */
+export function checkNoRecovery(dir: string): void {
+  if (incompleteIn(dir).length === 0) return
+  if (exchangeIn(dir) !== undefined) {
+    const message = `${dir} is incomplete: a recovery in it still runs or was interrupted. Run the same \`vivarium recover\` again`
+    throw new ZooKeeperError('DAMAGED', message)
+  }
+  // The recovery of an earlier release leaves the same mark as a restore.
+  const folder = readdirSync(dir).find((name) => name.startsWith(FRESH_PREFIX))
+  if (folder === undefined) return
+  throw new ZooKeeperError(
+    'DAMAGED',
+    `${dir} is incomplete and contains ${folder}, so a recovery may have been interrupted. Its databases may be in the directory and in before-recovery-…: ` +
+      'copy them all into a new directory, the latter last, and look at it with `vivarium inspect`',
+  )
+}
+
+/**
+ * Checks `size` against `ensemble.json`, and creates that file if it is missing. If no process holds a slot, also
+ * updates a file that an earlier release wrote, or that names another path because the directory was copied or moved.
+ *
+ * @param size  The option of this process: the present size, or an earlier one.
+ * @returns The directory outside of `dir` where processes of an earlier release listen; `undefined` if there are
+ *   none.
+ * @throws StorageError FOREIGN_REPLICA if the ensemble of the directory never had that size.
+ */
+export function agreeOn(dir: string, size: number): string | undefined {
+  const place = { sockets: earlierPlaceOf(dir), inside: true }
+  const found = read(dir) ?? propose(dir, { size, formerSizes: [], resizedAt: 0, ...place })
+  if (found.size !== size && !found.formerSizes.includes(size)) {
+    throw new StorageError(
+      'FOREIGN_REPLICA',
+      `${dir} belongs to an ensemble of size ${found.size}, and size ${size} was asked for. ` +
+        `Join with size ${found.size}. To change the size, run \`vivarium member size ${size} --dir ${dir}\` while its processes run`,
+    )
+  }
+  if (found.inside && found.sockets === place.sockets) return undefined
+  if (!isInhabited(dir)) {
+    write(dir, formatted({ ...found, ...place }), renameSync)
+    return undefined
+  }
+  // Reads `ensemble.json` again, because a process that holds a slot may have just rewritten it.
+  return outsideOf(dir, read(dir))
+}
+
+export function isShared(dir: string): boolean {
+  return existsSync(join(dir, FILE))
+}
+
+/** Deletes `ensemble.json`. No process may be sharing the directory. */
+export function unshare(dir: string): void {
+  rmSync(join(dir, FILE), { force: true })
+}
+
+/**
+ * Returns the number of voting slots; `undefined` if the directory is not shared.
+ *
+ * @throws StorageError if `ensemble.json` is damaged or has a newer format.
+ */
+export function sizeOf(dir: string): number | undefined {
+  return read(dir)?.size
+}
+
+/** The present and former sizes, all valid as the `size` option; empty if the directory is not shared. */
+export function sizesOf(dir: string): readonly number[] {
+  const found = read(dir)
+  return found === undefined ? [] : [...found.formerSizes, found.size]
+}
+
+/** True if the size has changed. Then databases of the directory may have been created for another size. */
+export function isResized(dir: string): boolean {
+  return (read(dir)?.resizedAt ?? 0) > 0
+}
+
+/**
+ * Records a decided change of the size. Every process of the directory calls it for every change. So the newest change
+ * remains, even if two processes write at once.
+ *
+ * @returns The newest size that any process has recorded.
+ */
+export function recordSize(dir: string, size: number, resizedAt: Zxid): number {
+  const found = read(dir)
+  if (found === undefined) return size
+  if (found.resizedAt >= resizedAt) return found.size
+  const sizes = new Set([...found.formerSizes, found.size])
+  sizes.delete(size)
+  write(dir, formatted({ ...found, size, formerSizes: [...sizes], resizedAt }), renameSync)
+  return size
+}
+
+/** Returns the JSON for `ensemble.json`. It keeps the old format until the number of voters first changes. */
+function formatted({ formerSizes, resizedAt, ...common }: EnsembleFile): object {
+  if (resizedAt === 0) return { version: VERSION, ...common }
+  return { version: RESIZED_VERSION, ...common, formerSizes, resizedAt }
+}
+
+/** Returns the directory outside of `dir` where processes of an earlier release listen, if any. Writes nothing. */
+export function outsidePlaceOf(dir: string): string | undefined {
+  try {
+    return outsideOf(dir, read(dir))
+  } catch {
+    // `ensemble.json` is damaged or too new. The caller can still detect running replicas by their lock files.
+    return undefined
+  }
+}
+
+/**
+ * Returns the socket directory that an earlier release has recorded in `ensemble.json`, if it is outside of `dir`. The
+ * recorded path is ignored if it belongs to another data directory (`dir` is a copy), or if it does not exist (it is in
+ * another container).
+ */
+function outsideOf(dir: string, file: EnsembleFile | undefined): string | undefined {
+  if (file === undefined || file.inside) return undefined
+  const { sockets } = file
+  return basename(sockets) === hashedNameOf(dir) && existsSync(sockets) ? sockets : undefined
+}
+
+/** Returns the directory in which an earlier release would create the sockets. */
+function earlierPlaceOf(dir: string): string {
+  const isOwn = process.getuid === undefined || statSync(dir).uid === process.getuid()
+  return isOwn && hasRoomForSocket(dir) ? dir : join(tmpdir(), hashedNameOf(dir))
+}
+
+function hashedNameOf(dir: string): string {
+  return `vivarium-${createHash('sha256').update(dir).digest('hex').slice(0, 24)}`
+}
+
+/** True if a living process holds a slot of the directory. */
+export function isInhabited(dir: string): boolean {
+  return heldSlotsOf(dir).length > 0
+}
+
+/** Returns the ids of the slots that living processes hold. */
+export function heldSlotsOf(dir: string): number[] {
+  const locks = readdirSync(dir).filter((name) => /^\d+\.lock$/.test(name))
+  return locks
+    .filter((name) => isLocked(join(dir, name)))
+    .map((name) => Number(basename(name, '.lock')))
+}
+
+/**
+ * Creates `ensemble.json`. If several processes start at once, one of them writes it and the others read it.
+ *
+ * @throws StorageError FOREIGN_REPLICA if the data belongs to a listed member. Slot 1 would otherwise begin a second
+ *   ensemble in its directory.
+ */
+function propose(dir: string, file: EnsembleFile): EnsembleFile {
+  const ids = readdirSync(dir).flatMap((name) => /^(\d{1,5})\.db$/.exec(name)?.[1] ?? [])
+  if (ids[0] !== undefined && !ids.includes('1')) {
+    throw new StorageError(
+      'FOREIGN_REPLICA',
+      `${dir} contains ${ids[0]}.db, but neither 1.db nor ${FILE}. If it belongs to a member that was configured with \`peers\`, pass that member's \`id\` and \`peers\` options. ` +
+        `Otherwise files are missing: \`vivarium inspect --dir ${dir}\` shows what is left`,
+    )
+  }
+  try {
+    write(dir, formatted(file), linkSync)
+  } catch (error) {
+    const isLate = codeOf(error) === 'EEXIST'
+    if (!isLate) throw error
+  }
+  return read(dir) ?? file
+}
+
+/** Writes the file under a temporary name and then renames or links it, so that it is never incomplete. */
+function write(dir: string, file: object, put: (from: string, to: string) => void): void {
+  const path = join(dir, FILE)
+  const own = `${path}.${randomBytes(8).toString('hex')}`
+  const opened = openNewFile(own)
+  try {
+    writeFileSync(opened, `${JSON.stringify(file)}\n`, { flush: true })
+    put(own, path)
+  } finally {
+    closeSync(opened)
+    rmSync(own, { force: true })
+  }
+}
+
+function read(dir: string): EnsembleFile | undefined {
+  const path = join(dir, FILE)
+  let text: string
+  try {
+    text = readFileSync(path, 'utf8')
+  } catch (error) {
+    if (codeOf(error) === 'ENOENT') return undefined
+    throw error
+  }
+  const value = parse(path, text)
+  const { version, size, sockets, inside = false, formerSizes = [], resizedAt = 0 } = value
+  const isKnown = version === VERSION || version === RESIZED_VERSION
+  if (typeof version === 'number' && version > VERSION && !isKnown) {
+    throw new StorageError(
+      'NEWER_FORMAT',
+      `${path} has format ${version}, but this version of Vivarium reads only formats up to ${RESIZED_VERSION}: upgrade Vivarium`,
+    )
+  }
+  const isWhole =
+    isKnown &&
+    typeof size === 'number' &&
+    typeof sockets === 'string' &&
+    typeof inside === 'boolean' &&
+    Array.isArray(formerSizes) &&
+    typeof resizedAt === 'number'
+  if (!isWhole) throw damaged(path, text)
+  return { size, sockets, inside, formerSizes: formerSizes.map(Number), resizedAt }
+}
+
+function parse(path: string, text: string): Record<string, unknown> {
+  try {
+    const value: unknown = JSON.parse(text.replace(/^\ufeff/, ''))
+    if (typeof value === 'object' && value !== null) return { ...value }
+  } catch {
+    // The error is thrown below.
+  }
+  throw damaged(path, text)
+}
+
+function damaged(path: string, text: string): StorageError {
+  return new StorageError(
+    'DAMAGED',
+    `${path} is damaged: expected the ensemble's settings as JSON, found: ${text.slice(0, 100)}`,
+  )
+}

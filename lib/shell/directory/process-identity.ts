@@ -1,0 +1,112 @@
+/**
+ * Identifies this process, and proves that another one has ended (promise P7 in docs/promises.md).
+ *
+ * A pid is not enough. It is used again for later processes, and means another process in another pid namespace.
+ * Together with the boot id, the namespaces and the start time it is unique. Only Linux provides these values. Other
+ * systems have the proof of slot-death.ts.
+ */
+import { readFileSync, readlinkSync } from 'node:fs'
+import { codeOf } from '../../core/base/kind.js'
+import type { ProcessIdentity } from '../../core/protocol/member.js'
+
+/**
+ * Indexes of fields in /proc/<pid>/stat, counted after the command. The command is in parentheses and may contain any
+ * character.
+ */
+const STATE_FIELD = 0
+const START_TIME_FIELD = 19
+
+/** Returns the identity of this process; `undefined` where the system does not provide it. */
+export function ownProcess(): ProcessIdentity | undefined {
+  const machine = ownMachine()
+  if (machine === undefined) return undefined
+  const stat = statOf(process.pid)
+  if (stat === 'gone' || stat === 'unknown') return undefined
+  return { ...machine, pid: process.pid, startTime: stat.startTime }
+}
+
+/**
+ * True only if the process has certainly ended. For a process that is suspended, blocked or unreachable it is false.
+ */
+export function isGone(identity: ProcessIdentity): boolean {
+  const machine = ownMachine()
+  if (machine === undefined) return false
+  if (machine.bootId !== identity.bootId || machine.pidNamespace !== identity.pidNamespace)
+    return false
+  const stat = statOf(identity.pid)
+  if (stat === 'unknown') return false
+  if (stat === 'gone') return true
+  return stat.state === 'Z' || stat.state === 'X' || stat.startTime !== identity.startTime
+}
+
+/** True if the process certainly runs on this machine, in the namespaces of this process. */
+export function isRunningHere(identity: ProcessIdentity): boolean {
+  const machine = ownMachine()
+  if (machine?.bootId !== identity.bootId || machine.pidNamespace !== identity.pidNamespace)
+    return false
+  return !isGone(identity)
+}
+
+/** True if a signal has stopped the process. False for a process that a debugger holds, and on other systems than Linux. */
+export function isStopped(pid: number): boolean {
+  const stat = ownMachine() === undefined ? 'unknown' : statOf(pid)
+  return typeof stat === 'object' && stat.state === 'T'
+}
+
+function ownMachine(): Pick<ProcessIdentity, 'bootId' | 'pidNamespace'> | undefined {
+  try {
+    // A /proc that was mounted for another pid namespace is unusable, because its pids mean other processes.
+    if (Number(readlinkSync('/proc/self')) !== process.pid) return undefined
+    const bootId = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim()
+    // The time namespace is included, because start times count from its boot time.
+    const namespaces = [readlinkSync('/proc/self/ns/pid'), timeNamespace()]
+    return { bootId, pidNamespace: namespaces.join(' ') }
+  } catch {
+    // This is not Linux, or access to /proc is restricted.
+    return undefined
+  }
+}
+
+function timeNamespace(): string {
+  try {
+    return readlinkSync('/proc/self/ns/time')
+  } catch {
+    // The kernel has no time namespaces.
+    return ''
+  }
+}
+
+/**
+ * True if the kernel has no process with that pid. With the mount option `hidepid`, processes of other users have no
+ * entry in /proc, but signal 0 still finds them.
+ */
+function isUnknownToKernel(pid: number): boolean {
+  try {
+    process.kill(pid, 0)
+    return false
+  } catch (error) {
+    return codeOf(error) === 'ESRCH'
+  }
+}
+
+interface ProcessStat {
+  readonly state: string
+  readonly startTime: number
+}
+
+function statOf(pid: number): ProcessStat | 'gone' | 'unknown' {
+  let text: string
+  try {
+    text = readFileSync(`/proc/${pid}/stat`, 'utf8')
+  } catch (error) {
+    const code = codeOf(error)
+    // Other errors (EPERM, EACCES, EMFILE) do not prove that the process has ended.
+    const isMissing = code === 'ENOENT' || code === 'ESRCH'
+    return isMissing && isUnknownToKernel(pid) ? 'gone' : 'unknown'
+  }
+  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ')
+  const state = fields[STATE_FIELD]
+  const startTime = Number(fields[START_TIME_FIELD])
+  if (state === undefined || !Number.isSafeInteger(startTime)) return 'unknown'
+  return { state, startTime }
+}

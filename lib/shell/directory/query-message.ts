@@ -1,0 +1,76 @@
+/**
+ * The queries that another process of this machine can send to a replica without being a member. Queries and answers
+ * are JSON values, one per line.
+ *
+ * A query creates no session, vote or txn and changes no file. ACLs are not checked, because a process that may use the
+ * socket may also read the files beside it.
+ */
+import type { Acl } from '../../core/protocol/acl.js'
+import type { Retention } from '../../core/protocol/retention.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import type { Ensemble } from './slots.js'
+
+/** The greatest size of a query in bytes. It is enough for the longest path with each byte escaped. */
+export const QUERY_BYTES_MAX: number = 32 * 1024
+
+export type Query =
+  | { readonly ask: 'status'; readonly withNote?: boolean }
+  | { readonly ask: 'znode'; readonly path: string }
+  | { readonly ask: 'children'; readonly path: string }
+  /** The frames of a backup follow the answer. */
+  | { readonly ask: 'backup' }
+
+export interface StatusAnswer extends ReplicaStatus {
+  /** The pid of the replica's process. */
+  readonly pid: number
+  /** The name of its machine. This field and the next four are absent in the answers of earlier releases. */
+  readonly host?: string | undefined
+  /** The ensemble as the options of that process describe it. */
+  readonly ensemble?: Ensemble | undefined
+  /** What the members of that ensemble ask of a further process. */
+  readonly access?:
+    | { readonly hasSecret: boolean; readonly hasTls: boolean; readonly isInsecure: boolean }
+    | undefined
+  /** The id of the replica whose process hosts this one. */
+  readonly adopter?: number | undefined
+  /** With `withNote`: the newest note of the application (application-note.ts). */
+  readonly note?: unknown
+  /** Describes the committed state of this replica; absent while it has none. */
+  readonly state?:
+    | {
+        readonly zxid: Zxid
+        readonly digest: number
+        readonly znodes: number
+        readonly sessions: number
+        readonly bytes: number
+      }
+    | undefined
+}
+
+export interface ZnodeAnswer {
+  readonly stat: Stat
+  /** The data in base64; absent if the znode has none. */
+  readonly data?: string | undefined
+  readonly acl: readonly Acl[]
+  readonly retention: Retention
+}
+
+export interface ChildrenAnswer {
+  readonly stat: Stat
+  readonly children: readonly string[]
+}
+
+/** `null` means that there is no such znode. */
+export type Answer =
+  | { readonly status: StatusAnswer }
+  | { readonly znode: ZnodeAnswer | null }
+  | { readonly children: ChildrenAnswer | null }
+  | { readonly backup: true }
+  | { readonly error: string }
+
+/** Returns the name of a replica's socket for queries. It is in the directory of the database. */
+export function querySocketNameOf(id: number): string {
+  return `${id}.look`
+}

@@ -1,0 +1,131 @@
+/**
+ * The file `N.pid` names the process that holds a slot. A stopped process cannot answer, and a lock does not
+ * tell its owner. The lock alone decides which process has the slot. The file serves for messages, and as a part of the
+ * proof of a death (slot-death.ts).
+ */
+import { closeSync, readFileSync, rmSync, statSync, writeSync } from 'node:fs'
+import { hostname } from 'node:os'
+import createDebug from 'debug'
+import { codeOf } from '../../core/base/kind.js'
+import type { ProcessIdentity } from '../../core/protocol/member.js'
+import { openNewFile } from '../storage/file-access.js'
+import { isGone, isStopped, ownProcess } from './process-identity.js'
+import type { Slot } from './slots.js'
+
+const log = createDebug('vivarium:slots')
+
+type HeldSlot = Pick<Slot, 'lockPath'>
+
+interface HolderFile {
+  readonly pid: number
+  readonly host: string
+  /** Only Linux provides it. */
+  readonly identity?: ProcessIdentity | undefined
+  /** Identifies the lock file. A copy of the directory has another one. */
+  readonly lock?: string | undefined
+  /** Set once the holder has opened the database. */
+  readonly incarnationKey?: number | undefined
+}
+
+/** What this process knows of the process that holds a slot. */
+export interface Holder {
+  /** `undefined` unless the pid means that process here too. */
+  readonly pid: number | undefined
+  /** Names the process in a message. */
+  readonly name: string
+  /** True if the system says that the process is stopped. */
+  readonly isStopped: boolean
+}
+
+const UNKNOWN: Holder = { pid: undefined, name: 'a process with an unknown pid', isStopped: false }
+
+/** Names this process. Call it while this process holds the lock. If the file cannot be written, the replica works without it. */
+export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
+  try {
+    const own = { pid: process.pid, host: hostname(), identity: ownProcess() }
+    const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
+    rmSync(pathOf(slot), { force: true })
+    // The sign of life of an earlier holder must not prove the death of this one (life-sign.ts).
+    rmSync(slot.lockPath.replace(/lock$/, 'life'), { force: true })
+    const file = openNewFile(pathOf(slot))
+    try {
+      writeSync(file, `${JSON.stringify(holder)}\n`)
+    } finally {
+      closeSync(file)
+    }
+  } catch (error) {
+    log('the pid cannot be recorded: %o', error)
+  }
+}
+
+/** Call it before this process releases the lock, unless the process exits. */
+export function eraseHolder(slot: HeldSlot): void {
+  try {
+    rmSync(pathOf(slot), { force: true })
+  } catch (error) {
+    log('the pid cannot be erased: %o', error)
+  }
+}
+
+/** An earlier release writes no file. So the file may be missing, or name a process that was killed. */
+export function holderOf(slot: HeldSlot): Holder {
+  const file = read(pathOf(slot))
+  if (file === undefined) return UNKNOWN
+  const { pid, host, identity } = file
+  if (!isVisible(file)) {
+    const name = `process ${pid} of another pid namespace (host name ${host})`
+    return { ...UNKNOWN, name }
+  }
+  if (identity === undefined ? !exists(pid) : isGone(identity)) return UNKNOWN
+  return { pid, name: `process ${pid}`, isStopped: identity !== undefined && isStopped(pid) }
+}
+
+/**
+ * True if the file names that incarnation, on this host and with this lock file, and the kernel knows no such pid. False
+ * if both processes have /proc, which alone decides then.
+ */
+export function isHolderGone(slot: HeldSlot, incarnationKey: number): boolean {
+  const file = read(pathOf(slot))
+  if (file?.incarnationKey !== incarnationKey) return false
+  if (file.identity !== undefined && ownProcess() !== undefined) return false
+  if (file.lock === undefined || file.lock !== lockOf(slot)) return false
+  return file.host === hostname() && !exists(file.pid)
+}
+
+function lockOf({ lockPath }: HeldSlot): string | undefined {
+  const stats = statSync(lockPath, { bigint: true, throwIfNoEntry: false })
+  return stats && `${stats.dev} ${stats.ino}`
+}
+
+/** True if the holder's pid means the same process here. */
+function isVisible({ host, identity }: HolderFile): boolean {
+  const own = ownProcess()
+  if (own !== undefined && identity !== undefined)
+    return own.bootId === identity.bootId && own.pidNamespace === identity.pidNamespace
+  // Other systems have no pid namespaces. On Linux, a process without /proc may be in any.
+  return process.platform !== 'linux' && host === hostname()
+}
+
+function exists(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch (error) {
+    return codeOf(error) !== 'ESRCH'
+  }
+}
+
+function read(path: string): HolderFile | undefined {
+  try {
+    const file = JSON.parse(readFileSync(path, 'utf8')) as HolderFile
+    const { pid, host, identity } = file
+    const isValid = Number.isInteger(pid) && pid > 0 && pid < 2 ** 31 && /^[!-~]{0,255}$/.test(host)
+    return isValid && (identity === undefined || identity.pid === pid) ? file : undefined
+  } catch {
+    // The file is missing, or its process has not finished writing it.
+    return undefined
+  }
+}
+
+function pathOf({ lockPath }: HeldSlot): string {
+  return lockPath.replace(/lock$/, 'pid')
+}

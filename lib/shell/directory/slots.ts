@@ -1,0 +1,289 @@
+/**
+ * The slots of a replica's directory: their files and sockets, and which members may link with them.
+ *
+ * Each process of the directory takes one slot. The identity of a member is its slot and not its process. The next
+ * process that takes the slot continues with its log, epochs and vote.
+ *
+ * In a shared directory, slots 1 to `size` vote and the others observe. In the directory of a listed member, one slot
+ * belongs to the member, and the others to further processes, which observe.
+ */
+import { randomInt } from 'node:crypto'
+import { join } from 'node:path'
+import createDebug from 'debug'
+import { GUESTS_MAX } from '../../core/base/limits.js'
+import type { Member } from '../../core/protocol/member.js'
+import type { ListedVoter } from '../../core/protocol/voter-list.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import { agreeOn, isResized, recordSize, sizeOf } from './ensemble-file.js'
+import { SharedDirectory } from './shared-directory.js'
+
+/** The ensemble: processes that share a directory, or a fixed list of members. */
+export type Ensemble =
+  | { readonly kind: 'shared'; readonly size: number; readonly observer: boolean }
+  | {
+      readonly kind: 'listed'
+      readonly id: number
+      readonly listen: string
+      /** The id and the address of every voter. */
+      readonly peers: readonly (readonly [number, string])[]
+    }
+
+const log = createDebug('vivarium:slots')
+
+/**
+ * The number of slots of a shared directory. Further processes are refused, because a voter accepts at most this many
+ * links from members outside its list of peers.
+ */
+export const SLOTS_MAX: number = GUESTS_MAX
+
+/**
+ * The ids of configured members are lower than this. Each additional process in a member's directory gets the member's
+ * id plus a multiple of this number.
+ */
+export const LISTED_IDS = 0x1_0000
+/** The range of ports without registered services (RFC 6335). */
+const PORT_MIN = 49_152
+const PORT_MAX = 65_535
+
+/**
+ * The files and address of one replica id in a data directory. One process at a time locks a slot and runs its replica.
+ */
+export interface Slot {
+  readonly id: number
+  readonly voterIds: readonly number[]
+  /** Paths of the database and its lock. Both change when a shared directory is moved. */
+  readonly path: string
+  readonly lockPath: string
+  readonly listen: string
+  /**
+   * True if the address comes from the options. A process that listens there without the slot's lock is then another
+   * program, not a replica of this slot.
+   */
+  readonly isListenGiven: boolean
+  /** The address that this member tells others; `undefined` if they know it from the id. */
+  readonly announced: string | undefined
+  /** The addresses of all voters by id. */
+  readonly peers: ReadonlyMap<number, string>
+  /** True if the directory was resized, so its databases may have been created for another list of voters. */
+  readonly haveVotersChanged: boolean
+  /** Call it with each decided list of voters. Returns the same voters with the addresses at which to dial them. */
+  readonly onVoters: (voters: readonly ListedVoter[], decidedAt: Zxid) => readonly ListedVoter[]
+  /**
+   * Returns the voters of a newer list that other processes of this directory have recorded; `undefined` if there is
+   * none.
+   */
+  readonly newerVoters: () => readonly ListedVoter[] | undefined
+  /**
+   * Returns the address at which to dial an observer that asks for a link; `undefined` if the observer is not
+   * allowed.
+   */
+  readonly guests: (member: Member) => string | undefined
+}
+
+export interface Slots {
+  readonly dir: string
+  /** The ids of all voters of the ensemble, by the newest decided list. */
+  readonly voterIds: readonly number[]
+  /**
+   * The ids of the voters whose databases are in this directory. A process of this directory can take or host each of
+   * these slots.
+   */
+  readonly localVoterIds: readonly number[]
+  readonly observerIds: readonly number[]
+  /** The path of the lock that a process holds while it waits for a voting slot (lent-slots.ts). */
+  readonly wantedPath: string
+  slot(id: number): Slot
+  /** Releases the directory. Must be called after the replicas of all slots are closed. */
+  close(): void
+}
+
+export class SharedSlots implements Slots {
+  readonly #directory: SharedDirectory
+  /** The name of the directory that contains the sockets. */
+  readonly #sockets: string
+  #size: number
+  /** zxid of the newest decided change of the number of voters that this replica has seen; 0 before the first. */
+  #resizedAt: Zxid = 0
+
+  /**
+   * Keeps the directory open until `close`.
+   *
+   * @param size  The option of this process. It may be an earlier size of the directory.
+   * @throws StorageError FOREIGN_REPLICA if the ensemble of the directory has never had that size.
+   */
+  constructor(dir: string, size: number) {
+    this.#directory = new SharedDirectory(dir)
+    try {
+      this.#sockets = agreeOn(dir, size) ?? this.#directory.shortName
+      this.#size = sizeOf(dir) ?? size
+    } catch (error) {
+      this.close()
+      throw error
+    }
+  }
+
+  get dir(): string {
+    return this.#directory.path
+  }
+
+  get voterIds(): number[] {
+    return Array.from({ length: this.#size }, (_, index) => index + 1)
+  }
+
+  get localVoterIds(): number[] {
+    return this.voterIds
+  }
+
+  get wantedPath(): string {
+    return join(this.dir, 'wanted.lock')
+  }
+
+  get observerIds(): number[] {
+    const length = SLOTS_MAX - this.#size
+    return Array.from({ length }, (_, index) => this.#size + index + 1)
+  }
+
+  slot(id: number): Slot {
+    const directory = this.#directory
+    return {
+      id,
+      voterIds: this.voterIds,
+      get path() {
+        return databasePathOf(directory.path, id)
+      },
+      get lockPath() {
+        return lockPathOf(directory.path, id)
+      },
+      listen: this.#addressOf(id),
+      isListenGiven: false,
+      announced: undefined,
+      peers: new Map(this.voterIds.map((voter) => [voter, this.#addressOf(voter)])),
+      haveVotersChanged: isResized(directory.path),
+      onVoters: (voters, decidedAt) => {
+        this.#resizedAt = decidedAt
+        this.#size = this.#record(voters.length)
+        return this.#listed()
+      },
+      newerVoters: () => {
+        const size = this.#record(this.#size)
+        if (size === this.#size) return undefined
+        this.#size = size
+        return this.#listed()
+      },
+      guests: ({ replicaId }) => {
+        return replicaId <= SLOTS_MAX ? this.#addressOf(replicaId) : undefined
+      },
+    }
+  }
+
+  close(): void {
+    this.#directory.close()
+  }
+
+  #listed(): ListedVoter[] {
+    return this.voterIds.map((id) => ({ id, address: this.#addressOf(id) }))
+  }
+
+  /**
+   * Records the size in `ensemble.json`, unless another process has recorded a newer one. Returns the newest size. If
+   * the file cannot be written, the replica continues: its log contains the voters. The size is recorded again when the
+   * leader is lost, and after the next start.
+   */
+  #record(size: number): number {
+    try {
+      return recordSize(this.dir, size, this.#resizedAt)
+    } catch (error) {
+      log('the new size cannot be recorded: %o', error)
+      return size
+    }
+  }
+
+  #addressOf(id: number): string {
+    return `unix:${join(this.#sockets, `${id}.sock`)}`
+  }
+}
+
+/**
+ * The slots of a directory that is used with the `peers` option: one for the configured member (voter or observer), and
+ * one for each additional process that opens the same directory.
+ */
+export class ListedSlots implements Slots {
+  readonly dir: string
+  voterIds: readonly number[]
+  readonly #id: number
+  readonly #listen: string
+  readonly #peers: ReadonlyMap<number, string>
+
+  constructor(dir: string, { id, listen, peers }: Extract<Ensemble, { kind: 'listed' }>) {
+    this.dir = dir
+    this.#id = id
+    this.#listen = listen
+    this.#peers = new Map(peers)
+    this.voterIds = [...this.#peers.keys()].sort((a, b) => a - b)
+  }
+
+  get localVoterIds(): number[] {
+    return this.voterIds.filter((id) => id === this.#id)
+  }
+
+  /**
+   * The ids for observers in this directory. The configured id comes first, unless it is a voter's. The other ids are
+   * for additional processes. They are derived from the configured id, so they are unique in the ensemble.
+   */
+  get observerIds(): number[] {
+    const own = this.voterIds.includes(this.#id) ? [] : [this.#id]
+    const beside = Array.from({ length: SLOTS_MAX }, (_, index) => {
+      return this.#id + (index + 1) * LISTED_IDS
+    })
+    return [...own, ...beside]
+  }
+
+  get wantedPath(): string {
+    return join(this.dir, `${this.#id}.wanted`)
+  }
+
+  slot(id: number): Slot {
+    const isBeside = id > LISTED_IDS
+    const port = randomInt(PORT_MIN, PORT_MAX + 1)
+    const place = (address: string): string =>
+      isBeside ? addressBeside(address, id, port) : address
+    // Prefers the address in `peers`, which other members can dial. `listen` may be a wildcard such as 0.0.0.0.
+    const known = this.#peers.get(this.#id) ?? this.#listen
+    return {
+      id,
+      voterIds: this.voterIds,
+      path: databasePathOf(this.dir, id),
+      lockPath: lockPathOf(this.dir, id),
+      listen: place(this.#listen),
+      isListenGiven: !isBeside,
+      // The address is announced because others may have an earlier list, which does not contain this member.
+      announced: place(known),
+      peers: this.#peers,
+      haveVotersChanged: false,
+      onVoters: (voters) => {
+        this.voterIds = voters.map((voter) => voter.id)
+        return voters
+      },
+      newerVoters: () => undefined,
+      guests: ({ address }) => address,
+    }
+  }
+
+  close(): void {
+    // `ListedSlots` keeps no files open.
+  }
+}
+
+/** Returns the address of another slot: on the same host as `address`, or in the same directory. */
+function addressBeside(address: string, id: number, port: number): string {
+  if (address.startsWith('unix:')) return address.replace(/[^/:]*$/, `${id}.sock`)
+  return address.replace(/:\d+$/, `:${port}`)
+}
+
+function databasePathOf(dir: string, id: number): string {
+  return join(dir, `${id}.db`)
+}
+
+export function lockPathOf(dir: string, id: number): string {
+  return join(dir, `${id}.lock`)
+}

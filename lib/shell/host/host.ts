@@ -1,0 +1,478 @@
+/**
+ * Runs one replica. It reads the clocks and collects inputs in an inbox. Once per turn of the event loop it passes them
+ * to the replica and executes the effects: one frame per peer, one transaction, one message per View. While the disk is
+ * busy, the inputs of the next turn collect. This is group commit without a timer.
+ *
+ * After a disk error the host loads the disk again, a limited number of times. When the attempts are used up, or an
+ * invariant is broken, the host ends the replica, but never the process.
+ */
+import createDebug from 'debug'
+import { assert, unreachable } from '../../core/base/assert.js'
+import { reasonOf } from '../../core/base/kind.js'
+import type { ErrorCode } from '../../core/protocol/error-code.js'
+import type { Member } from '../../core/protocol/member.js'
+import type { ListedVoter } from '../../core/protocol/voter-list.js'
+import type { Effect } from '../../core/replica/effect.js'
+import type { Input, Ticket } from '../../core/replica/input.js'
+import { continued } from '../../core/replica/load.js'
+import type { Recovered } from '../../core/replica/load.js'
+import { Replica } from '../../core/replica/replica.js'
+import type {
+  ReplicaStatus,
+  StalledVoter,
+  ViewInput,
+  ViewOutput,
+} from '../../core/replica/view-message.js'
+import { StorageError } from '../storage/storage-error.js'
+import type { Link, Transport } from '../transport/transport.js'
+import { decodeMessages } from '../wire/message.js'
+import { storeTxn } from '../wire/txn.js'
+import { Admission } from './admission.js'
+import { instant, mono } from './clock.js'
+import { DeadlineTimer } from './deadline-timer.js'
+import { Disk } from './disk.js'
+import type { HostOptions } from './host-options.js'
+import { databaseIdentityOf, identityOf } from './identity.js'
+import type { DatabaseIdentity } from './identity.js'
+import { KnownVoters, misaddressOf, voterAddressesOf } from './known-voters.js'
+import { PACE_MS, Pacing } from './pacing.js'
+import { Peers } from './peers.js'
+import { ProcessWatch } from './process-watch.js'
+import type { Retry } from './retries.js'
+import { Traffic } from './traffic.js'
+import { ViewBatches } from './view-batches.js'
+
+const log = createDebug('vivarium:host')
+
+function persisted(ticket: Ticket): Input {
+  return { kind: 'persisted', ticket }
+}
+
+export class Host {
+  /** The voters whose processes do not answer. The next status shows them. */
+  stalled: readonly StalledVoter[] = []
+  readonly #options: Omit<HostOptions, 'opened'>
+  readonly #replica: Replica
+  readonly #transport: Transport
+  readonly #views = new ViewBatches()
+  readonly #admission: Admission
+  readonly #voters: KnownVoters
+  readonly #processes = new ProcessWatch(
+    (replica, incarnationKey) => this.#enqueue({ kind: 'processGone', replica, incarnationKey }),
+    async (replica, key) => (await this.#options.hasDied?.(replica, key)) === true,
+  )
+  readonly #disk: Disk
+  readonly #traffic = new Traffic()
+  readonly #pacing = new Pacing()
+  readonly #peers = new Peers(this.#traffic, this.#pacing)
+  /** Kept only until `start`. Otherwise the log of the start would stay in memory for ever. */
+  #recovered: Recovered | undefined
+  #inbox: Input[] = []
+  #identity: Member
+  #turn: NodeJS.Immediate | undefined
+  /** Only sets a flag, so that inputs that have arrived before the deadline are processed first. */
+  readonly #timer = new DeadlineTimer(() => {
+    this.#isDue = true
+    this.#scheduleTurn()
+  })
+  #paceTimer: NodeJS.Timeout | undefined
+  /** True if the deadline's timer has fired, and no turn has handled that yet. */
+  #isDue = false
+  /** True if there has been a leader since this host started. */
+  #hasServed = false
+  #isOver = false
+
+  constructor({ opened, ...options }: HostOptions) {
+    this.#options = options
+    this.#admission = new Admission(options.replica.voterIds)
+    this.#voters = new KnownVoters(options.replica.addresses, options.replica.areVotersSlots)
+    const { recovered, storage } = opened
+    this.#recovered = recovered
+    this.#disk = new Disk({
+      storage,
+      create: options.storage,
+      failed: (error) => this.#onError(error),
+      load: () => this.#load(),
+    })
+    this.#identity = identityOf(options.replica, options.place, recovered)
+    this.#replica = new Replica(
+      { ...options.replica, compact: storeTxn, stateLimit: options.memory?.of },
+      options.random,
+      (view, input) => {
+        options.toView(view, [input], true)
+      },
+    )
+    this.#transport = options.transport({
+      identity: () => this.#identity,
+      accept: (peer) => this.#objectionTo(peer),
+    })
+  }
+
+  /** Rejects if the host cannot listen on its address. The caller must then close the storage. */
+  async start(): Promise<void> {
+    await this.#transport.start({
+      up: (link) => this.#onUp(link),
+      frame: (link, frame) => this.#onFrame(link, frame),
+      down: (link) => this.#onDown(link),
+      refused: (refusal, detail) => {
+        log('refused: %s: %s', refusal, detail)
+        this.#traffic.refused(refusal)
+        this.#admission.refused(refusal, detail)
+      },
+      heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
+    })
+    assert(this.#recovered !== undefined, 'a host must be started only once')
+    // A link may be up already, but `start` must be the first input.
+    this.#inbox.unshift({ kind: 'start', recovered: this.#recovered })
+    this.#recovered = undefined
+    this.#scheduleTurn()
+  }
+
+  /** The committed state, for reading only; `undefined` while there is none. */
+  get state(): NonNullable<Replica['loaded']>['tree'] | undefined {
+    const loaded = this.#replica.loaded
+    return loaded === undefined || loaded.history.needsSnapshot ? undefined : loaded.tree
+  }
+
+  get status(): ReplicaStatus | undefined {
+    const { status } = this.#replica
+    return status && this.#explainedStatus(status)
+  }
+
+  attachView(view: number, creditBytes?: number): void {
+    this.#views.attach(view)
+    if (this.#isOver) return
+    // Queued ahead of a pending `start` input, so that the View and this thread load the state in parallel.
+    this.#inbox.unshift({ kind: 'viewAttached', view, creditBytes })
+    this.#scheduleTurn()
+  }
+
+  detachView(view: number): void {
+    this.#views.detach(view)
+    this.#disk.listener = this.#views.fsyncListener
+    this.#enqueue({ kind: 'viewDetached', view })
+  }
+
+  onView(view: number, outputs: readonly ViewOutput[]): void {
+    for (const output of outputs) this.#onOutput(view, output)
+  }
+
+  #onOutput(view: number, output: ViewOutput): void {
+    if (output.kind === 'requests') this.#pacing.requested(mono(), 'views')
+    if (output.kind === 'trace') {
+      this.#views.traceFsyncs(view, output.on.includes('fsync'))
+      this.#disk.listener = this.#views.fsyncListener
+    }
+    this.#enqueue({ kind: 'view', view, output })
+  }
+
+  /** Releases the database synchronously. Used when the process is about to exit. */
+  release(): void {
+    this.#stop()
+    this.#closeDiskAndReleaseSlot(true)
+  }
+
+  /** Closes everything. Resolves when no socket, timer or file is open any more. */
+  async close(): Promise<void> {
+    if (!this.#isOver) this.#flush()
+    this.#stop()
+    this.#closeDiskAndReleaseSlot()
+    await this.#transport.close()
+  }
+
+  #closeDiskAndReleaseSlot(isExit = false): void {
+    this.#disk.close()
+    this.#options.releaseSlot(isExit)
+  }
+
+  #stop(): void {
+    this.#isOver = true
+    clearImmediate(this.#turn)
+    this.#timer.set(Infinity)
+    clearTimeout(this.#paceTimer)
+    this.#processes.close()
+  }
+
+  #enqueue(input: Input): void {
+    if (this.#isOver) return
+    this.#inbox.push(input)
+    this.#scheduleTurn()
+  }
+
+  #scheduleTurn(): void {
+    if (this.#isOver) return
+    this.#turn ??= setImmediate(this.#onTurn)
+  }
+
+  readonly #onTurn = (): void => {
+    this.#turn = undefined
+    try {
+      this.#runTurn()
+    } catch (error) {
+      this.#onError(error)
+    }
+  }
+
+  readonly #onPaceTimer = (): void => {
+    try {
+      this.#flush()
+    } catch (error) {
+      this.#onError(error)
+    }
+  }
+
+  /**
+   * Runs one turn, with at most one transaction. If the completed transaction causes further writes, they wait for the
+   * next turn. So the event loop reads its sockets between two transactions.
+   */
+  #runTurn(): void {
+    this.#checkCluster()
+    const inputs = this.#inbox
+    this.#inbox = []
+    this.#take(inputs)
+    if (this.#isDue) this.#timeout()
+    if (this.#isOver) return
+    // The frames are sent before the write, so that the peers' disks and the local disk work in parallel.
+    this.#flushUrgent()
+    this.#flushWrites()
+    this.#flushUrgent()
+    if (!this.#isOver && (this.#views.hasUnsent || this.#peers.hasUnsent))
+      this.#paceTimer ??= setTimeout(this.#onPaceTimer, PACE_MS)
+    if (this.#hasWork()) this.#scheduleTurn()
+    if (!this.#isOver) this.#timer.set(this.#replica.deadline)
+  }
+
+  /** Sends the messages that must not wait. Views come before peers, because the application awaits decided txns. */
+  #flushUrgent(): void {
+    const views = this.#views
+    if (views.hasUnsent && !this.#pacing.mayWait(mono(), 'views', views))
+      views.flush(this.#options.toView)
+    this.#peers.flushUrgent()
+  }
+
+  /** Sends all queued messages to Views and peers, including the messages that `Pacing` has delayed. */
+  #flush(): void {
+    clearTimeout(this.#paceTimer)
+    this.#paceTimer = undefined
+    this.#views.flush(this.#options.toView)
+    this.#peers.flush()
+  }
+
+  #hasWork(): boolean {
+    return this.#inbox.length > 0 || this.#isDue || this.#disk.hasWrites
+  }
+
+  #timeout(): void {
+    this.#isDue = false
+    if (mono() >= this.#replica.deadline) this.#take([{ kind: 'timeout' }])
+  }
+
+  #take(inputs: readonly Input[]): void {
+    // Each input has its own error handling, so that an error does not lose the other inputs of this turn.
+    for (const input of inputs) this.#step(input)
+    if (inputs.length > 0) this.#step(undefined)
+  }
+
+  /** Passes an input to the replica, or ends its turn if there is none. Then executes the effects. */
+  #step(input: Input | undefined): void {
+    if (this.#isOver) return
+    try {
+      const now = instant()
+      const effects =
+        input === undefined ? this.#replica.finish(now) : this.#replica.accept(now, input)
+      for (const effect of effects) this.#execute(effect)
+    } catch (error) {
+      this.#onError(error)
+    }
+  }
+
+  #execute(effect: Effect): void {
+    switch (effect.kind) {
+      case 'send':
+        return this.#peers.push(effect.link, effect.message)
+      case 'persist':
+        return this.#disk.push(effect.ticket, effect.writes)
+      case 'view':
+        return this.#views.push(effect.view, this.#explained(effect.input))
+      case 'closeLink':
+        return this.#peers.close(effect.link, effect.reason)
+      case 'status':
+        this.#hasServed ||= effect.status.established
+        this.#pacing.voters = effect.status.voters.length
+        this.#options.status(effect.status)
+        if (!effect.status.established) this.#lookForVoters()
+        log('%s', effect.status.waitingFor ?? `replica ${effect.status.leader ?? 0} leads`)
+        return
+      case 'watchProcess':
+        return this.#processes.watch(effect.replica, effect.incarnationKey, effect.process)
+      case 'unwatchProcess':
+        return this.#processes.unwatch(effect.replica)
+      case 'identity':
+        return this.#identify(databaseIdentityOf(effect))
+      case 'voters':
+        return this.#setVoters(this.#options.onVoters(effect.voters, effect.decidedAt))
+      case 'reload':
+        log('loading from the disk again: %s', effect.reason)
+        return this.#load()
+      case 'failed':
+        return this.#fail(effect.code ?? 'REPLICA_FAILED', effect.reason)
+      default:
+        return unreachable(effect)
+    }
+  }
+
+  /**
+   * Records a new identity, and closes the links that do not fit it. A new database id closes all links, because the
+   * peers know only the old id. A replica that was empty and has now joined a cluster closes its links to members of
+   * other clusters.
+   */
+  #identify(identity: DatabaseIdentity): void {
+    const isRenamed = identity.databaseId !== this.#identity.databaseId
+    this.#identity = { ...this.#identity, ...identity }
+    this.#checkLinks(isRenamed ? 'the database has a new id' : undefined)
+  }
+
+  /** Closes each link that a handshake would refuse now. With a `reason`, closes all links. */
+  #checkLinks(reason?: string): void {
+    for (const { number, peer } of this.#peers.links) {
+      const objection = reason ?? this.#admission.objectionTo(this.#identity, peer)
+      if (objection !== undefined) this.#peers.close(number, objection)
+    }
+  }
+
+  /** Adds to a status the facts that only the host knows: disk counters, link counters, refused members and stalled voters. */
+  #explained(input: ViewInput): ViewInput {
+    if (input.kind !== 'status') return input
+    return { kind: 'status', status: this.#explainedStatus(input.status) }
+  }
+
+  #explainedStatus(status: ReplicaStatus): ReplicaStatus {
+    const limit = this.state && this.#options.memory?.report(this.state, status, this.#views.ids)
+    const own = { ...this.#disk.counters, ...this.#traffic.counters, ...limit }
+    const counters = { ...status.counters, ...own }
+    if (status.waitingFor === undefined) return { ...status, counters }
+    const { stalled } = this
+    const reasons = this.#admission.describe() + stalled.map((each) => `; ${each.reason}`).join('')
+    const waitingFor = status.waitingFor + this.#voters.describe(status) + reasons
+    return { ...status, waitingFor, stalled, counters }
+  }
+
+  #objectionTo(peer: Member): string | undefined {
+    if (!this.#disk.isOpen) return 'its disk is not loaded'
+    const linked = this.#peers.links.map(({ peer }) => peer)
+    const objection =
+      this.#admission.rivalOf(peer, linked) ?? this.#admission.objectionTo(this.#identity, peer)
+    // The next turn checks whether a quorum is still possible. Nothing may be closed here, during a handshake.
+    if (objection !== undefined) this.#scheduleTurn()
+    return objection
+  }
+
+  /**
+   * Ends the replica if so many voters belong to another cluster that no quorum can form. The check applies only until
+   * the replica first has a leader. After that, members of other clusters are just refused.
+   */
+  #checkCluster(): void {
+    if (this.#hasServed) return
+    const reason = this.#admission.foreignMajority()
+    if (reason !== undefined) this.#fail('FOREIGN_CLUSTER', reason)
+  }
+
+  /** Writes everything that was requested since the last call, in one transaction. */
+  #flushWrites(): void {
+    if (this.#isOver) return
+    this.#take(this.#disk.flush().map(persisted))
+  }
+
+  /**
+   * Learns new addresses of voters from other processes. If this replica was away during a change, its own list may not
+   * contain the leader.
+   */
+  #lookForVoters(): void {
+    const voters = this.#options.newerVoters?.()
+    if (voters !== undefined) this.#setVoters(voters)
+    const told = this.#voters.told(this.#peers.links.map(({ peer }) => peer))
+    if (told !== undefined) this.#transport.setPeers(told)
+  }
+
+  #setVoters(voters: readonly ListedVoter[]): void {
+    this.#admission.changed(voters.map(({ id }) => id))
+    // Handshakes omit the socket addresses of a shared directory, because they are valid only in this process.
+    const { address } = this.#options.place
+    if (address !== undefined) {
+      this.#identity = { ...this.#identity, voterAddresses: voterAddressesOf(voters) }
+      const warning = misaddressOf(voters, this.#options.replica.id, address)
+      if (warning !== undefined) process.emitWarning(warning, { type: 'VivariumWarning' })
+    }
+    this.#transport.setPeers(this.#voters.decided(voters))
+    this.#checkLinks()
+  }
+
+  #onUp(link: Link): void {
+    this.#admission.linked(link.peer)
+    this.#peers.up(link)
+    this.#enqueue({ kind: 'linkUp', link: link.number, member: link.peer })
+  }
+
+  #onFrame(link: Link, frame: Uint8Array): void {
+    this.#traffic.received(frame)
+    try {
+      for (const message of decodeMessages(frame)) {
+        this.#pacing.received(mono(), link.number, message)
+        this.#enqueue({ kind: 'message', link: link.number, message })
+      }
+    } catch (error) {
+      log('replica %d sent a frame that cannot be decoded: %o', link.peer.replicaId, error)
+      this.#traffic.refused('BAD_MESSAGE')
+      link.close('it sent a frame that cannot be decoded')
+    }
+  }
+
+  #onDown(link: Link): void {
+    this.#peers.down(link)
+    this.#enqueue({ kind: 'linkDown', link: link.number })
+  }
+
+  /**
+   * Replaces everything in memory by the data on the disk. The replica keeps its incarnation number and key, unlike
+   * after a restart. So its sessions continue, and the other members do not mistake the database for a copy.
+   */
+  #load(): void {
+    const recovered = continued(this.#disk.reload(), this.#identity)
+    this.#identity = identityOf(this.#options.replica, this.#options.place, recovered)
+    this.#enqueue({ kind: 'start', recovered })
+  }
+
+  /**
+   * Tells the replica and the Views that the disk has failed and will be loaded again. As after a crash, unacknowledged
+   * writes may be on the disk or not. `Storage.open` makes the surviving writes durable, so they may be acknowledged.
+   */
+  #onDiskError(reason: string, retry: Retry): void {
+    log('loading from the disk again in %d ms: %s', retry.delayMs, reason)
+    // Drops a pending `start` input, because its data comes from the storage that was just closed.
+    this.#inbox = this.#inbox.filter(({ kind }) => kind !== 'start')
+    this.#take([{ kind: 'diskFailed', reason }])
+    for (const view of this.#views.ids) this.#views.push(view, { kind: 'retry', ...retry, reason })
+    this.#scheduleTurn()
+  }
+
+  #onError(error: unknown): void {
+    if (this.#isOver) return
+    const reason = reasonOf(error)
+    const retry = this.#disk.retry(error)
+    if (retry !== undefined) return this.#onDiskError(reason, retry)
+    log('the replica has failed: %o', error)
+    this.#fail(error instanceof StorageError ? error.code : 'REPLICA_FAILED', reason)
+  }
+
+  #fail(code: ErrorCode, reason: string): void {
+    if (this.#isOver) return
+    this.#stop()
+    // Reports the failure before unlocking, so that `session.alive` is false before another process takes the slot.
+    this.#options.failed(code, reason)
+    this.#closeDiskAndReleaseSlot()
+    for (const view of this.#views.ids) {
+      this.#options.toView(view, [{ kind: 'failed', reason, code }])
+    }
+    this.#transport.close().catch((error: unknown) => log('closing the transport: %o', error))
+  }
+}

@@ -1,0 +1,104 @@
+/** The links of a host, and the messages that it has not sent over them yet. */
+import createDebug from 'debug'
+import type { LinkNumber } from '../../core/replica/input.js'
+import type { Message } from '../../core/replica/message.js'
+import type { Link } from '../transport/transport.js'
+import { encodeFrames } from '../wire/message.js'
+import { mono } from './clock.js'
+import type { Pacing } from './pacing.js'
+import { PeerBatch } from './peer-batch.js'
+import type { Run } from './peer-batch.js'
+import type { Traffic } from './traffic.js'
+
+const log = createDebug('vivarium:host')
+
+interface Peer {
+  readonly link: Link
+  readonly batch: PeerBatch
+}
+
+export class Peers {
+  readonly #traffic: Traffic
+  readonly #pacing: Pacing
+  readonly #peers = new Map<LinkNumber, Peer>()
+  /** The messages that were encoded last in this turn, and their frames. */
+  #encoded:
+    | { readonly messages: readonly Message[]; readonly frames: readonly Uint8Array[] }
+    | undefined
+
+  constructor(traffic: Traffic, pacing: Pacing) {
+    this.#traffic = traffic
+    this.#pacing = pacing
+  }
+
+  get links(): Link[] {
+    return Array.from(this.#peers.values(), ({ link }) => link)
+  }
+
+  up(link: Link): void {
+    this.#traffic.up()
+    this.#peers.set(link.number, { link, batch: new PeerBatch() })
+  }
+
+  down(link: Link): void {
+    this.#traffic.down()
+    this.#peers.delete(link.number)
+    this.#pacing.linkDown(link.number)
+  }
+
+  push(link: LinkNumber, message: Message): void {
+    this.#pacing.queued(mono(), message)
+    this.#peers.get(link)?.batch.push(message)
+  }
+
+  get hasUnsent(): boolean {
+    for (const { batch } of this.#peers.values()) if (!batch.isEmpty) return true
+    return false
+  }
+
+  /** Sends the queued messages, except those that `Pacing` delays for batching. */
+  flushUrgent(): void {
+    for (const { link, batch } of this.#peers.values()) {
+      if (!batch.isEmpty) this.#send(link, this.#pacing.takeUrgent(mono(), link.number, batch))
+    }
+    this.#encoded = undefined
+  }
+
+  flush(): void {
+    for (const { link, batch } of this.#peers.values()) this.#send(link, batch.take())
+    this.#encoded = undefined
+  }
+
+  /** Sends the last messages over a link, and closes it. */
+  close(link: LinkNumber, reason: string): void {
+    const peer = this.#peers.get(link)
+    if (peer === undefined) return
+    log('closing the link to replica %d: %s', peer.link.peer.replicaId, reason)
+    this.#send(peer.link, peer.batch.take())
+    peer.link.close(reason)
+  }
+
+  #send(link: Link, runs: readonly Run[]): void {
+    for (const { lane, messages } of runs) {
+      for (const frame of this.#framesOf(messages)) {
+        this.#traffic.sent(frame)
+        link.send(frame, lane)
+      }
+    }
+  }
+
+  /** Returns the frames of the messages. Most followers get the same messages, so the last result is kept. */
+  #framesOf(messages: readonly Message[]): readonly Uint8Array[] {
+    const last = this.#encoded
+    if (last !== undefined && areSame(messages, last.messages)) return last.frames
+    const frames = encodeFrames(messages)
+    this.#encoded = { messages, frames }
+    return frames
+  }
+}
+
+function areSame(left: readonly Message[], right: readonly Message[]): boolean {
+  let same = 0
+  while (same < left.length && left[same] === right[same]) same += 1
+  return same === left.length && same === right.length
+}

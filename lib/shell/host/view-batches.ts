@@ -1,0 +1,65 @@
+/** Collects the inputs for each View until they are sent. Also knows which Views trace disk transactions. */
+import type { FsyncTrace, ViewInput } from '../../core/replica/view-message.js'
+
+/** Each backup attaches as a View, numbered from this value. Lower numbers belong to threads of the application. */
+export const FIRST_BACKUP_VIEW: number = 2 ** 40
+
+export class ViewBatches {
+  /** The number of unsent txns, for all Views together. */
+  txns = 0
+  /** True if all unsent inputs are txns. */
+  isBroadcast = true
+  readonly #batches = new Map<number, ViewInput[]>()
+  readonly #fsyncListeners = new Set<number>()
+
+  attach(view: number): void {
+    this.#batches.set(view, [])
+  }
+
+  detach(view: number): void {
+    this.#batches.delete(view)
+    this.#fsyncListeners.delete(view)
+  }
+
+  get ids(): readonly number[] {
+    return [...this.#batches.keys()]
+  }
+
+  get hasUnsent(): boolean {
+    return this.txns > 0 || !this.isBroadcast
+  }
+
+  push(view: number, input: ViewInput): void {
+    if (input.kind === 'txns') this.txns += input.entries.length
+    else this.isBroadcast = false
+    this.#batches.get(view)?.push(input)
+  }
+
+  traceFsyncs(view: number, isOn: boolean): void {
+    if (isOn) this.#fsyncListeners.add(view)
+    else this.#fsyncListeners.delete(view)
+  }
+
+  /**
+   * The receiver of reports about disk transactions; `undefined` while no View wants them. These reports come from
+   * `Disk`, not from the replica.
+   */
+  get fsyncListener(): ((trace: FsyncTrace) => void) | undefined {
+    return this.#fsyncListeners.size === 0 ? undefined : this.#onFsync
+  }
+
+  /** Sends one batch to each View that has inputs. */
+  flush(toView: (view: number, inputs: readonly ViewInput[]) => void): void {
+    this.txns = 0
+    this.isBroadcast = true
+    for (const [view, inputs] of this.#batches) {
+      if (inputs.length === 0) continue
+      this.#batches.set(view, [])
+      toView(view, inputs)
+    }
+  }
+
+  readonly #onFsync = (trace: FsyncTrace): void => {
+    for (const view of this.#fsyncListeners) this.push(view, { kind: 'trace', traces: [trace] })
+  }
+}

@@ -1,0 +1,416 @@
+/**
+ * Storage in one SQLite database per replica, WAL mode, one fsync per write.
+ *
+ * This file writes and closes. opening.ts opens and checks the database, recovery.ts reads it back, and
+ * housekeeping.ts deletes and checkpoints in small steps.
+ */
+import { randomBytes } from 'node:crypto'
+import { mkdirSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type Database from 'better-sqlite3'
+import { assert, unreachable } from '../../core/base/assert.js'
+import { follows } from '../../core/protocol/zxid.js'
+import type { Write } from '../../core/replica/effect.js'
+import type { Recovered } from '../../core/replica/load.js'
+import type { SnapshotTail, ZnodeRecord } from '../../core/tree/record.js'
+import type { Txn } from '../../core/tree/txn.js'
+import { packSnapshotTail, packZnodes } from '../wire/snapshot.js'
+import { encodeTxn } from '../wire/txn.js'
+import type { Entry, Meta } from '../../core/zab/entry.js'
+import { checksumOf } from './checksum.js'
+import { checkpoint } from './database-file.js'
+import type { AckedGeneration } from './generation.js'
+import { Housekeeping } from './housekeeping.js'
+import { haveOtherVoters, writeMeta } from './meta-row.js'
+import type { MetaRow } from './meta-row.js'
+import { openIncarnation } from './opening.js'
+import type { Opened } from './opening.js'
+import { preparePosition } from './position-row.js'
+import type { Position } from './position-row.js'
+import { batchId } from './recovery.js'
+import { SlotLock } from './slot-lock.js'
+import { storageErrorOf } from './storage-error.js'
+import type { StorageError } from './storage-error.js'
+import type { Storage, StorageIdentity } from './storage.js'
+
+export interface SqliteStorageOptions {
+  /** The database file. Its directory is created if it is missing. */
+  readonly path: string
+  /** The lock file that keeps other processes from using this database. No other code may open it. */
+  readonly lockPath: string
+  /** The lock on `lockPath`, if the caller holds it. Then the database can be closed and reopened without unlocking. */
+  readonly lock?: SlotLock | undefined
+  readonly identity: StorageIdentity
+  /** Source of random uint32s for database ids and incarnation keys. Default: the system's. */
+  readonly random?: (() => number) | undefined
+}
+
+interface Statements {
+  readonly begin: Database.Statement
+  readonly commit: Database.Statement
+  readonly append: Database.Statement
+  readonly appendMany: Database.Statement
+  readonly truncate: Database.Statement
+  readonly clear: Database.Statement
+  readonly insertBatch: Database.Statement
+  readonly insertSnapshot: Database.Statement
+  readonly completeSnapshot: Database.Statement
+  readonly position: (position: Position) => void
+}
+
+/** An unfinished snapshot. */
+interface OpenSnapshot {
+  batches: number
+}
+
+/** Rows in one INSERT. A statement for each row takes three times as long. */
+const MANY_ROWS = 16
+const LOG_COLUMNS = 3
+
+const FRESH: Position = { base: 0, last: 0, snapshot: 0, generation: 0, decided: 0 }
+
+export class SqliteStorage implements Storage {
+  readonly #path: string
+  readonly #identity: StorageIdentity
+  readonly #random: () => number
+  readonly #lock: SlotLock
+  readonly #ownsLock: boolean
+  readonly #openSnapshots = new Map<number, OpenSnapshot>()
+  #database: Database.Database | undefined
+  #ackedGeneration: AckedGeneration | undefined
+  #statements: Statements | undefined
+  #housekeeping: Housekeeping | undefined
+  #meta: MetaRow | undefined
+  #position: Position = FRESH
+  /** The values on the disk, as of the last committed transaction. */
+  #committedMeta: MetaRow | undefined
+  #committedPosition: Position = FRESH
+  #failed: StorageError | undefined
+
+  constructor({ path, lockPath, lock, identity, random }: SqliteStorageOptions) {
+    this.#path = path
+    this.#identity = identity
+    this.#random = random ?? systemRandom
+    this.#lock = lock ?? new SlotLock(lockPath)
+    this.#ownsLock = lock === undefined
+  }
+
+  get bytes(): number {
+    return this.#housekeeping?.databaseBytes ?? 0
+  }
+
+  get failed(): StorageError | undefined {
+    return this.#failed
+  }
+
+  open(): Recovered {
+    assert(
+      this.#database === undefined && this.#failed === undefined,
+      'open() must be called only once',
+    )
+    try {
+      mkdirSync(dirname(this.#path), { recursive: true, mode: 0o700 })
+      if (this.#ownsLock) this.#lock.acquire()
+      const [path, identity, random] = [this.#path, this.#identity, this.#random]
+      return this.#begin(openIncarnation({ path, identity, random }))
+    } catch (error) {
+      this.#failed = storageErrorOf(this.#path, error)
+      this.close()
+      throw this.#failed
+    }
+  }
+
+  write(writes: readonly Write[]): void {
+    if (this.#failed !== undefined) throw this.#failed
+    const statements = this.#statements
+    assert(statements !== undefined, 'the storage must be open before a write')
+    try {
+      const { generation } = this.#committedPosition
+      statements.begin.run()
+      for (const write of joinAppends(writes)) this.#execute(statements, write)
+      if (this.#position !== this.#committedPosition) statements.position(this.#position)
+      statements.commit.run()
+      const former = this.#committedMeta
+      this.#committedMeta = this.#meta
+      this.#committedPosition = this.#position
+      // Record a new WAL generation in the `.witness` file before the write is acknowledged, so a lost WAL is detected.
+      if (this.#position.generation !== generation)
+        this.#ackedGeneration?.write(this.#position.generation)
+      // A damaged database must still tell whether other voters can refill it (opening.ts).
+      this.#housekeeping?.afterWrite(former !== this.#meta && haveOtherVoters(former, this.#meta))
+    } catch (error) {
+      throw this.#latch(error)
+    }
+  }
+
+  maintain(budgetMs: number): boolean {
+    if (this.#failed !== undefined) throw this.#failed
+    const housekeeping = this.#housekeeping
+    if (housekeeping === undefined) return false
+    const end = performance.now() + budgetMs
+    try {
+      do {
+        if (!housekeeping.step(this.#position, this.#openSnapshots)) return housekeeping.hasGarbage
+      } while (performance.now() < end)
+      return true
+    } catch (error) {
+      throw this.#latch(error)
+    }
+  }
+
+  close(): void {
+    const database = this.#database
+    this.#database = undefined
+    this.#statements = undefined
+    this.#housekeeping = undefined
+    try {
+      if (database !== undefined) this.#closeDatabase(database)
+    } catch {
+      // If this fails, nothing is lost: acknowledged writes are in the WAL or in the database, and the next opening
+      // reads both.
+    } finally {
+      this.#ackedGeneration?.close()
+      this.#ackedGeneration = undefined
+      if (this.#ownsLock) this.#lock.release()
+    }
+  }
+
+  /**
+   * Closes the database, and marks it as clean at the very end. So an interrupted checkpoint cannot leave the mark in
+   * an incomplete database. Only older releases, which have no `.witness` file, need the mark.
+   */
+  #closeDatabase(database: Database.Database): void {
+    try {
+      checkpoint(database)
+      if (this.#committedMeta !== undefined) {
+        writeMeta(database, { ...this.#committedMeta, clean: true })
+      }
+    } finally {
+      database.close()
+    }
+  }
+
+  /** Records a failure. The storage does no further work, and always throws the returned error. */
+  #latch(error: unknown): StorageError {
+    this.#failed = storageErrorOf(this.#path, error)
+    if (this.#database?.inTransaction === true) this.#rollback()
+    return this.#failed
+  }
+
+  #rollback(): void {
+    try {
+      this.#database?.exec('ROLLBACK')
+    } catch {
+      // If the rollback fails, SQLite has already rolled back by itself.
+    }
+  }
+
+  #begin({ database, ackedGeneration, contents }: Opened): Recovered {
+    const { meta, position, entries, snapshot, nextSnapshot } = contents
+    this.#database = database
+    this.#ackedGeneration = ackedGeneration
+    this.#meta = meta
+    this.#committedMeta = meta
+    this.#position = position
+    this.#committedPosition = position
+    this.#statements = prepare(database)
+    this.#housekeeping = new Housekeeping(database, () => this.#beginGeneration())
+    this.#beginGeneration()
+    const isEmpty = position.last === 0 && position.snapshot === 0
+    return {
+      meta: meta.meta,
+      incarnation: meta.incarnation,
+      incarnationKey: this.#random(),
+      base: position.base,
+      entries,
+      damage: isEmpty ? meta.damage : undefined,
+      snapshot,
+      nextSnapshot,
+      decided: position.decided,
+      voterIds: meta.voterIds,
+    }
+  }
+
+  /**
+   * Called when the whole WAL has been moved into the database. The next write begins a new WAL, and so a new
+   * generation.
+   */
+  #beginGeneration(): void {
+    this.#move({ generation: this.#committedPosition.generation + 1 })
+  }
+
+  /** Replaces the position. A spread would give each result another layout, and V8 would compile its readers again. */
+  #move(change: Partial<Position>): void {
+    const now = this.#position
+    this.#position = {
+      base: change.base ?? now.base,
+      last: change.last ?? now.last,
+      snapshot: change.snapshot ?? now.snapshot,
+      generation: change.generation ?? now.generation,
+      decided: change.decided ?? now.decided,
+    }
+  }
+
+  #execute(statements: Statements, write: Write): void {
+    switch (write.kind) {
+      case 'meta':
+        return this.#writeMeta(write.meta)
+      case 'append':
+        return this.#append(statements, write.entries, write.decided)
+      case 'truncate':
+        return this.#truncate(statements, write.after)
+      case 'resetLog':
+        statements.clear.run()
+        this.#move({ base: write.base, last: write.base })
+        return undefined
+      case 'trim':
+        return this.#trim(write.upTo)
+      case 'snapshotNodes':
+        return this.#snapshotNodes(statements, write.snapshot, write.nodes)
+      case 'snapshotComplete':
+        return this.#snapshotComplete(statements, write.snapshot, write.tail)
+      case 'snapshotAbort':
+        this.#openSnapshots.delete(write.snapshot)
+        this.#housekeeping?.addGarbage()
+        return undefined
+      default:
+        return unreachable(write)
+    }
+  }
+
+  #writeMeta(meta: Meta): void {
+    const database = this.#database
+    assert(
+      database !== undefined && this.#meta !== undefined,
+      'the storage must be open before a write',
+    )
+    this.#meta = { ...this.#meta, meta, damage: meta.voter ? undefined : this.#meta.damage }
+    writeMeta(database, this.#meta)
+    // The `position` row contains the checksum of the `meta` row. A new object makes `write` store the position again.
+    this.#move({})
+  }
+
+  #append(
+    statements: Statements,
+    entries: readonly Entry<Txn>[],
+    decided = this.#position.decided,
+  ): void {
+    let { last } = this.#position
+    const values: (number | Uint8Array)[] = []
+    let allBytes = 0
+    for (const { zxid, txn } of entries) {
+      assert(follows(last, zxid), 'an appended zxid must directly follow the last zxid of the log')
+      const bytes = encodeTxn(txn)
+      values.push(zxid, bytes, checksumOf(zxid, bytes))
+      allBytes += bytes.length
+      last = zxid
+    }
+    this.#housekeeping?.makeRoom(this.#position.base, entries.length, allBytes)
+    this.#housekeeping?.wrote(allBytes)
+    insertRows(statements, values)
+    this.#move({ last, decided })
+  }
+
+  #truncate(statements: Statements, after: number): void {
+    const { base, last } = this.#position
+    assert(after >= base, 'a truncation must not reach into the trimmed part of the log')
+    if (after >= last) return
+    statements.truncate.run(after)
+    this.#move({ last: after })
+  }
+
+  /** Only changes the base of the log. Housekeeping deletes the rows in small steps. */
+  #trim(upTo: number): void {
+    const { base, last, snapshot } = this.#position
+    if (upTo <= base) return
+    assert(snapshot !== 0, 'a snapshot must exist before the log is trimmed')
+    assert(upTo <= last, 'the log must not be trimmed beyond its last entry')
+    this.#move({ base: upTo })
+    this.#housekeeping?.trimmed(base)
+  }
+
+  #snapshotNodes(statements: Statements, snapshot: number, nodes: readonly ZnodeRecord[]): void {
+    const open = this.#openSnapshot(statements, snapshot)
+    const id = batchId(snapshot, open.batches)
+    const bytes = packZnodes(nodes)
+    statements.insertBatch.run(id, bytes, checksumOf(id, bytes))
+    this.#housekeeping?.wrote(bytes.length)
+    open.batches += 1
+  }
+
+  #snapshotComplete(statements: Statements, snapshot: number, tail: SnapshotTail): void {
+    const { batches } = this.#openSnapshot(statements, snapshot)
+    const bytes = packSnapshotTail(tail)
+    const checksum = checksumOf(batchId(snapshot, batches), bytes)
+    statements.completeSnapshot.run(batches, bytes, checksum, snapshot)
+    this.#housekeeping?.wrote(bytes.length)
+    this.#housekeeping?.addGarbage()
+    this.#openSnapshots.delete(snapshot)
+    this.#move({ snapshot })
+  }
+
+  #openSnapshot(statements: Statements, snapshot: number): OpenSnapshot {
+    const known = this.#openSnapshots.get(snapshot)
+    if (known !== undefined) return known
+    assert(
+      snapshot > this.#position.snapshot,
+      'each snapshot must have a higher number than the one before it',
+    )
+    statements.insertSnapshot.run(snapshot)
+    const open: OpenSnapshot = { batches: 0 }
+    this.#openSnapshots.set(snapshot, open)
+    return open
+  }
+}
+
+function insertRows({ append, appendMany }: Statements, values: readonly unknown[]): void {
+  const many = MANY_ROWS * LOG_COLUMNS
+  let at = 0
+  for (; at + many <= values.length; at += many) appendMany.run(...values.slice(at, at + many))
+  for (; at < values.length; at += LOG_COLUMNS)
+    append.run(values[at], values[at + 1], values[at + 2])
+}
+
+/** Merges consecutive appends into one, because a leader requests a separate append for each txn. */
+function joinAppends(writes: readonly Write[]): readonly Write[] {
+  if (writes.length === 1) return writes
+  const joined: Write[] = []
+  let append: { kind: 'append'; entries: Entry<Txn>[]; decided: number | undefined } | undefined
+  for (const write of writes) {
+    if (write.kind !== 'append') {
+      append = undefined
+      joined.push(write)
+      continue
+    }
+    if (append === undefined)
+      joined.push((append = { kind: 'append', entries: [], decided: undefined }))
+    for (const entry of write.entries) append.entries.push(entry)
+    if (write.decided !== undefined) append.decided = write.decided
+  }
+  return joined
+}
+
+function prepare(database: Database.Database): Statements {
+  return {
+    begin: database.prepare('BEGIN IMMEDIATE'),
+    commit: database.prepare('COMMIT'),
+    append: database.prepare('INSERT INTO log (zxid, txn, crc) VALUES (?, ?, ?)'),
+    // With OR FAIL, SQLite keeps no journal for the statement. None is needed: after an error the whole transaction is
+    // rolled back.
+    appendMany: database.prepare(
+      `INSERT OR FAIL INTO log (zxid, txn, crc) VALUES (?, ?, ?)${', (?, ?, ?)'.repeat(MANY_ROWS - 1)}`,
+    ),
+    truncate: database.prepare('DELETE FROM log WHERE zxid > ?'),
+    clear: database.prepare('DELETE FROM log'),
+    insertBatch: database.prepare('INSERT INTO snapshot_node (id, nodes, crc) VALUES (?, ?, ?)'),
+    insertSnapshot: database.prepare('INSERT INTO snapshot (number, batches) VALUES (?, 0)'),
+    completeSnapshot: database.prepare(
+      'UPDATE snapshot SET batches = ?, tail = ?, crc = ? WHERE number = ?',
+    ),
+    position: preparePosition(database),
+  }
+}
+
+function systemRandom(): number {
+  return randomBytes(4).readUInt32LE(0)
+}

@@ -1,0 +1,142 @@
+/** Finds a slot for this process's replica and opens it. */
+import { codeOf } from '../../core/base/kind.js'
+import { isLocked } from '../storage/slot-lock.js'
+import {
+  checkComplete,
+  heldSlotsOf,
+  isInhabited,
+  isShared,
+  unshare,
+} from '../directory/ensemble-file.js'
+import { openLentSlot } from '../directory/lent-slots.js'
+import { isTaken, openSlot } from './open-slot.js'
+import type { HostEvents, OpenedSlot } from './open-slot.js'
+import { LISTED_IDS, ListedSlots, SLOTS_MAX, SharedSlots } from '../directory/slots.js'
+import type { Slot, Slots } from '../directory/slots.js'
+import type { ThreadOptions } from './thread-options.js'
+
+/**
+ * How long to wait for an exiting process to free its listen address. Such a process releases its file locks shortly
+ * before its address.
+ */
+const LEAVING_MS = 2000
+const PAUSE_MS = 20
+
+export interface OpenedReplica extends OpenedSlot {
+  /** The caller must close `slots` after closing `host`. */
+  readonly slots: Slots
+}
+
+/**
+ * After a failure, no file or socket stays open.
+ *
+ * @throws ZooKeeperError DAMAGED if a restore into the directory has not finished.
+ * @throws StorageError if the files of the directory or the slot cannot be used.
+ * @throws TransportError if an address is invalid, or the replica cannot listen.
+ * @throws NoSlotError if living processes hold all slots.
+ */
+export async function openReplica(
+  options: ThreadOptions,
+  given: HostEvents,
+): Promise<OpenedReplica> {
+  const { dir, ensemble, hosted } = options
+  checkComplete(dir)
+  const wasShared = isShared(dir)
+  const events =
+    ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given
+  const slots =
+    ensemble.kind === 'listed'
+      ? new ListedSlots(dir, ensemble)
+      : new SharedSlots(dir, ensemble.size)
+  try {
+    const opened =
+      hosted === undefined
+        ? await openAnySlot(options, slots, events)
+        : await openSlot(options, slots.slot(hosted.id), events)
+    return { ...opened, slots }
+  } catch (error) {
+    slots.close()
+    // This start has recorded a size that the databases contradict. That record would lock out the right size.
+    if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !isInhabited(dir)) unshare(dir)
+    throw error
+  }
+}
+
+/**
+ * Returns events that also delete `ensemble.json` when the listed member first has a leader, unless processes still
+ * share the directory. So a start with wrong options does not delete the recorded sizes.
+ */
+function unsharing(dir: string, memberId: number, events: HostEvents): HostEvents {
+  let isDue = true
+  const status: HostEvents['status'] = (report) => {
+    if (isDue && report.established) {
+      isDue = false
+      try {
+        if (heldSlotsOf(dir).every((id) => id % LISTED_IDS === memberId)) unshare(dir)
+      } catch {
+        // A listed member does not read the file, and the next start tries again.
+      }
+    }
+    events.status(report)
+  }
+  return { ...events, status }
+}
+
+/** Opens a voting slot if one is available, otherwise an observer's. */
+async function openAnySlot(
+  options: ThreadOptions,
+  slots: Slots,
+  events: HostEvents,
+): Promise<OpenedSlot> {
+  const { ensemble } = options
+  const open = async (ids: readonly number[]): Promise<OpenedSlot | undefined> => {
+    for (const id of ids) {
+      const opened = await openIfFree(options, slots.slot(id), events)
+      if (opened !== undefined) return opened
+    }
+    return undefined
+  }
+  const isObserver = options.isVisitor === true || (ensemble.kind === 'shared' && ensemble.observer)
+  const voter = isObserver
+    ? undefined
+    : ((await open(slots.localVoterIds)) ?? (await openLentSlot(slots, open)))
+  // When the `size` of the ensemble grows, the observers with the lowest ids become voters. So a process with
+  // `observer: true` takes the highest free id.
+  const { observerIds } = slots
+  const opened = voter ?? (await open(isObserver ? observerIds.toReversed() : observerIds))
+  if (opened === undefined) throw new NoSlotError(slots.dir)
+  return opened
+}
+
+/**
+ * @returns `undefined` if a living process has the slot.
+ * @throws SLOT_TAKEN or ADDRESS_IN_USE if a process without the slot's lock keeps using the configured address.
+ * @throws The error of `openSlot` if it fails for another reason.
+ */
+async function openIfFree(
+  options: ThreadOptions,
+  slot: Slot,
+  events: HostEvents,
+): Promise<OpenedSlot | undefined> {
+  const end = performance.now() + LEAVING_MS
+  for (;;) {
+    try {
+      return await openSlot(options, slot, events)
+    } catch (error) {
+      if (!isTaken(error)) throw error
+      if (!slot.isListenGiven || isLocked(slot.lockPath)) return undefined
+      if (performance.now() > end) throw error
+    }
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+  }
+}
+
+/** Thrown when living processes hold all slots of the directory. */
+class NoSlotError extends Error {
+  override readonly name = 'NoSlotError'
+  readonly code = 'NO_SLOT'
+
+  constructor(dir: string) {
+    super(`all ${SLOTS_MAX} slots of ${dir} are held by living processes`)
+  }
+}

@@ -1,0 +1,172 @@
+/**
+ * Opens the replica of one slot: takes the slot's lock, reads the database, starts the host and listens on the address.
+ */
+import { randomBytes } from 'node:crypto'
+import { dirname } from 'node:path'
+import { Random } from '../../core/base/random.js'
+import type { ErrorCode } from '../../core/protocol/error-code.js'
+import type { Recovered } from '../../core/replica/load.js'
+import type { ReplicaOptions } from '../../core/replica/options.js'
+import { DEFAULT_BOUNDS, DEFAULT_REPLICA_TIMING } from '../../core/replica/options.js'
+import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
+import { walPathOf } from '../storage/database-file.js'
+import { checkWritable, groupOf } from '../storage/file-access.js'
+import { SlotLock } from '../storage/slot-lock.js'
+import { SqliteStorage } from '../storage/sqlite-storage.js'
+import { StorageError } from '../storage/storage-error.js'
+import type { Storage } from '../storage/storage.js'
+import { absolute } from '../transport/address.js'
+import { SocketTransport } from '../transport/socket-transport.js'
+import { TransportError, realPathsIn } from '../transport/transport-error.js'
+import { Host } from '../host/host.js'
+import { isAnswered } from '../directory/probe.js'
+import { MemoryLimit } from '../host/memory-limit.js'
+import { ownProcess } from '../directory/process-identity.js'
+import { hasDied } from '../directory/slot-death.js'
+import { eraseHolder, recordHolder } from '../directory/slot-holder.js'
+import type { Slot } from '../directory/slots.js'
+import type { ThreadOptions } from './thread-options.js'
+
+export interface HostEvents {
+  readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
+  /** Called with each status of the replica, before any View gets it. */
+  readonly status: (status: ReplicaStatus) => void
+  readonly failed: (code: ErrorCode, reason: string) => void
+}
+
+export interface OpenedSlot {
+  readonly id: number
+  readonly host: Host
+}
+
+/**
+ * Opens a slot. A slot is free if no process holds its lock and no process answers on its socket. After a failure, no
+ * file or socket stays open.
+ *
+ * @throws StorageError SLOT_TAKEN if a living process has the slot.
+ * @throws StorageError with another code if the slot's files cannot be used.
+ * @throws TransportError if an address is invalid, or the replica cannot listen.
+ */
+export async function openSlot(
+  options: ThreadOptions,
+  slot: Slot,
+  events: HostEvents,
+): Promise<OpenedSlot> {
+  const { id, voterIds, haveVotersChanged } = slot
+  let identity = { replicaId: id, voterIds, haveVotersChanged }
+  // The lock is held for the whole life of the replica, also while it opens its database again.
+  const lock = new SlotLock(slot.lockPath)
+  // The paths are computed each time, because the directory may have been moved.
+  const create = (): Storage => {
+    return new SqliteStorage({ path: slot.path, lockPath: slot.lockPath, lock, identity })
+  }
+  await checkUnanswered(slot)
+  const releaseSlot = hold(slot, lock)
+  const storage = create()
+  try {
+    for (const path of [slot.path, walPathOf(slot.path)]) checkWritable(path)
+    const opened = { storage, recovered: storage.open() }
+    recordHolder(slot, opened.recovered.incarnationKey)
+    if (options.ensemble.kind === 'shared') checkSharedVoters(slot, opened.recovered)
+    // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
+    // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
+    const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
+    // If the database is lost while the replica runs, the new one must be made for the same voters.
+    identity = { ...identity, voterIds: counted }
+    const host = new Host({
+      replica: { ...replicaOptions(options, slot), voterIds: counted },
+      place: { address: slot.announced, adopter: options.hosted?.adopter },
+      random: new Random(randomBytes(6).readUIntBE(0, 6)),
+      storage: create,
+      releaseSlot,
+      hasDied: (replica, key) => hasDied(dirname(slot.lockPath), replica, key),
+      memory: new MemoryLimit(options),
+      opened,
+      transport: ({ identity: member, accept }) => {
+        const { listen, peers, guests } = slot
+        return new SocketTransport({
+          identity: member,
+          accept,
+          listen,
+          // The group that may write to the slot's files.
+          group: groupOf(slot.lockPath),
+          peers,
+          guests,
+          ...securityOf(options),
+        })
+      },
+      onVoters: slot.onVoters,
+      newerVoters: slot.newerVoters,
+      ...events,
+    })
+    await host.start()
+    return { id, host }
+  } catch (error) {
+    storage.close()
+    releaseSlot()
+    throw error
+  }
+}
+
+async function checkUnanswered({ id, listen }: Slot): Promise<void> {
+  if (!(await isAnswered(listen))) return
+  const message = `replica ${id} cannot start: another process listens on ${realPathsIn(listen)}`
+  throw new StorageError('SLOT_TAKEN', message)
+}
+
+/** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */
+function hold(slot: Slot, lock: SlotLock): (isExit?: boolean) => void {
+  lock.acquire()
+  recordHolder(slot)
+  let isHeld = true
+  return (isExit = false) => {
+    // After the first call, the file may belong to the next holder. After an exit, it helps to prove the death.
+    if (isHeld && !isExit) eraseHolder(slot)
+    isHeld = false
+    lock.release()
+  }
+}
+
+/** Refuses a database whose voters do not fit the shared directory, because it could elect a second leader there. */
+function checkSharedVoters(slot: Slot, recovered: Recovered): void {
+  let logged = recovered.meta.registry.voterIds
+  for (const { registration } of recovered.entries)
+    if (registration !== undefined && 'voterIds' in registration) logged = registration.voterIds
+  const found = logged ?? recovered.voterIds ?? slot.voterIds
+  // After a change, the database or `ensemble.json` may have an old list. Slot 1 is in every list.
+  const mayDiffer =
+    logged !== undefined || slot.haveVotersChanged || !slot.voterIds.includes(slot.id)
+  if (mayDiffer ? found.includes(1) : found.join() === slot.voterIds.join()) return
+  throw new StorageError(
+    'FOREIGN_REPLICA',
+    `${slot.path} belongs to another ensemble: expected voters ${slot.voterIds.join(', ')}, found ${found.join(', ')}. It was not changed. Check the options \`dir\` and \`size\`: \`vivarium inspect\` shows the voters of each database`,
+  )
+}
+
+/** True if the error says that another process holds the slot's lock or listens on its address. */
+export function isTaken(error: unknown): boolean {
+  const isCoded = error instanceof StorageError || error instanceof TransportError
+  return isCoded && (error.code === 'SLOT_TAKEN' || error.code === 'ADDRESS_IN_USE')
+}
+
+function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): ReplicaOptions {
+  return {
+    id,
+    voterIds,
+    addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
+    servers: options.servers,
+    strictAddresses: options.strictAddresses,
+    areViewsWaiting: options.areViewsWaiting,
+    areVotersSlots: options.ensemble.kind === 'shared',
+    process: ownProcess(),
+    timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },
+    bounds: { ...DEFAULT_BOUNDS, ...options.bounds },
+  }
+}
+
+function securityOf(
+  options: ThreadOptions,
+): Pick<ThreadOptions, 'secret' | 'formerSecret' | 'insecure' | 'tls'> {
+  const { secret, formerSecret, insecure, tls } = options
+  return { secret, formerSecret, insecure, tls }
+}

@@ -1,0 +1,18 @@
+/** Finds files of this library that are loaded at run time. Bundlers do not include such files. */
+import { existsSync } from 'node:fs'
+import { URL, fileURLToPath } from 'node:url'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+
+/**
+ * @param place  `import.meta.url` of the calling file; `undefined` in a CommonJS bundle.
+ * @throws ZooKeeperError INSTALLATION if the file does not exist.
+ */
+export function ownFile(name: string, place: string | undefined): URL {
+  const url = place === undefined ? undefined : new URL(name, place)
+  if (url !== undefined && (url.protocol !== 'file:' || existsSync(fileURLToPath(url)))) return url
+  throw new ZooKeeperError(
+    'INSTALLATION',
+    `vivarium cannot find its file ${name}; bundling causes this. Install vivarium beside the bundle and exclude it: ` +
+      "esbuild --external:vivarium, externals of webpack and Rollup, or serverExternalPackages: ['vivarium'] of Next.js",
+  )
+}

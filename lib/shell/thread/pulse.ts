@@ -1,0 +1,67 @@
+/**
+ * Tells a thread of the application whether the replica's thread still runs. The replica's thread cannot report that it
+ * hangs in a call to the disk. So it counts in shared memory, and the other threads watch the count.
+ */
+import { systemClock } from '../host/clock.js'
+import { FLAG_PULSE } from './thread-options.js'
+
+const BEAT_MS = 1000
+/**
+ * The thread counts as silent after this many checks without a beat. The watch counts checks and not time, so a pause
+ * of the whole process or machine counts as one check.
+ */
+const MISSES_MAX = 5
+
+/** Starts the beats in the replica's thread. They end with that thread. */
+export function beat(flags: Int32Array): void {
+  setInterval(() => Atomics.add(flags, FLAG_PULSE, 1), BEAT_MS).unref()
+}
+
+type Timers = Pick<typeof systemClock, 'clearTimer'> & {
+  setTimer(delayMs: number, fire: () => void): unknown
+}
+
+export class PulseWatch {
+  readonly #flags: Int32Array
+  readonly #onChange: () => void
+  readonly #timers: Timers
+  #timer: unknown
+  #seen: number
+  #misses = 0
+
+  /** @param onChange Called when `isSilent` has changed. */
+  constructor(flags: Int32Array, onChange: () => void, timers: Timers = systemClock) {
+    this.#flags = flags
+    this.#onChange = onChange
+    this.#timers = timers
+    this.#seen = Atomics.load(flags, FLAG_PULSE)
+    this.#timer = timers.setTimer(BEAT_MS, this.#check)
+  }
+
+  get isSilent(): boolean {
+    return this.#misses >= MISSES_MAX
+  }
+
+  /** A message of the thread has arrived. That is as good as a beat. */
+  heard(): void {
+    this.#count(0)
+  }
+
+  close(): void {
+    this.#timers.clearTimer(this.#timer)
+    this.#misses = 0
+  }
+
+  readonly #check = (): void => {
+    this.#timer = this.#timers.setTimer(BEAT_MS, this.#check)
+    const before = this.#seen
+    this.#seen = Atomics.load(this.#flags, FLAG_PULSE)
+    this.#count(this.#seen === before ? this.#misses + 1 : 0)
+  }
+
+  #count(misses: number): void {
+    const wasSilent = this.isSilent
+    this.#misses = misses
+    if (this.isSilent !== wasSilent) this.#onChange()
+  }
+}

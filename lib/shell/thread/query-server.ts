@@ -1,0 +1,271 @@
+/**
+ * Answers the queries of other processes through a socket in the directory of the replica (query-message.ts). It runs
+ * in the replica's thread, so it answers also while the application is blocked. If the socket cannot be created, the
+ * replica works without it.
+ */
+import type { Socket } from 'node:net'
+import { hostname } from 'node:os'
+import { join } from 'node:path'
+import createDebug from 'debug'
+import { isError } from '../../core/base/kind.js'
+import type { ViewInput } from '../../core/replica/view-message.js'
+import { groupOf } from '../storage/file-access.js'
+import { absolute } from '../transport/address.js'
+import { listen } from '../transport/ipc.js'
+import type { Listener } from '../transport/ipc.js'
+import { NoteReader } from './application-note.js'
+import { BackupFeed, isCounted } from './backup-feed.js'
+import type { Host } from '../host/host.js'
+import { QUERY_BYTES_MAX, querySocketNameOf } from '../directory/query-message.js'
+import type { Answer, Query, StatusAnswer } from '../directory/query-message.js'
+import { SharedDirectory } from '../directory/shared-directory.js'
+import type { ThreadOptions } from './thread-options.js'
+import { FIRST_BACKUP_VIEW } from '../host/view-batches.js'
+
+const log = createDebug('vivarium:query')
+
+/**
+ * Bytes of a backup that are sent between two turns of the replica. Sending them takes less time than a write to the
+ * disk.
+ */
+const STEP_BYTES = 32 * 1024
+
+export class QueryServer {
+  readonly #host: Host
+  readonly #options: ThreadOptions
+  readonly #place: ReplicaContact
+  readonly #sockets = new Set<Socket>()
+  readonly #backups = new Map<number, BackupStream>()
+  #next = FIRST_BACKUP_VIEW
+  #opening: Promise<void> | undefined
+  #listener: Listener | undefined
+  #notes: NoteReader | undefined
+  #isClosed = false
+
+  constructor(host: Host, options: ThreadOptions) {
+    this.#host = host
+    this.#options = options
+    this.#place = placeOf(options)
+  }
+
+  start(dir: string, id: number): void {
+    this.#notes = new NoteReader(this.#options.dir, id)
+    this.#opening = this.#open(dir, id).catch((error: unknown) => {
+      log('replica %d cannot be queried: %o', id, error)
+    })
+  }
+
+  toView(view: number, inputs: readonly ViewInput[]): void {
+    this.#backups.get(view)?.send(inputs)
+  }
+
+  /** Closes all connections and the listener. The socket file, if any, is removed before the call returns. */
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#notes?.close()
+    for (const socket of this.#sockets) socket.destroy()
+    const listener = this.#listener
+    this.#listener = undefined
+    await Promise.all([listener?.close(), this.#opening])
+  }
+
+  async #open(dir: string, id: number): Promise<void> {
+    const directory = new SharedDirectory(dir)
+    const path = join(directory.shortName, querySocketNameOf(id))
+    try {
+      const group = groupOf(join(dir, `${id}.db`))
+      const listener = await listen({ kind: 'unix', path }, (socket) => this.#add(socket), group)
+      if (this.#isClosed) return await listener.close()
+      this.#listener = {
+        close: async () => {
+          await listener.close()
+          directory.close()
+        },
+      }
+    } finally {
+      if (this.#listener === undefined) directory.close()
+    }
+  }
+
+  #add(socket: Socket): void {
+    if (this.#isClosed) return void socket.destroy()
+    this.#sockets.add(socket)
+    let text = ''
+    const take = (chunk: Buffer): void => {
+      text += chunk.toString('latin1')
+      const lines = text.split('\n')
+      text = lines.pop() ?? ''
+      if (text.length > QUERY_BYTES_MAX) return void socket.destroy()
+      if (lines.length === 0) return
+      socket.pause()
+      void this.#answerAll(socket, lines).then((isBackup) => {
+        // After the request for a backup, further queries on the connection are ignored.
+        if (isBackup) socket.off('data', take)
+        socket.resume()
+      })
+    }
+    socket.on('data', take)
+    socket.on('error', () => socket.destroy())
+    socket.once('end', () => socket.end())
+    socket.once('close', () => this.#sockets.delete(socket))
+  }
+
+  /**
+   * Answers the queries one by one. Each answer waits until the kernel has accepted the previous answer, so a slow
+   * reader uses little memory.
+   *
+   * @returns true if a backup was requested.
+   */
+  async #answerAll(socket: Socket, lines: readonly string[]): Promise<boolean> {
+    for (const line of lines) {
+      if (socket.destroyed) return false
+      const query = queryOf(Buffer.from(line, 'latin1').toString())
+      const answer = query === undefined ? { error: 'unknown query' } : this.#answerTo(query)
+      await written(socket, `${JSON.stringify(answer)}\n`)
+      if (!('backup' in answer) || socket.destroyed) continue
+      this.#sendBackup(socket)
+      return true
+    }
+    return false
+  }
+
+  #answerTo(query: Query): Answer {
+    const tree = this.#host.state
+    if (query.ask === 'status') {
+      const status = this.#status(query.withNote === true)
+      return status === undefined
+        ? { error: 'the replica is still loading its database' }
+        : { status }
+    }
+    if (tree === undefined) return { error: 'the replica has no state yet' }
+    if (query.ask === 'backup') return { backup: true }
+    const znode = tree.get(query.path)
+    if (query.ask === 'children') {
+      const children = znode && { stat: znode.stat, children: [...znode.children()] }
+      return { children: children ?? null }
+    }
+    if (znode === undefined) return { znode: null }
+    const { stat, acl, retention } = znode
+    const data = znode.data && Buffer.from(znode.data).toString('base64')
+    return { znode: { stat, data, acl, retention } }
+  }
+
+  #status(withNote: boolean): StatusAnswer | undefined {
+    const { status, state: tree } = this.#host
+    if (status === undefined) return undefined
+    const state = tree && {
+      zxid: tree.lastZxid,
+      digest: tree.digest,
+      znodes: tree.size,
+      sessions: tree.sessions.size,
+      bytes: tree.bytes,
+    }
+    return { ...status, ...this.#place, state, note: withNote ? this.#notes?.note : undefined }
+  }
+
+  /**
+   * Streams a backup by attaching the connection to the replica as a View. The replica sends the state in steps of
+   * `STEP_BYTES`, so the backup hardly delays writes.
+   */
+  #sendBackup(socket: Socket): void {
+    const view = this.#next
+    this.#next += 1
+    const feed = new BackupFeed(() => {
+      const { clusterId = '', voters = [] } = this.#host.status ?? {}
+      return { clusterId, voterIds: voters, time: Date.now() }
+    })
+    const credit = (messages: number): void => {
+      this.#host.onView(view, [{ kind: 'credit', messages, lastZxid: 0, digest: 0 }])
+    }
+    const end = (): void => {
+      if (this.#backups.delete(view)) this.#host.detachView(view)
+    }
+    this.#backups.set(view, new BackupStream(socket, feed, credit, end))
+    socket.once('close', end)
+    this.#host.attachView(view, STEP_BYTES)
+  }
+}
+
+type ReplicaContact = Pick<StatusAnswer, 'pid' | 'host' | 'ensemble' | 'access' | 'adopter'>
+
+/** The paths of Unix sockets become absolute, because the process that asks has another working directory. */
+function placeOf({ ensemble, hosted, secret, tls, insecure }: ThreadOptions): ReplicaContact {
+  const addresses = ensemble.kind === 'listed' && {
+    listen: absolute(ensemble.listen),
+    peers: ensemble.peers.map(([id, address]) => [id, absolute(address)] as const),
+  }
+  return {
+    pid: process.pid,
+    host: hostname(),
+    ensemble: { ...ensemble, ...addresses },
+    access: { hasSecret: secret !== undefined, hasTls: tls !== undefined, isInsecure: insecure },
+    adopter: hosted?.adopter,
+  }
+}
+
+class BackupStream {
+  readonly #socket: Socket
+  readonly #feed: BackupFeed
+  readonly #credit: (messages: number) => void
+  readonly #end: () => void
+
+  constructor(
+    socket: Socket,
+    feed: BackupFeed,
+    credit: (messages: number) => void,
+    end: () => void,
+  ) {
+    this.#socket = socket
+    this.#feed = feed
+    this.#credit = credit
+    this.#end = end
+  }
+
+  /** Sends the frames of one step. When the kernel has accepted them, the replica gets credit for the next step. */
+  send(inputs: readonly ViewInput[]): void {
+    for (const input of inputs) {
+      if (input.kind === 'failed') return void this.#socket.destroy()
+      const frames = this.#feed.framesOf(input)
+      if (input.kind === 'snapshotEnd') {
+        this.#end()
+        void this.#finish(frames)
+        return
+      }
+      for (const frame of frames) this.#socket.write(frame)
+    }
+    const counted = inputs.filter(isCounted).length
+    if (counted === 0) return
+    this.#socket.write('', (error) => {
+      if (!isError(error)) this.#credit(counted)
+    })
+  }
+
+  /** Sends the log. Each frame waits until the kernel has accepted the previous frame, because the log may be long. */
+  async #finish(frames: Iterable<Uint8Array>): Promise<void> {
+    for (const frame of frames) {
+      if (this.#socket.destroyed) return
+      await written(this.#socket, frame)
+    }
+    this.#socket.end()
+  }
+}
+
+/** Resolves when the kernel has accepted the bytes, or the socket is closed. */
+function written(socket: Socket, bytes: string | Uint8Array): Promise<void> {
+  return new Promise((resolve) => {
+    socket.write(bytes, () => resolve())
+  })
+}
+
+function queryOf(line: string): Query | undefined {
+  try {
+    const value = JSON.parse(line) as Partial<Record<string, unknown>> | null
+    const { ask, path, withNote } = value ?? {}
+    if (ask === 'status') return { ask, withNote: withNote === true }
+    if (ask === 'backup') return { ask }
+    if ((ask === 'znode' || ask === 'children') && typeof path === 'string') return { ask, path }
+  } catch {
+    // The line is not JSON. The caller answers with an error.
+  }
+  return undefined
+}

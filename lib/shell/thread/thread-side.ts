@@ -1,0 +1,167 @@
+/** Opens and closes everything in the replica's thread: the host, the Views of other threads, and the adopted slots. */
+import type { MessagePort } from 'node:worker_threads'
+import type { ErrorCode } from '../../core/protocol/error-code.js'
+import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
+import { Adoption } from './adoption.js'
+import { AttachedViews } from './attached-views.js'
+import type { Host } from '../host/host.js'
+import { QueryServer } from './query-server.js'
+import { openReplica } from './open-replica.js'
+import type { OpenedReplica } from './open-replica.js'
+import { openingFailureOf } from './opening-failure.js'
+import { beat } from './pulse.js'
+import { StallWatch } from './stall-watch.js'
+import { releaseThreads } from './thread.js'
+import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
+import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
+import { FIRST_BACKUP_VIEW } from '../host/view-batches.js'
+
+/** The number of the main thread's View, which is attached first. */
+const MAIN_VIEW = 0
+
+export interface ThreadSideOptions {
+  readonly options: ThreadOptions
+  /** Memory that is shared with the main thread. It contains `FLAG_GONE`, `FLAG_RELEASED` and `FLAG_PULSE`. */
+  readonly flags: Int32Array
+  /** Memory that is shared with the main thread. It counts the batches that the main thread's View has received. */
+  readonly taken: Int32Array
+  /** The port to the main thread. Closing it lets this thread end. */
+  readonly port: MessagePort
+}
+
+export class ThreadSide {
+  readonly #options: ThreadOptions
+  readonly #flags: Int32Array
+  readonly #taken: Int32Array
+  readonly #port: MessagePort
+  readonly #opening: Promise<OpenedReplica>
+  readonly #attached = new AttachedViews(
+    () => this.#host,
+    (size) => this.#adoption?.wantSize(size),
+  )
+  #host: Host | undefined
+  #adoption: Adoption | undefined
+  #stallWatch: StallWatch | undefined
+  #queryServer: QueryServer | undefined
+  /** For an adopted slot: the voter ids that were last sent to the adopter's thread, joined by commas. */
+  #voterIds = ''
+  #isEnding = false
+
+  constructor({ options, flags, taken, port }: ThreadSideOptions) {
+    this.#options = options
+    this.#flags = flags
+    this.#taken = taken
+    this.#port = port
+    this.#opening = openReplica(options, {
+      toView: (view, inputs, isPreload) => this.#toView(view, inputs, isPreload),
+      status: (status) => this.#onStatus(status),
+      failed: (code, reason) => this.failed(code, reason),
+    })
+  }
+
+  /** Waits until the replica is open, then posts `ready` to the application's thread; on failure, `refused`. */
+  async open(): Promise<void> {
+    try {
+      const { id, host, slots } = await this.#opening
+      if (this.#isEnding) return
+      this.#host = host
+      this.#queryServer = new QueryServer(host, this.#options)
+      this.#queryServer.start(slots.dir, id)
+      // The replica of an adopted slot has no View.
+      if (this.#options.hosted === undefined) {
+        this.#attached.attach(this.#port, this.#taken)
+        this.#stallWatch = new StallWatch(slots, id, (stalled) => (host.stalled = stalled))
+        beat(this.#flags)
+      }
+      this.#adoption = Adoption.of(this.#options, id, slots, () => this.#post({ kind: 'vacant' }))
+      this.#post({ kind: 'ready', id })
+    } catch (error) {
+      await this.#host?.close()
+      this.#released()
+      this.#post({ kind: 'refused', ...openingFailureOf(error) })
+      this.#closePort()
+    }
+  }
+
+  onMessage(message: ToThread): void {
+    if (isBatch(message) || message.kind === 'wantSize') {
+      if (!this.#isEnding) this.#attached.onMessage(MAIN_VIEW, message)
+    } else if (message.kind === 'attach') this.#attached.onMessage(MAIN_VIEW, message)
+    else if (message.kind === 'close') void this.#end(message.timeoutMs)
+    else this.#exit()
+  }
+
+  #post(message: FromThread): void {
+    this.#port.postMessage(message)
+  }
+
+  /** Reports that the replica has failed. The application's thread responds with a `close` message. */
+  failed(code: ErrorCode, reason: string): void {
+    Atomics.store(this.#flags, FLAG_GONE, 1)
+    this.#post({ kind: 'failed', code, reason })
+  }
+
+  /** Sets `FLAG_GONE`, which makes `session.alive` false in all threads. Then releases the database at once. */
+  release(): void {
+    Atomics.store(this.#flags, FLAG_GONE, 1)
+    this.#host?.release()
+    this.#stallWatch?.close()
+    void this.#queryServer?.close()
+    // Closes the Views of other threads without waiting for a `close` message, because the main thread may be blocked.
+    void this.#attached.end()
+  }
+
+  #toView(view: number, inputs: readonly ViewInput[], isPreload?: boolean): void {
+    if (view >= FIRST_BACKUP_VIEW) this.#queryServer?.toView(view, inputs)
+    else this.#attached.toView(view, inputs, isPreload)
+  }
+
+  #onStatus(status: ReplicaStatus): void {
+    this.#adoption?.onStatus(status)
+    this.#stallWatch?.onStatus(status)
+    const { voters: voterIds } = status
+    if (this.#options.hosted === undefined || voterIds.join() === this.#voterIds) return
+    this.#voterIds = voterIds.join()
+    this.#post({ kind: 'voters', voterIds })
+  }
+
+  async #end(timeoutMs: number): Promise<void> {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    // Asks the Views to end their sessions, unless `FLAG_GONE` has already told them that the replica failed.
+    if (Atomics.load(this.#flags, FLAG_GONE) === 0) await this.#attached.close(timeoutMs)
+    // The flag is set first, so that `session.alive` is false before another process can take the slot.
+    Atomics.store(this.#flags, FLAG_GONE, 1)
+    const opened = await this.#opening.catch(() => undefined)
+    await this.#attached.end()
+    this.#stallWatch?.close()
+    await Promise.all([opened?.host.close(), this.#adoption?.close(), this.#queryServer?.close()])
+    opened?.slots.close()
+    this.#released()
+    this.#closePort()
+  }
+
+  /**
+   * Releases the databases because the process exits. Its main thread blocks until `FLAG_RELEASED` is set, so this
+   * function must be synchronous.
+   */
+  #exit(): void {
+    this.#isEnding = true
+    this.release()
+    releaseThreads()
+    this.#released()
+  }
+
+  /** Lets this thread end. */
+  #closePort(): void {
+    // In Deno, a closed port still keeps its thread running.
+    this.#port.unref()
+    this.#port.close()
+  }
+
+  #released(): void {
+    Atomics.store(this.#flags, FLAG_GONE, 1)
+    Atomics.store(this.#flags, FLAG_RELEASED, 1)
+    Atomics.notify(this.#flags, FLAG_RELEASED)
+  }
+}

@@ -1,0 +1,234 @@
+/**
+ * The replica's thread as the application's thread sees it. This class starts the thread, exchanges batches with it,
+ * and closes it.
+ *
+ * It never terminates the thread, because that would crash the process while a native database is open. When the
+ * process exits, the thread is asked to release the database. The exit waits for that, up to a short limit.
+ */
+import { Worker } from 'node:worker_threads'
+import type { WorkerOptions } from 'node:worker_threads'
+import zlib from 'node:zlib'
+import type { ErrorCode } from '../../core/protocol/error-code.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { performance } from '../time/real-time.js'
+import { showLife } from '../directory/life-sign.js'
+import { openingFailureOf } from './opening-failure.js'
+import { ownFile } from './own-file.js'
+import {
+  FLAG_GONE,
+  FLAG_RELEASED,
+  FLAGS,
+  countBatch,
+  isBatch,
+  makeBatchCounter,
+} from './thread-options.js'
+import type { Ensemble } from '../directory/slots.js'
+import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
+import { UNREADABLE, ViewChannel } from './view-channel.js'
+
+/** How long the exit of a process waits until its replicas have released their databases. */
+const RELEASE_MS_MAX = 2000
+
+export interface ThreadEvents {
+  /** A batch of inputs for the View has arrived (shell/wire/port.ts). */
+  batch(batch: ArrayBuffer): void
+  /** Called when the replica has failed and will not restart. */
+  failed(error: ZooKeeperError): void
+  /** Called if the slot that this process first asked for becomes free while its replica still waits for a leader. */
+  vacant?(): void
+  /** Only for the replica of an adopted slot: called with the voters in its log, including undecided changes. */
+  voters?(voterIds: readonly number[]): void
+}
+
+export class ReplicaThread extends ViewChannel {
+  readonly gone: Int32Array
+  readonly dir: string
+  /** Resolves when the thread has ended for any reason. All its files and sockets are closed then. */
+  readonly ended: Promise<void>
+  protected readonly port: Worker
+  readonly #taken: Int32Array = makeBatchCounter()
+  readonly #events: ThreadEvents
+  /** False for the replica of an adopted slot. */
+  readonly #hasViews: boolean
+  #endLifeSign: (() => void) | undefined
+  #isClosing = false
+  #settle: ((error: ZooKeeperError | undefined) => void) | undefined
+
+  private constructor(options: ThreadOptions, events: ThreadEvents) {
+    super()
+    this.#events = events
+    this.dir = options.dir
+    this.#hasViews = options.hosted === undefined
+    this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
+    const { NODE_OPTIONS: _, ...env } = process.env
+    this.port = startWorker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
+      name: 'vivarium replica',
+      workerData: { options, flags: this.gone, taken: this.#taken },
+      // An empty list, so that flags of the application, such as a loader or a debugger, do not apply to this thread. A
+      // heap limit still applies.
+      execArgv: [],
+      env,
+    })
+    this.port.on('message', (message: FromThread) => this.#onMessage(message))
+    this.port.on('error', (error) => {
+      const { code, reason } = openingFailureOf(error)
+      this.#fail(code, reason, error)
+    })
+    this.ended = new Promise((resolve) => {
+      this.port.once('exit', () => {
+        exitHook.delete(this)
+        this.#fail('REPLICA_FAILED', 'the thread of the replica has ended unexpectedly')
+        this.#endLifeSign?.()
+        resolve()
+      })
+    })
+    exitHook.add(this)
+  }
+
+  /**
+   * Resolves when the replica has its slot and listens.
+   *
+   * @throws ZooKeeperError INSTALLATION if the platform is not supported, or a file or module is missing.
+   * @throws ZooKeeperError with the code from `openingFailureOf` if the replica cannot open a slot or listen.
+   */
+  static async start(options: ThreadOptions, events: ThreadEvents): Promise<ReplicaThread> {
+    checkPlatform(options.ensemble)
+    const thread = new ReplicaThread(options, events)
+    const error = await new Promise<ZooKeeperError | undefined>((resolve) => {
+      thread.#settle = resolve
+    })
+    if (error === undefined) return thread
+    await thread.ended
+    throw error
+  }
+
+  /** Ends the replica, because it has sent a batch that cannot be decoded. */
+  reject(cause: unknown): void {
+    this.#fail('REPLICA_FAILED', UNREADABLE, cause)
+  }
+
+  /**
+   * Closes the replica. Resolves when the thread has ended. Idempotent.
+   *
+   * @param timeoutMs  How long the replica may wait until attached Views have ended their sessions.
+   */
+  close(timeoutMs: number): Promise<void> {
+    if (!this.#isClosing) {
+      this.#isClosing = true
+      this.#post({ kind: 'close', timeoutMs })
+    }
+    return this.ended
+  }
+
+  #post(message: ToThread): void {
+    this.port.postMessage(message)
+  }
+
+  #onMessage(message: FromThread): void {
+    if (isBatch(message)) {
+      countBatch(this.#taken)
+      return this.#events.batch(message)
+    }
+    if (message.kind === 'ready') return this.#onReady(message.id)
+    if (message.kind === 'vacant') return this.#events.vacant?.()
+    if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
+    this.#fail(message.code, message.reason)
+  }
+
+  #onReady(id: number): void {
+    if (this.#hasViews) this.#endLifeSign = showLife(this.dir, id)
+    this.#settled(undefined)
+  }
+
+  #settled(error: ZooKeeperError | undefined): void {
+    this.#settle?.(error)
+    this.#settle = undefined
+  }
+
+  /**
+   * Reports a failure. Before the replica is ready, the promise of `start` rejects. Later the event `failed` is called,
+   * unless the application has already called `close`.
+   */
+  #fail(code: ErrorCode, reason: string, cause?: unknown): void {
+    Atomics.store(this.gone, FLAG_GONE, 1)
+    const error = new ZooKeeperError(code, reason, { cause })
+    const wasClosing = this.#isClosing
+    this.#isClosing = true
+    // Even a replica that never became ready must be closed: it may be listening, and would not end by itself.
+    if (!wasClosing) this.#post({ kind: 'close', timeoutMs: 0 })
+    if (this.#settle !== undefined) return this.#settled(error)
+    if (!wasClosing) this.#events.failed(error)
+  }
+
+  /** Asks the thread to release its database, because the process is about to exit. */
+  askRelease(): void {
+    this.#post({ kind: 'exit' })
+  }
+
+  /** Blocks until the thread has released its database, or until `end` (monotonic ms). */
+  awaitRelease(end: number): void {
+    // `wait` returns at once if the flag is already set.
+    Atomics.wait(this.gone, FLAG_RELEASED, 0, Math.max(0, end - performance.now()))
+  }
+}
+
+/** Turbopack replaces `new Worker(…)` with code that fails for a file that it has not bundled. */
+function startWorker(file: URL, options: WorkerOptions): Worker {
+  return Reflect.construct(Worker, [file, options])
+}
+
+/** The exit listener of the process. There is one for all replicas, and none without replicas. */
+class ExitHook {
+  readonly #threads = new Set<ReplicaThread>()
+  readonly #onExit = (): void => this.release()
+
+  release(): void {
+    // Asks every thread to release its database before waiting for any, so that they do it in parallel.
+    for (const thread of this.#threads) thread.askRelease()
+    const end = performance.now() + RELEASE_MS_MAX
+    for (const thread of this.#threads) thread.awaitRelease(end)
+  }
+
+  add(thread: ReplicaThread): void {
+    if (this.#threads.size === 0) process.on('exit', this.#onExit)
+    this.#threads.add(thread)
+  }
+
+  delete(thread: ReplicaThread): void {
+    this.#threads.delete(thread)
+    if (this.#threads.size === 0) process.off('exit', this.#onExit)
+  }
+}
+
+const exitHook = new ExitHook()
+
+/**
+ * Releases the databases of all replicas that this thread has started. Synchronous, because the process is about to
+ * exit.
+ */
+export function releaseThreads(): void {
+  exitHook.release()
+}
+
+/**
+ * Refuses unsupported systems with a clear message. Otherwise an unclear error would follow later.
+ *
+ * @throws ZooKeeperError INSTALLATION if Node.js has no `zlib.crc32`, or a shared directory is used on Windows.
+ */
+export function checkPlatform(
+  ensemble: Pick<Ensemble, 'kind'>,
+  platform: string = process.platform,
+  hasChecksums: boolean = typeof zlib.crc32 === 'function',
+): void {
+  if (!hasChecksums) {
+    throw refusal(`a replica needs Node 20.19, 22.2 or later, and this is ${process.version}`)
+  }
+  if (platform === 'win32' && ensemble.kind !== 'listed') {
+    const reason = 'processes share a directory through Unix sockets in it'
+    throw refusal(`Windows is not supported: ${reason}. Use WSL, or a container`)
+  }
+}
+
+function refusal(message: string): ZooKeeperError {
+  return new ZooKeeperError('INSTALLATION', message)
+}

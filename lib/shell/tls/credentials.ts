@@ -1,0 +1,256 @@
+/**
+ * The certificate, key and authorities for one side of TLS connections. Files are read again when they have changed, so
+ * certificates can be replaced without a restart. This does not affect open connections.
+ */
+import { X509Certificate, constants, createPrivateKey } from 'node:crypto'
+import { readFileSync, statSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { createSecureContext, type SecureContextOptions } from 'node:tls'
+import { isBytes, reasonOf } from '../../core/base/kind.js'
+import { performance, wallMs } from '../time/real-time.js'
+import { nextChangeOf, trustAnchors } from './authorities.js'
+
+/** Each of `cert`, `key`, `ca` and `crl` is the path of a PEM file, or the PEM text itself. */
+export interface TlsOptions {
+  /** The certificate. Intermediate certificates follow in the same text. */
+  readonly cert: string | Uint8Array
+  readonly key: string | Uint8Array
+  /** The password of the key, if the key is encrypted. */
+  readonly passphrase?: string | undefined
+  /** The authorities that issue the certificates of the other side. */
+  readonly ca?: string | Uint8Array | undefined
+  /** Lists of revoked certificates, one for each authority. */
+  readonly crl?: string | Uint8Array | undefined
+  /** Also allow connections without TLS. Use it while not every process has TLS yet. */
+  readonly allowPlain?: boolean | undefined
+}
+
+/** The checked options. They are plain data, so they can be sent to another thread. */
+export interface CheckedTls {
+  readonly cert: string
+  readonly key: string
+  readonly passphrase: string | undefined
+  readonly ca: string | undefined
+  readonly crl: string | undefined
+  readonly allowPlain: boolean
+}
+
+const BEGIN = '-----BEGIN '
+const PARTS = ['cert', 'key', 'ca', 'crl'] as const
+const NAMES: readonly string[] = [...PARTS, 'passphrase', 'allowPlain']
+
+/** Files are checked for changes at most this often. */
+const CHECK_EVERY_MS = 1000
+
+/** The content of the files. */
+type Loaded = SecureContextOptions & { readonly ca: string[] | undefined }
+
+interface Prepared {
+  readonly loaded: Loaded
+  /** With the marks of trusted intermediate authorities. */
+  readonly context: SecureContextOptions
+  /** The time at which the marks may change, in ms since 1970. */
+  readonly untilMs: number
+}
+
+/**
+ * Checks the options. Reads the files too, so that a wrong one is found at once.
+ *
+ * @throws Error if an option is missing or invalid, or a file cannot be used.
+ */
+export function checkTls(options: unknown): CheckedTls {
+  if (typeof options !== 'object' || options === null) {
+    throw new Error("option 'tls' must be an object with cert and key")
+  }
+  const unknown = Object.keys(options).find((name) => !NAMES.includes(name))
+  if (unknown !== undefined) throw new Error(`option 'tls' has no field ${JSON.stringify(unknown)}`)
+  const given: { readonly [Name in keyof TlsOptions]?: unknown } = options
+  const { allowPlain = false, passphrase } = given
+  if (passphrase !== undefined && typeof passphrase !== 'string')
+    throw new Error("option 'tls.passphrase' must be a string")
+  if (typeof allowPlain !== 'boolean') throw new Error("option 'tls.allowPlain' must be a boolean")
+  const [cert, key, ca, crl] = PARTS.map((name) => textOf(name, given[name]))
+  if (cert === undefined || key === undefined) {
+    throw new Error(`option 'tls.${cert === undefined ? 'cert' : 'key'}' is missing`)
+  }
+  if (crl !== undefined && ca === undefined) throw new Error("option 'tls.crl' needs 'tls.ca'")
+  const checked = { cert, key, passphrase, ca, crl, allowPlain }
+  prepared(load(checked))
+  return checked
+}
+
+export class Credentials {
+  readonly #tls: CheckedTls
+  #prepared: Prepared
+  /** Identifies the versions of the files in use (`stampOf`). */
+  #stamp: string
+  /** The `stampOf` value of the unusable files that were last warned about. Prevents repeated warnings. */
+  #warnedStamp: string | undefined
+  #checkedAtMs: number = performance.now()
+
+  /** @throws Error if a file cannot be used. */
+  constructor(tls: CheckedTls) {
+    this.#tls = tls
+    this.#stamp = stampOf(tls)
+    this.#prepared = prepared(load(tls))
+  }
+
+  get allowPlain(): boolean {
+    return this.#tls.allowPlain
+  }
+
+  /** True if the other side must show a certificate of one of the authorities. */
+  get hasAuthorities(): boolean {
+    return this.#tls.ca !== undefined
+  }
+
+  /** The options for new connections. It is the same object until a file changes, or an authority's validity. */
+  get context(): SecureContextOptions {
+    const now = performance.now()
+    if (now - this.#checkedAtMs >= CHECK_EVERY_MS) {
+      this.#checkedAtMs = now
+      this.#reload()
+      if (wallMs() >= this.#prepared.untilMs) this.#prepared = prepared(this.#prepared.loaded)
+    }
+    return this.#prepared.context
+  }
+
+  /**
+   * Reads the files if they have changed. If the new files are unusable (say, the certificate is replaced but the key
+   * not yet), the previous credentials stay in use.
+   */
+  #reload(): void {
+    const stamp = stampOf(this.#tls)
+    if (stamp === this.#stamp) return
+    try {
+      this.#prepared = prepared(load(this.#tls))
+      this.#stamp = stamp
+    } catch (error) {
+      // There is one warning per change. The next check tries these files again, because the cause may disappear
+      // without a change of the files.
+      if (stamp === this.#warnedStamp) return
+      this.#warnedStamp = stamp
+      const warning = `the changed TLS files cannot be used, the former ones stay in use: ${reasonOf(error)}`
+      process.emitWarning(warning, { type: 'VivariumWarning' })
+    }
+  }
+}
+
+function textOf(name: string, value: unknown): string | undefined {
+  if (value === undefined) return undefined
+  const text = isBytes(value) ? pemText(value) : value
+  if (typeof text === 'string' && isPem(text)) return text
+  // The path is made absolute, so that it means the same file after a change of the working directory.
+  if (typeof value === 'string' && value !== '') return resolve(value)
+  throw new Error(`option 'tls.${name}' must be the path of a PEM file, or PEM text`)
+}
+
+/** Decodes a PEM file. PEM is ASCII, so the result is also right for UTF-16, in which every second byte is zero. */
+export function pemText(bytes: Uint8Array): string {
+  return Buffer.from(bytes).toString('latin1').replaceAll('\0', '')
+}
+
+function isPem(text: string): boolean {
+  return text.includes(BEGIN)
+}
+
+function load(tls: CheckedTls): Loaded {
+  const [cert, key, ca, crl] = PARTS.map((name) => blocksOf(name, read(name, tls[name])))
+  // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a certificate.
+  for (const block of ca ?? []) checkCertificate(block)
+  const context: Loaded = {
+    cert: cert?.join('\n'),
+    key: key?.join('\n'),
+    passphrase: tls.passphrase,
+    ca,
+    crl,
+    minVersion: 'TLSv1.2',
+    maxVersion: 'TLSv1.3',
+    // Without tickets, no TLS session is resumed. A resumed session would not be checked against a new `ca` or `crl`.
+    secureOptions: constants.SSL_OP_NO_TICKET,
+  }
+  try {
+    checkPair(context)
+  } catch (error) {
+    throw new Error(`the certificate and key cannot be used: ${reasonOf(error)}`, { cause: error })
+  }
+  return context
+}
+
+function prepared(loaded: Loaded): Prepared {
+  const { ca, crl } = loaded
+  // OpenSSL checks every certificate of a chain against a list of its issuer. So with `crl`, chains must end at a root.
+  if (ca === undefined || crl !== undefined) return { loaded, context: loaded, untilMs: Infinity }
+  const untilMs = nextChangeOf(ca)
+  return { loaded, context: { ...loaded, ca: trustAnchors(ca) }, untilMs }
+}
+
+/**
+ * OpenSSL keeps one certificate and one key for each kind of key. So it accepts an RSA key beside an EC certificate, and
+ * then fails in every handshake.
+ *
+ * @throws Error if the certificate or the key is invalid, or if they do not belong together.
+ */
+export function checkPair(context: SecureContextOptions): void {
+  createSecureContext(context)
+  const { cert, key, passphrase } = context
+  if (typeof cert !== 'string' || typeof key !== 'string') return
+  const certificate = new X509Certificate(cert)
+  const privateKey = createPrivateKey({ key, passphrase })
+  if (certificate.checkPrivateKey(privateKey)) return
+  const [has, needs] = [privateKey, certificate.publicKey].map((each) => each.asymmetricKeyType)
+  throw new Error(
+    `the key does not belong to the certificate: its type is ${has}, and the certificate is for the type ${needs}`,
+  )
+}
+
+function read(name: string, given: string | undefined): string | undefined {
+  if (given === undefined || isPem(given)) return given
+  let text: string
+  try {
+    text = pemText(readFileSync(given))
+  } catch (error) {
+    throw new Error(`option 'tls.${name}' cannot be read: ${reasonOf(error)}`, { cause: error })
+  }
+  if (isPem(text)) return text
+  throw new Error(`option 'tls.${name}': ${given} is not a PEM file`)
+}
+
+/**
+ * Splits a PEM text into its certificates, keys or CRLs, because Node.js reads only the first CRL of a text. Removes a
+ * byte order mark, which OpenSSL does not accept.
+ *
+ * @throws Error if a block has no END line. If a truncated CRL were skipped, a replica would accept revoked
+ *   certificates.
+ */
+function blocksOf(name: string, text: string | undefined): string[] | undefined {
+  if (text === undefined) return undefined
+  const blocks = text.match(/-----BEGIN ([^-]+)-----[^]*?-----END \1-----/g) ?? []
+  if (blocks.length === text.split(BEGIN).length - 1) return blocks
+  throw new Error(`option 'tls.${name}' is not complete: an END line is missing`)
+}
+
+function checkCertificate(block: string): void {
+  try {
+    new X509Certificate(block)
+  } catch (error) {
+    const message = `option 'tls.ca' contains something other than certificates: ${reasonOf(error)}`
+    throw new Error(message, { cause: error })
+  }
+}
+
+/** Returns a text that changes whenever one of the files is written or replaced. */
+function stampOf(tls: CheckedTls): string {
+  const stamps = PARTS.map((name) => {
+    const path = tls[name]
+    if (path === undefined || isPem(path)) return ''
+    try {
+      const { ino, size, mtimeMs, ctimeMs } = statSync(path)
+      return [ino, size, mtimeMs, ctimeMs].join(' ')
+    } catch (error) {
+      // The file cannot be read. `load` reports that.
+      return reasonOf(error)
+    }
+  })
+  return stamps.join(', ')
+}

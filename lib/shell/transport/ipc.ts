@@ -1,0 +1,212 @@
+/**
+ * Dials and listens with node-ipc.
+ *
+ * node-ipc only opens the sockets. It must not process the data of Vivarium, because version 12.0.0, the only usable
+ * one (docs/installing.md):
+ *
+ * - sets a text encoding on every socket, also in raw mode, which destroys binary data;
+ * - has one message parser per process, which the latest client or server configures for all;
+ * - ignores the result of `write`, so a slow peer uses memory without limit.
+ *
+ * So every socket carries bytes in one direction. The side that opened the socket writes to it directly. The side that
+ * accepted it reads directly, without the decoder of node-ipc.
+ */
+import { createRequire } from 'node:module'
+import { Server, type Socket } from 'node:net'
+import type * as NodeIpc from 'node-ipc'
+import { assert } from '../../core/base/assert.js'
+import type { Address } from './address.js'
+import {
+  SocketFile,
+  makeWay,
+  removeTemporary,
+  socketAdviceOn,
+  temporaryName,
+} from './socket-file.js'
+import { TransportError, realPathsIn } from './transport-error.js'
+
+// This loads the CommonJS file, which contains all dependencies. The ES module would load packages whose versions are
+// not fixed if a package manager ignores the bundled ones.
+const { IPCModule }: typeof NodeIpc = createRequire(import.meta.url)('node-ipc')
+
+/** The name of the client in a node-ipc instance. Each instance here has only one client. */
+const PEER = 'peer'
+const KEEP_ALIVE_MS = 10_000
+
+export interface DialEvents {
+  opened(): void
+  /** Called when the socket has closed, even if this side closed it. This is the last event. */
+  ended(reason: string): void
+  /** The other side has written to this socket, which it should only read. */
+  unexpectedBytes(): void
+}
+
+/**
+ * Opens a socket to `address`. It is for writing only.
+ *
+ * There is one attempt, and the caller dials again if needed. node-ipc would dial forever at a fixed interval, with a
+ * timer that can neither be cancelled nor unreferenced. For TLS, the caller encrypts the socket afterwards, because
+ * node-ipc's own TLS reports a connection before the peer is verified.
+ */
+export function dial(address: Address, events: DialEvents): Socket {
+  const ipc = createIpc()
+  if (address.kind === 'unix') ipc.connectTo(PEER, address.path)
+  else ipc.connectToNet(PEER, address.host, address.port)
+  const client = ipc.of[PEER]
+  assert(client !== undefined, 'node-ipc must create its client synchronously')
+  const { socket } = client
+  let reason = 'the socket was closed'
+  // Replace node-ipc's `data` listener. A socket without a `data` listener would not report its end.
+  socket.removeAllListeners('data')
+  socket.on('data', () => events.unexpectedBytes())
+  // The socket is closed at once, because the peer will not read the queued data.
+  socket.once('end', () => socket.destroy())
+  client.on('error', (error) => {
+    reason = realPathsIn(error.message)
+  })
+  client.on('disconnect', () => events.ended(reason))
+  client.on('connect', () => events.opened())
+  prepare(socket, address)
+  return socket
+}
+
+export interface Listener {
+  /** Stops listening and deletes the socket file of this listener. The caller must close the accepted sockets. */
+  close(): Promise<void>
+}
+
+/**
+ * Listens on `address` and passes on every accepted socket, without a listener for data.
+ *
+ * @param group  A group whose members may connect to a Unix socket, in addition to its owner.
+ * @throws TransportError if the address is taken, or the system refuses to listen on it.
+ */
+export async function listen(
+  address: Address,
+  onSocket: (socket: Socket) => void,
+  group: number | undefined,
+): Promise<Listener> {
+  if (address.kind === 'tcp') return new IpcListener(await bind(address, onSocket), undefined)
+  await makeWay(address.path)
+  const temporary = temporaryName(address.path)
+  try {
+    const server = await bind({ kind: 'unix', path: temporary }, onSocket)
+    try {
+      return new IpcListener(server, new SocketFile(temporary, address.path, group))
+    } catch (error) {
+      await new IpcListener(server, undefined).close()
+      throw error
+    }
+  } finally {
+    removeTemporary(temporary)
+  }
+}
+
+class IpcListener implements Listener {
+  readonly #server: Server
+  readonly #file: SocketFile | undefined
+
+  constructor(server: Server, file: SocketFile | undefined) {
+    this.#server = server
+    this.#file = file
+  }
+
+  close(): Promise<void> {
+    this.#file?.release()
+    // `close` calls back only after the accepted sockets are closed too. It does not close them itself.
+    return new Promise((resolve) => {
+      this.#server.close(() => resolve())
+    })
+  }
+}
+
+function bind(address: Address, onSocket: (socket: Socket) => void): Promise<Server> {
+  const ipc = createIpc()
+  if (address.kind === 'unix') ipc.serve(address.path)
+  else ipc.serveNet(address.host, address.port)
+  // node-ipc reads `maxConnections` after it has created the server and before it listens. This getter is the only way
+  // to run code between the two steps. No limit is needed here, because the transport limits unfinished handshakes.
+  Object.defineProperty(ipc.config, 'maxConnections', {
+    get: () => {
+      listenExclusively(ipc.server.server, address)
+      return Infinity
+    },
+  })
+  ipc.server.on('connect', (socket) => {
+    // node-ipc has added its listeners in this same turn of the event loop, so they have read nothing yet.
+    socket.removeAllListeners('data')
+    socket.removeAllListeners('message')
+    prepare(socket, address)
+    onSocket(socket)
+  })
+  return new Promise((resolve, reject) => {
+    ipc.server.on('start', () => resolve(ipc.server.server))
+    ipc.server.on('error', (cause) => reject(listenError(address, cause)))
+    ipc.server.start()
+    // This must be the first listener for connections. Then node-ipc does not install its decoder, which could not be
+    // removed later.
+    ipc.server.server.prependListener('connection', (socket: Socket) => {
+      socket.setEncoding = (): Socket => socket
+    })
+  })
+}
+
+/**
+ * Listens in this process. In a worker of node:cluster, a plain `listen` would use a handle of the primary process, and
+ * every connection would wait for the primary's event loop.
+ */
+function listenExclusively(server: Server, address: Address): void {
+  const place =
+    address.kind === 'unix' ? { path: address.path } : { host: address.host, port: address.port }
+  server.listen = (...given: unknown[]): Server => {
+    const onListening = given.at(-1)
+    assert(
+      typeof onListening === 'function',
+      'node-ipc must pass a callback as the last argument of listen()',
+    )
+    return Server.prototype.listen.call(server, { ...place, exclusive: true }, () => {
+      onListening()
+    })
+  }
+}
+
+/** Creates an instance of node-ipc. The default instance is not used, because the application may use it. */
+function createIpc(): NodeIpc.IPCModule {
+  const ipc = new IPCModule()
+  ipc.config.rawBuffer = true
+  ipc.config.silent = true
+  ipc.config.logger = (): void => undefined
+  // With `true`, node-ipc would delete the socket of another living process without a warning.
+  ipc.config.unlink = false
+  ipc.config.stopRetrying = true
+  ipc.config.maxRetries = 0
+  // node-ipc's delimiter is not set, because it would apply to every user of the module. Its default host is not set
+  // either: that setting does not work for IPv6, so each call passes a host.
+  return ipc
+}
+
+function prepare(socket: Socket, address: Address): void {
+  if (address.kind === 'unix') return
+  socket.setNoDelay(true)
+  socket.setKeepAlive(true, KEEP_ALIVE_MS)
+}
+
+function listenError(address: Address, cause: Error): TransportError {
+  const place = address.kind === 'unix' ? address.path : `${address.host}:${address.port}`
+  const code = 'code' in cause ? cause.code : undefined
+  if (code === 'EADDRINUSE') {
+    return new TransportError('ADDRESS_IN_USE', `${place} is in use`, { cause })
+  }
+  if (code === 'EADDRNOTAVAIL' || code === 'ENOTFOUND') {
+    const message = `${place} is not an address of this machine`
+    return new TransportError('BAD_ADDRESS', message, { cause })
+  }
+  const advice = address.kind === 'unix' ? socketAdviceOn(cause) : ''
+  return new TransportError(
+    'LISTEN_FAILED',
+    `cannot listen on ${place}: ${cause.message}${advice}`,
+    {
+      cause,
+    },
+  )
+}

@@ -1,0 +1,66 @@
+/** The format of a znode's ACL and retention in requests, txns and snapshots. Most znodes have the defaults. */
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import type { ZnodeProperties } from '../../core/protocol/request.js'
+import type { ZnodeRecord } from '../../core/tree/record.js'
+import {
+  aclOf,
+  encodeAcl,
+  fieldsOf,
+  int32Of,
+  optionalOf,
+  retentionOf,
+  unexpected,
+} from './field.js'
+import type { Fields } from './field.js'
+import type { Packable } from './pack.js'
+
+const FIELDS = 2
+
+/** Appends the ACL and the retention to the fields of a create, if either differs from the default. */
+export function addProperties(fields: Packable[], { acl, retention }: ZnodeProperties): Packable[] {
+  if (acl !== undefined || retention !== undefined) fields.push(acl && encodeAcl(acl), retention)
+  return fields
+}
+
+/** Checks that an encoded create has `count` fields, or two more for ACL and retention, and returns the fields. */
+export function createFieldsOf(value: unknown, count: number): Fields {
+  const isPlain = Array.isArray(value) && value.length === count
+  return fieldsOf(value, isPlain ? count : count + FIELDS)
+}
+
+/** Returns `create` with the ACL and retention added, if `fields` has them after its first `count` items. */
+export function withProperties<T extends ZnodeProperties>(
+  create: T,
+  fields: Fields,
+  count: number,
+  decodeAcl: typeof aclOf = aclOf,
+): T {
+  if (fields.length === count) return create
+  const acl = optionalOf(fields[count], decodeAcl)
+  const retention = optionalOf(fields[count + 1], retentionOf)
+  if (acl === undefined && retention === undefined)
+    throw unexpected('an ACL, a TTL or a container flag in a create', undefined)
+  return { ...create, acl, retention }
+}
+
+/** Encodes a znode's ACL, ACL version and retention as one snapshot field; `undefined` if all are the defaults. */
+export function encodeRecordProperties({
+  acl,
+  aversion = 0,
+  retention = 0,
+}: ZnodeRecord): Packable {
+  const isOpen = acl === undefined || acl === OPEN_ACL
+  if (isOpen && aversion === 0 && retention === 0) return undefined
+  return [isOpen ? undefined : encodeAcl(acl), aversion, retention]
+}
+
+export function withRecordProperties(record: ZnodeRecord, value: unknown): ZnodeRecord {
+  if (value === null || value === undefined) return record
+  const fields = fieldsOf(value, 3)
+  return {
+    ...record,
+    acl: optionalOf(fields[0], aclOf),
+    aversion: int32Of(fields[1]),
+    retention: retentionOf(fields[2]),
+  }
+}

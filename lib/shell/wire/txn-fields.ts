@@ -1,0 +1,257 @@
+/** Converts txns of every kind to arrays of fields and back. txn.ts says where the format is used. */
+import { unreachable } from '../../core/base/assert.js'
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
+import { ERRNO } from '../../core/protocol/error-code.js'
+import type {
+  CloseSessionTxn,
+  CreateTxn,
+  OperationTxn,
+  ReconfigureTxn,
+  RegisterTxn,
+  Txn,
+  TxnBody,
+  TxnOrigin,
+} from '../../core/tree/txn.js'
+import {
+  aclOf,
+  booleanOf,
+  bytesOf,
+  codeOf,
+  countOf,
+  dataOf,
+  digestOf,
+  encodeAcl,
+  fieldsOf,
+  finiteOf,
+  int32Of,
+  listOf,
+  optionalOf,
+  passwordOf,
+  pathOf,
+  txnErrorCodeOf,
+  uint32Of,
+  unexpected,
+  zxidOf,
+} from './field.js'
+import { INCARNATION, PROCESS, SESSION_ORIGIN, voterIdsOf } from './identity.js'
+import type { Packable } from './pack.js'
+import { addProperties, createFieldsOf, withProperties } from './properties.js'
+import { copyOf } from './slab.js'
+import type { Part } from './slab.js'
+
+/** @param copy Copies the data of each znode out of the decoded bytes. */
+export function txnOf(value: unknown, copy: Part): Txn {
+  const fields = fieldsOf(value, 4)
+  return {
+    time: finiteOf(fields[0]),
+    origin: optionalOf(fields[2], decodeOrigin),
+    digest: digestOf(fields[1]),
+    body: decodeBody(fields[3], copy),
+  }
+}
+
+export function decodeOrigin(value: unknown): TxnOrigin {
+  const fields = fieldsOf(value, 3)
+  return { session: zxidOf(fields[0]), cxid: countOf(fields[1]), settled: countOf(fields[2]) }
+}
+
+export const CREATE = 1
+export const DELETE = 2
+export const SET_DATA = 3
+const CHECK = 4
+export const MULTI = 5
+const ERROR = 6
+const SYNC = 7
+const CREATE_SESSION = 8
+const CLOSE_SESSION = 9
+export const REGISTER = 10
+const ATTACH_SESSION = 11
+const SET_ACL = 12
+export const RECONFIGURE = 13
+
+export function encodeBody(body: TxnBody): Packable {
+  switch (body.kind) {
+    case 'multi':
+      return [MULTI, body.operations.map(encodeOperation)]
+    case 'error':
+      return [ERROR, ERRNO[body.code], body.index, body.count]
+    case 'sync':
+      return [SYNC]
+    case 'createSession':
+      return [CREATE_SESSION, body.timeoutMs, SESSION_ORIGIN.encode(body.origin), body.password]
+    case 'attachSession':
+      return [ATTACH_SESSION, body.session, SESSION_ORIGIN.encode(body.origin)]
+    case 'closeSession':
+      return encodeCloseSession(body)
+    case 'register':
+      return [
+        REGISTER,
+        body.replica,
+        INCARNATION.encode(body.incarnation),
+        PROCESS.encode(body.process),
+        body.vote,
+        body.closed.map(encodeCloseSession),
+      ]
+    case 'reconfigure':
+      return [RECONFIGURE, body.voterIds, body.removed, body.data]
+    case 'setAcl':
+      return [SET_ACL, body.path, encodeAcl(body.acl), body.aversion]
+    case 'create':
+    case 'delete':
+    case 'setData':
+      return encodeOperation(body)
+    default:
+      return unreachable(body)
+  }
+}
+
+export function encodeOperation(operation: OperationTxn): Packable {
+  switch (operation.kind) {
+    case 'create':
+      return addProperties(
+        [CREATE, operation.path, operation.data, operation.owner, operation.parentCreated],
+        operation,
+      )
+    case 'delete':
+      return [DELETE, operation.path]
+    case 'setData':
+      return [SET_DATA, operation.path, operation.data, operation.version]
+    case 'check':
+      return [CHECK]
+    default:
+      return unreachable(operation)
+  }
+}
+
+function encodeCloseSession(body: CloseSessionTxn): Packable {
+  return [CLOSE_SESSION, body.session, body.paths]
+}
+
+export function decodeBody(value: unknown, copy: Part): TxnBody {
+  switch (codeOf(value)) {
+    case MULTI: {
+      const fields = fieldsOf(value, 2)
+      return {
+        kind: 'multi',
+        operations: listOf(fields[1], MULTI_OPERATIONS_MAX, (each) => decodeOperation(each, copy)),
+      }
+    }
+    case ERROR:
+      return decodeError(value)
+    case SYNC:
+      fieldsOf(value, 1)
+      return { kind: 'sync' }
+    case CREATE_SESSION: {
+      const fields = fieldsOf(value, 4)
+      return {
+        kind: 'createSession',
+        timeoutMs: countOf(fields[1]),
+        origin: SESSION_ORIGIN.decode(fields[2]),
+        password: optionalOf(fields[3], passwordOf),
+      }
+    }
+    case ATTACH_SESSION: {
+      const fields = fieldsOf(value, 3)
+      const origin = SESSION_ORIGIN.decode(fields[2])
+      return { kind: 'attachSession', session: zxidOf(fields[1]), origin }
+    }
+    case SET_ACL: {
+      const fields = fieldsOf(value, 4)
+      const [path, acl] = [pathOf(fields[1]), aclOf(fields[2])]
+      return { kind: 'setAcl', path, acl, aversion: int32Of(fields[3]) }
+    }
+    case CLOSE_SESSION:
+      return decodeCloseSession(value)
+    case RECONFIGURE:
+      return decodeReconfigure(value)
+    case REGISTER:
+      return decodeRegister(value)
+    default: {
+      const operation = decodeOperation(value, copy)
+      if (operation.kind === 'check')
+        throw unexpected('a txn other than a check outside a multi', CHECK)
+      return operation
+    }
+  }
+}
+
+export function decodeOperation(value: unknown, copy: Part): OperationTxn {
+  const code = codeOf(value)
+  switch (code) {
+    case CREATE:
+      return decodeCreate(value, copy)
+    case DELETE:
+      return { kind: 'delete', path: pathOf(fieldsOf(value, 2)[1]) }
+    case SET_DATA: {
+      const fields = fieldsOf(value, 4)
+      return {
+        kind: 'setData',
+        path: pathOf(fields[1]),
+        data: dataOf(fields[2], copy),
+        version: int32Of(fields[3]),
+      }
+    }
+    case CHECK:
+      fieldsOf(value, 1)
+      return { kind: 'check' }
+    default:
+      throw unexpected('the type code of a txn', code)
+  }
+}
+
+function decodeCreate(value: unknown, copy: Part): CreateTxn {
+  const fields = createFieldsOf(value, 5)
+  const create: CreateTxn = {
+    kind: 'create',
+    path: pathOf(fields[1]),
+    data: dataOf(fields[2], copy),
+    owner: zxidOf(fields[3]),
+    parentCreated: countOf(fields[4]),
+  }
+  return withProperties(create, fields, 5)
+}
+
+function decodeError(value: unknown): TxnBody {
+  const fields = fieldsOf(value, 4)
+  const code = txnErrorCodeOf(fields[1])
+  const index = optionalOf(fields[2], countOf)
+  const count = optionalOf(fields[3], countOf)
+  if (index === undefined || count === undefined) {
+    if (index !== count)
+      throw unexpected('a failed multi’s operation index and count together', index)
+    return { kind: 'error', code }
+  }
+  return { kind: 'error', code, index, count }
+}
+
+function decodeCloseSession(value: unknown): CloseSessionTxn {
+  if (codeOf(value) !== CLOSE_SESSION) throw unexpected('a closeSession txn', codeOf(value))
+  const fields = fieldsOf(value, 3)
+  return {
+    kind: 'closeSession',
+    session: zxidOf(fields[1]),
+    paths: listOf(fields[2], Infinity, pathOf),
+  }
+}
+
+function decodeReconfigure(value: unknown): ReconfigureTxn {
+  const fields = fieldsOf(value, 4)
+  return {
+    kind: 'reconfigure',
+    voterIds: voterIdsOf(fields[1]),
+    removed: optionalOf(fields[2], uint32Of),
+    data: copyOf(bytesOf(fields[3])),
+  }
+}
+
+function decodeRegister(value: unknown): RegisterTxn {
+  const fields = fieldsOf(value, 6)
+  return {
+    kind: 'register',
+    replica: uint32Of(fields[1]),
+    incarnation: INCARNATION.decode(fields[2]),
+    process: PROCESS.decode(fields[3]),
+    vote: booleanOf(fields[4]),
+    closed: listOf(fields[5], Infinity, decodeCloseSession),
+  }
+}
