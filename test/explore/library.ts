@@ -35,7 +35,6 @@ export interface Change {
   readonly edits: readonly (readonly [from: string, to: string])[]
 }
 
-const FOLDERS = ['base', 'protocol', 'tree', 'zab', 'replica']
 /** Replaces the `#` of private names, so that `#role` and a getter `role` stay distinct. */
 export const LAID_OPEN = '_own_'
 
@@ -45,16 +44,16 @@ export async function openLibrary(changes: readonly Change[] = []): Promise<Libr
   const folder = mkdtempSync(join(tmpdir(), 'vivarium-explore-'))
   try {
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
-    for (const each of FOLDERS) cpSync(join(built, each), join(folder, each), { recursive: true })
+    cpSync(join(built, 'core'), join(folder, 'core'), { recursive: true })
     for (const change of changes) plant(change, folder)
-    for (const each of FOLDERS) layOpen(join(folder, each))
+    layOpen(folder)
     const files = ['member', 'history', 'journal', 'leading', 'following'].map(
       (name) => `zab/${name}`,
     )
     const modules: Partial<Modules>[] = []
-    for (const file of [...files, 'replica/replica', 'replica/voter-change']) {
+    for (const file of [...files, 'replica/replica', 'replica/leader/voter-change']) {
       modules.push(
-        (await import(pathToFileURL(join(folder, `${file}.js`)).href)) as Partial<Modules>,
+        (await import(pathToFileURL(join(folder, `core/${file}.js`)).href)) as Partial<Modules>,
       )
     }
     return Object.assign({}, ...modules) as Library
@@ -75,7 +74,7 @@ function plant({ file, edits }: Change, folder: string): void {
 }
 
 function layOpen(folder: string): void {
-  for (const name of readdirSync(folder)) {
+  for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
     if (!name.endsWith('.js')) continue
     const path = join(folder, name)
     const text = readFileSync(path, 'utf8')

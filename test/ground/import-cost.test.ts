@@ -41,7 +41,9 @@ test('importing vivarium loads neither the replica nor its storage before somebo
   const bytes = files.reduce((sum, file) => sum + statSync(resolve(lib, file)).size, 0)
   t.log(`${files.length} files, ${bytes} bytes`)
   t.deepEqual(
-    files.filter((file) => /^(transport|replica|zab|gateway)\/|sqlite/.test(file)),
+    files.filter((file) =>
+      /^(shell\/transport|core\/replica|core\/zab|gateway)\/|sqlite/.test(file),
+    ),
     [],
   )
 })

@@ -2,68 +2,38 @@
 // files is written into a temporary directory and linted with this repository's own configuration.
 import test from 'ava'
 import { execFile } from 'node:child_process'
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
-interface Arrows {
-  /** Folders whose values may be imported. */
-  readonly values: readonly string[]
-  /** Folders of which only types may be imported. */
-  readonly types: readonly string[]
-}
+const PURE = ['base', 'protocol', 'zab', 'tree', 'replica'].map((name) => `core/${name}`)
 
-/** The allowed imports between folders, repeated here to detect mistakes in the configuration. */
-const ARROWS: Readonly<Record<string, Arrows>> = {
-  base: { values: [], types: [] },
-  protocol: { values: ['base'], types: [] },
-  zab: { values: ['base', 'protocol'], types: [] },
-  tree: { values: ['base', 'protocol'], types: [] },
-  replica: { values: ['zab', 'tree', 'protocol', 'base'], types: [] },
-  wire: { values: ['protocol', 'base'], types: ['replica', 'zab', 'tree'] },
-  storage: { values: ['wire', 'protocol', 'base'], types: ['replica', 'zab', 'tree'] },
-  time: { values: [], types: [] },
-  tls: { values: ['time', 'base'], types: [] },
-  transport: { values: ['wire', 'protocol', 'tls', 'base'], types: ['zab'] },
-  host: {
-    values: ['replica', 'storage', 'transport', 'wire', 'protocol', 'tls', 'time', 'base'],
-    types: [],
-  },
-  session: { values: ['tree', 'wire', 'protocol', 'tls', 'base', 'host'], types: ['replica'] },
-  recipes: { values: ['session', 'protocol', 'base'], types: [] },
-  adapters: { values: ['recipes', 'session', 'protocol', 'base'], types: [] },
-  cluster: { values: ['session', 'host', 'protocol', 'time', 'base'], types: [] },
-  gateway: { values: ['session', 'protocol', 'tls', 'time', 'base'], types: [] },
-  admin: { values: ['recipes', 'session', 'protocol', 'time', 'base'], types: ['host'] },
-  convert: { values: ['gateway', 'storage', 'tree', 'protocol', 'base'], types: [] },
-  cli: {
-    values: [
-      'session',
-      'gateway',
-      'cluster',
-      'recipes',
-      'admin',
-      'convert',
-      'protocol',
-      'tls',
-      'base',
-    ],
-    types: ['host'],
-  },
-}
-
-/** May import everything: ensembles in memory, for tests of ours and of users. */
-const UNRESTRICTED = 'testing'
-
-const PURE = ['base', 'protocol', 'zab', 'tree', 'replica']
-const FOLDERS = [...Object.keys(ARROWS), UNRESTRICTED]
+/** Imports between folders, and what each may take: values, only types, or nothing. */
+const ARROWS: readonly (readonly [from: string, to: string, allowed: string])[] = [
+  ['core/replica', 'core/zab', 'values'],
+  ['core/replica/leader', 'core/replica', 'values'],
+  ['core/zab', 'core/replica', 'nothing'],
+  ['core/zab', 'core/tree', 'nothing'],
+  ['core/replica', 'shell/wire', 'nothing'],
+  ['shell/wire', 'core/protocol', 'values'],
+  ['shell/wire', 'core/tree', 'types'],
+  ['shell/host', 'shell/thread', 'nothing'],
+  ['shell/thread', 'app/api', 'nothing'],
+  ['app/view', 'core/replica', 'types'],
+  ['app/session', 'app/view', 'nothing'],
+  ['app/join', 'recipes', 'nothing'],
+  ['recipes/locks', 'app/session', 'values'],
+  ['recipes/locks', 'app/view', 'nothing'],
+  ['gateway', 'shell/storage', 'nothing'],
+  ['cli', 'gateway', 'values'],
+]
 
 const GLOBALS = 'eslint(no-restricted-globals)'
-const IMPORTS = 'eslint(no-restricted-imports)'
+const IMPORTS = 'layers(downwards)'
 const PROPERTIES = 'eslint(no-restricted-properties)'
 const INSTANCEOF = 'unicorn(no-instanceof-builtins)'
 const ASYNC = 'oxc(no-async-await)'
@@ -102,7 +72,7 @@ const IMPURITIES: readonly Fault[] = [
   },
   { name: 'builtin', source: "import 'fs'", rule: IMPORTS },
   { name: 'package', source: "import 'debug'", rule: IMPORTS },
-  { name: 'detour', source: "import './../session/sample.js'", rule: IMPORTS },
+  { name: 'detour', source: "import './../../app/session/sample.js'", rule: IMPORTS },
 ]
 
 const LONG_FUNCTION = `export function long(): void {\n${'  // one more line\n'.repeat(69)}}`
@@ -120,55 +90,55 @@ const TYPE_CHECKED = 'typescript'
 const OTHERS: readonly (Fault & { readonly file: string })[] = [
   {
     name: 'a function of 71 lines',
-    file: 'lib/zab/long-function.ts',
+    file: 'lib/core/zab/long-function.ts',
     source: LONG_FUNCTION,
     rule: 'eslint(max-lines-per-function)',
   },
   {
     name: 'a file of 401 lines of code',
-    file: 'lib/zab/long-file.ts',
+    file: 'lib/core/zab/long-file.ts',
     source: LONG_FILE,
     rule: 'eslint(max-lines)',
   },
   {
     name: 'a promise nobody awaits',
-    file: 'lib/host/floating.ts',
+    file: 'lib/shell/host/floating.ts',
     source: FLOATING,
     rule: `${TYPE_CHECKED}(no-floating-promises)`,
   },
   {
     name: 'a switch that forgets a member',
-    file: 'lib/tree/half.ts',
+    file: 'lib/core/tree/half.ts',
     source: HALF_SWITCH,
     rule: `${TYPE_CHECKED}(switch-exhaustiveness-check)`,
   },
   {
     name: 'any',
-    file: 'lib/host/any.ts',
+    file: 'lib/shell/host/any.ts',
     source: 'export const value: any = 1',
     rule: `${TYPE_CHECKED}(no-explicit-any)`,
   },
   {
     name: 'ts-ignore',
-    file: 'lib/host/ignore.ts',
+    file: 'lib/shell/host/ignore.ts',
     source: '// @ts-ignore\nexport const a: string = 1',
     rule: `${TYPE_CHECKED}(ban-ts-comment)`,
   },
   {
     name: 'a cycle within a folder',
-    file: 'lib/host/circle.ts',
+    file: 'lib/shell/host/circle.ts',
     source: "import './circle-back.js'",
     rule: 'import(no-cycle)',
   },
   {
     name: 'the other half of the cycle',
-    file: 'lib/host/circle-back.ts',
+    file: 'lib/shell/host/circle-back.ts',
     source: "import './circle.js'",
     rule: 'import(no-cycle)',
   },
   {
     name: 'a barrel that is no public entry point',
-    file: 'lib/host/barrel.ts',
+    file: 'lib/shell/host/barrel.ts',
     source: "export * from './sample.js'",
     rule: 'oxc(no-barrel-file)',
   },
@@ -180,38 +150,43 @@ const OTHERS: readonly (Fault & { readonly file: string })[] = [
   },
   {
     name: 'instanceof of a signal, which jsdom has a class of its own for',
-    file: 'lib/session/realm.ts',
+    file: 'lib/app/session/realm.ts',
     source: 'export const isSignal = (value: unknown): boolean => value instanceof AbortSignal',
     rule: INSTANCEOF,
   },
   {
     name: 'the end of the host',
-    file: 'lib/host/exit.ts',
+    file: 'lib/shell/host/exit.ts',
     source: 'process.exit(1)',
     rule: PROPERTIES,
   },
   {
     name: 'printing',
-    file: 'lib/host/print.ts',
+    file: 'lib/shell/host/print.ts',
     source: "console.log('here')",
     rule: 'eslint(no-console)',
   },
   {
     name: 'a clock in wire',
-    file: 'lib/wire/clock.ts',
+    file: 'lib/shell/wire/clock.ts',
     source: 'export const at: number = Date.now()',
     rule: GLOBALS,
   },
-  { name: 'Node in wire', file: 'lib/wire/node.ts', source: "import 'node:fs'", rule: IMPORTS },
+  {
+    name: 'Node in wire',
+    file: 'lib/shell/wire/node.ts',
+    source: "import 'node:fs'",
+    rule: IMPORTS,
+  },
   {
     name: 'a clock in a view',
-    file: 'lib/session/clock.ts',
+    file: 'lib/app/session/clock.ts',
     source: 'export const at: number = performance.now()',
     rule: GLOBALS,
   },
   {
     name: 'a timer in a view',
-    file: 'lib/session/timer.ts',
+    file: 'lib/app/session/timer.ts',
     source: 'setTimeout(() => {}, 1)',
     rule: GLOBALS,
   },
@@ -223,69 +198,75 @@ const OTHERS: readonly (Fault & { readonly file: string })[] = [
   },
   {
     name: 'SQLite outside storage',
-    file: 'lib/host/sqlite.ts',
+    file: 'lib/shell/host/sqlite.ts',
     source: "import 'better-sqlite3'",
     rule: IMPORTS,
   },
   {
     name: 'node-ipc outside transport',
-    file: 'lib/host/ipc.ts',
+    file: 'lib/shell/host/ipc.ts',
     source: "import 'node-ipc'",
     rule: IMPORTS,
   },
   {
     name: 'msgpackr outside wire',
-    file: 'lib/storage/msgpack.ts',
+    file: 'lib/shell/storage/msgpack.ts',
     source: "import 'msgpackr'",
     rule: IMPORTS,
   },
   {
     name: 'a type hidden beside a value',
-    file: 'lib/wire/mixed.ts',
+    file: 'lib/shell/wire/mixed.ts',
     source:
-      "import { sample, type Sample } from '../zab/sample.js'\nexport const d: Sample = sample",
+      "import { sample, type Sample } from '../../core/zab/sample.js'\nexport const d: Sample = sample",
     rule: IMPORTS,
   },
   {
     name: 'a value re-exported',
-    file: 'lib/wire/again.ts',
-    source: "export { sample } from '../zab/sample.js'",
+    file: 'lib/shell/wire/again.ts',
+    source: "export { sample } from '../../core/zab/sample.js'",
     rule: IMPORTS,
   },
   {
     name: 'an import at run time',
-    file: 'lib/zab/later.ts',
-    source: "export const later: object = import('../session/sample.js')",
+    file: 'lib/core/zab/later.ts',
+    source: "export const later: object = import('../../app/session/sample.js')",
     rule: IMPORTS,
   },
   {
     name: 'the public entry point from inside',
-    file: 'lib/session/inward.ts',
-    source: "import '../index.js'",
+    file: 'lib/app/session/inward.ts',
+    source: "import '../../index.js'",
+    rule: IMPORTS,
+  },
+  {
+    name: 'a folder without a place',
+    file: 'lib/new/file.ts',
+    source: "import 'node:fs'",
     rule: IMPORTS,
   },
   {
     name: 'a test imported by the library',
-    file: 'lib/host/test.ts',
-    source: "import '../../test/sample.js'",
+    file: 'lib/shell/host/test.ts',
+    source: "import '../../../test/sample.js'",
     rule: IMPORTS,
   },
 ]
 
 /** Code that must stay allowed. */
 const ALLOWED: Readonly<Record<string, string>> = {
-  'lib/index.ts': "export * from './session/sample.js'",
+  'lib/index.ts': "export * from './app/session/sample.js'",
   'lib/recipes/index.ts': "export * from './sample.js'",
-  'lib/wire/packs.ts': "import 'msgpackr/pack'",
-  'lib/storage/stores.ts': "import 'better-sqlite3'\nimport 'node:fs'\nimport 'debug'",
-  'lib/transport/links.ts': "import 'node-ipc'\nimport 'node:net'",
-  'lib/host/clock.ts': 'export const at: number = performance.now()',
-  'lib/host/own-class.ts':
+  'lib/shell/wire/packs.ts': "import 'msgpackr/pack'",
+  'lib/shell/storage/stores.ts': "import 'better-sqlite3'\nimport 'node:fs'\nimport 'debug'",
+  'lib/shell/transport/links.ts': "import 'node-ipc'\nimport 'node:net'",
+  'lib/shell/host/clock.ts': 'export const at: number = performance.now()',
+  'lib/shell/host/own-class.ts':
     'class Own {}\nexport const isOwn = (value: unknown): boolean => value instanceof Own',
   'lib/cli/print.ts': "console.log('here')\nprocess.exit(1)",
-  'lib/zab/waits.ts': `export function waits(): void {\n${'  // one more line\n'.repeat(68)}}`,
+  'lib/core/zab/waits.ts': `export function waits(): void {\n${'  // one more line\n'.repeat(68)}}`,
   'test/zab/any.ts':
-    "import '../../lib/zab/sample.js'\nimport '../../lib/session/sample.js'\nimport 'node:fs'",
+    "import '../../lib/core/zab/sample.js'\nimport '../../lib/app/session/sample.js'\nimport 'node:fs'",
 }
 
 /** Rules reported per file of the faulty project. */
@@ -297,7 +278,8 @@ let report: Report = new Map()
 test.before(async () => {
   project = mkdtempSync(join(tmpdir(), 'vivarium-lint-'))
   symlinkSync(join(root, 'node_modules'), join(project, 'node_modules'))
-  for (const name of ['.oxlintrc.json', 'tsconfig.json', 'package.json']) {
+  for (const name of ['.oxlintrc.json', '.build/layers.js', 'tsconfig.json', 'package.json']) {
+    mkdirSync(dirname(join(project, name)), { recursive: true })
     copyFileSync(join(root, name), join(project, name))
   }
   plantAll()
@@ -306,27 +288,10 @@ test.before(async () => {
 
 test.after.always(() => rmSync(project, { recursive: true, force: true }))
 
-test('every folder of lib has its place in the table of imports', (t) => {
-  const folders = readdirSync(join(root, 'lib'), { withFileTypes: true })
-    .filter((entry) => entry.isDirectory())
-    .map((entry) => entry.name)
-  t.deepEqual(
-    folders.filter((folder) => !FOLDERS.includes(folder)),
-    [],
-  )
-})
-
-for (const [folder, arrows] of Object.entries(ARROWS)) {
-  test(`${folder} imports only what the table of imports allows it`, (t) => {
-    for (const other of FOLDERS) {
-      if (other === folder) continue
-      const value = rulesOf(`lib/${folder}/value-of-${other}.ts`)
-      const type = rulesOf(`lib/${folder}/type-of-${other}.ts`)
-      const isValueAllowed = arrows.values.includes(other)
-      const isTypeAllowed = isValueAllowed || arrows.types.includes(other)
-      t.deepEqual(value, isValueAllowed ? [] : [IMPORTS], `a value of ${other}`)
-      t.deepEqual(type, isTypeAllowed ? [] : [IMPORTS], `a type of ${other}`)
-    }
+for (const [from, to, allowed] of ARROWS) {
+  test(`${from} may import ${allowed} of ${to}`, (t) => {
+    t.deepEqual(rulesOf(fileOf('value', from, to)), allowed === 'values' ? [] : [IMPORTS])
+    t.deepEqual(rulesOf(fileOf('type', from, to)), allowed === 'nothing' ? [IMPORTS] : [])
   })
 }
 
@@ -355,11 +320,9 @@ function rulesOf(file: string): string[] {
 function plantAll(): void {
   const sample =
     'export interface Sample {\n  readonly open: boolean\n}\nexport const sample: Sample = { open: true }'
-  for (const folder of FOLDERS) plant(`lib/${folder}/sample.ts`, sample)
-  for (const folder of Object.keys(ARROWS)) {
-    for (const other of FOLDERS) {
-      if (other !== folder) plantImports(folder, other)
-    }
+  for (const [from, to] of ARROWS) {
+    for (const folder of [from, to]) plant(`lib/${folder}/sample.ts`, sample)
+    plantImports(from, to)
   }
   for (const folder of PURE) {
     for (const { name, source } of IMPURITIES) plant(`lib/${folder}/impure-${name}.ts`, source)
@@ -368,14 +331,19 @@ function plantAll(): void {
   for (const [file, source] of Object.entries(ALLOWED)) plant(file, source)
 }
 
-function plantImports(folder: string, other: string): void {
+function fileOf(kind: 'value' | 'type', from: string, to: string): string {
+  return `lib/${from}/${kind}-of-${to.replaceAll('/', '-')}.ts`
+}
+
+function plantImports(from: string, to: string): void {
+  const sample = `${relative(from, to)}/sample.js`
   plant(
-    `lib/${folder}/value-of-${other}.ts`,
-    `import { sample } from '../${other}/sample.js'\nexport const isOpen: boolean = sample.open`,
+    fileOf('value', from, to),
+    `import { sample } from '${sample}'\nexport const isOpen: boolean = sample.open`,
   )
   plant(
-    `lib/${folder}/type-of-${other}.ts`,
-    `import type { Sample } from '../${other}/sample.js'\nexport type Alias = Sample`,
+    fileOf('type', from, to),
+    `import type { Sample } from '${sample}'\nexport type Alias = Sample`,
   )
 }
 

@@ -15,8 +15,9 @@ import { Ensemble } from './ensemble.js'
 import { FIRST, LAST, RELEASED, test } from './test.js'
 
 /** Everything in the files of a replica that does not run, as a build reads it. */
-async function stateIn(dir: string, id: number, { library }: Build): Promise<unknown> {
-  const { recoverState } = (await import(`${library}app/tools/inspect.js`)) as typeof Inspection
+async function stateIn(dir: string, id: number, build: Build): Promise<unknown> {
+  const file = build === TODAY ? 'app/tools/inspect.js' : 'host/inspect.js'
+  const { recoverState } = (await import(`${build.library}${file}`)) as typeof Inspection
   const { digest, lastZxid, znodes } = (await recoverState(dir, id)).tree
   const shown = Array.from(znodes, ([path, { stat, data, acl }]) => ({ path, stat, data, acl }))
   return { digest, lastZxid, znodes: shown }

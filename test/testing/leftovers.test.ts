@@ -107,7 +107,8 @@ test('`vivarium` loads no code for tests, and `vivarium/testing` no code of thre
   )
   const testing = [...loadedBy('testing/index.js')]
   t.true(testing.includes('app/view/view.js'))
-  const native = /^(host|storage|transport)\/|better-sqlite3|node-ipc|node:(net|fs|worker_threads)/
+  const native =
+    /^shell\/(thread|host|directory|storage|transport)\/|better-sqlite3|node-ipc|node:(net|fs|worker_threads)/
   t.deepEqual(
     testing.filter((name) => native.test(name)),
     [],

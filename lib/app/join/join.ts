@@ -1,7 +1,7 @@
 /**
  * `join` makes this process a replica of an ensemble and opens a session. A further call for the same directory shares
  * that replica, and a call with a port attaches another thread to it. This file waits for the session, warns if that
- * takes long, and cleans up after an error. host/ has the code that runs the replica.
+ * takes long, and cleans up after an error. shell/ has the code that runs the replica.
  */
 import { channel } from 'node:diagnostics_channel'
 import { reasonOf } from '../../core/base/kind.js'

@@ -1,6 +1,6 @@
 /**
  * All effects that a replica asks its host to execute, in the given order. The host drives the replica and does its I/O
- * (lib/host/, or the simulator in tests).
+ * (lib/shell/host/, or the simulator in tests).
  */
 import type { ProcessIdentity } from '../protocol/member.js'
 import type { ListedVoter } from '../protocol/voter-list.js'

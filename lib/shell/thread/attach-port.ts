@@ -81,7 +81,7 @@ function moved(port: MessagePort): MessagePort | undefined {
 }
 
 /**
- * Returns the version of the package that contains this file. The folder dist/lib/host is three levels below the
+ * Returns the version of the package that contains this file. The folder dist/lib/shell/thread is four levels below the
  * package's root.
  */
 function packageVersion(): string {

@@ -1,0 +1,123 @@
+/**
+ * The lint rule that lets imports go only downwards. docs/architecture.md says what each folder does.
+ *
+ * A folder may import the folders below it in `LAYERS`, and the packages that it names. Its subfolders belong to it.
+ * `only` narrows the folders further, and `onlyTypes` names folders of which it must not load any code.
+ */
+import { dirname, posix, relative, resolve, sep } from 'node:path'
+
+const COMMON = ['core/protocol', 'core/base']
+/** What a recipe may know: the API of a session, but no replica. */
+const API = ['app/session', 'app/api', ...COMMON]
+/** An application that only imports the package loads no replica. */
+const REPLICA = ['core/replica', 'core/zab']
+/** A user may lack these packages. */
+const PEERS = ['express-session', 'socket.io', 'socket.io-adapter']
+const NODE = 'node:*'
+
+export const LAYERS = {
+  cli: {
+    packages: [NODE, 'debug'],
+    only: ['admin', 'gateway', 'recipes', 'app', 'shell/tls', 'shell/jute', ...COMMON],
+  },
+  adapters: { packages: [NODE, ...PEERS], onlyTypes: PEERS, only: ['recipes', ...API] },
+  admin: {
+    packages: [NODE],
+    only: ['recipes', 'app', 'shell/directory', 'shell/time', ...COMMON],
+    onlyTypes: ['shell/directory'],
+  },
+  cluster: {
+    packages: [NODE, 'debug'],
+    only: ['app', 'shell/thread', 'shell/directory', 'shell/time', ...COMMON],
+  },
+  gateway: {
+    packages: [NODE, 'debug'],
+    only: ['app', 'shell/tls', 'shell/jute', 'shell/time', ...COMMON],
+  },
+  recipes: { packages: ['croner', 'node:module'], only: API },
+  testing: { packages: [NODE] },
+
+  'app/join': { packages: [NODE], onlyTypes: REPLICA },
+  'app/convert': { packages: [NODE] },
+  'app/tools': { packages: [NODE] },
+  'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
+  'app/session': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },
+  'app/api': { packages: [NODE], only: ['shell/wire', 'core/tree', ...COMMON] },
+
+  'shell/thread': { packages: [NODE, 'debug'] },
+  'shell/host': { packages: [NODE, 'debug'] },
+  'shell/directory': { packages: [NODE, 'debug'], onlyTypes: REPLICA },
+  'shell/storage': {
+    packages: [NODE, 'debug', 'better-sqlite3'],
+    onlyTypes: [...REPLICA, 'core/tree'],
+  },
+  'shell/transport': {
+    packages: [NODE, 'debug', 'node-ipc'],
+    onlyTypes: [...REPLICA, 'core/tree'],
+  },
+  'shell/tls': { packages: [NODE] },
+  'shell/jute': { only: COMMON },
+  'shell/wire': {
+    packages: ['node:buffer', 'msgpackr/pack'],
+    onlyTypes: [...REPLICA, 'core/tree'],
+  },
+  'shell/time': { packages: [NODE] },
+
+  'core/replica': {},
+  'core/zab': { only: COMMON },
+  'core/tree': {},
+  'core/protocol': {},
+  'core/base': {},
+}
+
+const FOLDERS = Object.keys(LAYERS)
+
+const isIn = (path, folders) => folders.some((folder) => `${path}/`.startsWith(`${folder}/`))
+const folderOf = (path) => FOLDERS.find((folder) => isIn(path, [folder]))
+
+/** @returns Why that file of `lib/` must not have that import; `undefined` if it may. */
+function objectionTo(file, specifier, isType) {
+  const own = folderOf(file)
+  if (own === undefined) return `The folder of lib/${file} needs a place in .build/layers.js.`
+  const { packages = [], only, onlyTypes = [] } = LAYERS[own]
+  if (!specifier.startsWith('.')) {
+    if (!isType && onlyTypes.includes(specifier))
+      return `lib/${own} may import only types from ${specifier}.`
+    if (packages.includes(specifier) || (packages.includes(NODE) && specifier.startsWith('node:')))
+      return undefined
+    const allowed =
+      packages.length === 0
+        ? 'no package, and no module of Node'
+        : `only these packages: ${packages.join(', ')}`
+    return `lib/${own} may import ${allowed}.`
+  }
+  const other = folderOf(posix.join(dirname(file), specifier))
+  if (other === own) return undefined
+  if (FOLDERS.indexOf(other) < FOLDERS.indexOf(own))
+    return `lib/${own} may import only the folders below it in .build/layers.js.`
+  if (only !== undefined && !isIn(other, only))
+    return `lib/${own} may import only from ${only.join(', ')}.`
+  if (!isType && isIn(other, onlyTypes))
+    return `lib/${own} may import only types from lib/${other}: use \`import type\`.`
+  return undefined
+}
+
+const downwards = {
+  create(context) {
+    const file = relative(resolve('lib'), context.filename).replaceAll(sep, '/')
+    const check = (node) => {
+      const specifier = node.source?.value
+      if (typeof specifier !== 'string') return
+      const message = objectionTo(file, specifier, (node.importKind ?? node.exportKind) === 'type')
+      if (message !== undefined) context.report({ node, message })
+    }
+    return {
+      ImportDeclaration: check,
+      ImportExpression: check,
+      ExportAllDeclaration: check,
+      ExportNamedDeclaration: check,
+    }
+  },
+}
+
+export default { meta: { name: 'layers' }, rules: { downwards } }
