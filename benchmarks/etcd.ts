@@ -10,7 +10,7 @@ import type { ClientHttp2Session } from 'node:http2'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import '../test/guard.js'
-import { freePorts } from '../test/system/support.js'
+import { freePorts } from '../test/support.js'
 import { drive } from './run.js'
 import type { Writer } from './run.js'
 

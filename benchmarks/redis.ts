@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import '../test/guard.js'
-import { freePorts } from '../test/system/support.js'
+import { freePorts } from '../test/support.js'
 import type { Contender, Operation, Order } from './redis-process.js'
 import { machineLine, median, printRow, printTable } from './report.js'
 

@@ -4,8 +4,8 @@ import type { ChildProcess } from 'node:child_process'
 import type { JoinInternals } from '../../lib/app/join/join.js'
 import type { JoinOptions } from '../../lib/app/join/join-options.js'
 import type { Actions, Call, Reply } from './actions.js'
-import { eventually, programPath } from './support.js'
-import type { Scope } from './support.js'
+import { eventually, programPath } from '../support.js'
+import type { Scope } from '../support.js'
 
 /** The error with which the other process's call was rejected. */
 export class RemoteError extends Error {
@@ -45,7 +45,7 @@ export class Remote {
   static start(scope: Scope, options: RemoteOptions = {}): Remote {
     const { execArgv = [], env = {}, wrapper = [] } = options
     const [execPath, ...before] = [...wrapper, process.execPath]
-    const child = fork(programPath('remote-program.js'), [], {
+    const child = fork(programPath('system/remote-program.js'), [], {
       stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
       serialization: 'advanced',
       execPath,

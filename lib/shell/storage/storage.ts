@@ -1,6 +1,6 @@
 /**
  * The interface of a replica's durable storage: epochs, the log, snapshots. sqlite-storage.ts implements it,
- * and test/storage has an implementation in memory, with one conformance suite for both.
+ * and test/parts/storage has an implementation in memory, with one conformance suite for both.
  *
  * Everything is synchronous: it runs in the replica's thread, which may wait for the disk.
  */

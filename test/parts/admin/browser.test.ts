@@ -1,0 +1,79 @@
+// The console's page in a real browser. Skipped where Chromium is not installed: apt-get install chromium.
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import test from 'ava'
+import { admin } from '../../../lib/admin/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
+import { world } from '../testing/support.js'
+import { isInstalled, Page } from './chromium.js'
+
+const inChromium = isInstalled ? test : test.skip
+
+inChromium(
+  'in Chromium the console escapes HTML in names and data, checks JSON, and retries a dead letter',
+  async (t) => {
+    const zk = await (await world(t, { size: 1 })).join(1)
+    const name = '<img src=x onerror=hit()><script>hit()<'
+    await zk.create(`/${name}`, '<script>hit()</script>')
+    const handler = admin(zk, { write: true })
+    const server = createServer(handler).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+    const page = await Page.open(`${origin}#znodes?path=${encodeURIComponent(`/${name}`)}`)
+    t.teardown(async () => {
+      await page.close()
+      handler.close()
+      server.close()
+      server.closeAllConnections()
+    })
+
+    t.is(await page.until('document.querySelector("pre")?.textContent'), '<script>hit()</script>')
+    t.is(await page.until('document.title'), `/${name} – Vivarium`)
+    t.true(await page.until('document.querySelectorAll("main img, main script").length === 0'))
+
+    // The skip link moves the focus and keeps the view.
+    await page.until(
+      '(document.querySelector(".skip").click(), document.activeElement.id === "main")',
+    )
+    t.regex(String(await page.until('location.hash')), /^#znodes/)
+
+    const press = (text: string): string =>
+      `[...document.querySelectorAll('button')].some((one) => one.textContent === '${text}' && (one.click(), true))`
+    await page.until(press('Change data'))
+    await page.until('document.querySelector("dialog textarea").value = "typed"')
+    await page.until(press('Save'))
+    await page.until('document.querySelector("pre")?.textContent === "typed"')
+    t.is(zk.getDataSync(`/${name}`, { encoding: 'utf8' }).data, 'typed')
+
+    // Invalid JSON replaces valid JSON only on request.
+    await zk.setData(`/${name}`, '[1]')
+    await page.until('document.querySelector("pre")?.textContent.startsWith("[")')
+    await page.until(press('Change data'))
+    await page.until('document.querySelector("dialog textarea").value = "[1,]"')
+    await page.until(press('Save'))
+    await page.until('document.querySelector("dialog .problem").textContent.includes("Not saved")')
+    t.is(zk.getDataSync(`/${name}`, { encoding: 'utf8' }).data, '[1]')
+    await page.until('document.querySelector("dialog [type=checkbox]").checked = true')
+    await page.until(press('Save'))
+    await page.until('document.querySelector("pre")?.textContent === "[1,]"')
+
+    const queue = new Queue(zk, '/mails')
+    await queue.put(name)
+    await (await queue.takeLocked()).bury(new Error(name))
+    await page.until('location.hash = "#recipes"')
+    t.is(await page.until('document.querySelector(".dead .problem")?.textContent'), name)
+    await page.until(press('Retry'))
+    await page.until('(document.querySelector("dialog .main").click(), true)')
+    t.is(await page.until('document.querySelector("ol .payload")?.textContent'), name)
+    await page.until('location.hash = "#search?text=ONERROR"')
+    t.is(await page.until('document.querySelector("mark")?.textContent'), 'onerror')
+
+    t.deepEqual(page.problems, [])
+    const elsewhere = page.requests.filter((url) => !url.startsWith(origin))
+    t.deepEqual(
+      elsewhere.filter((url) => !url.startsWith('data:')),
+      [],
+    )
+  },
+)

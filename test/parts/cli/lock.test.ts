@@ -1,0 +1,151 @@
+// `vivarium lock`, with real processes. Its command must never run while another process has the lock.
+import { execFileSync } from 'node:child_process'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { LockLease, later, msUntil } from '../../../lib/cli/lock/lock-lease.js'
+import { serve } from '../../../lib/gateway/index.js'
+import type { Gateway } from '../../../lib/gateway/index.js'
+import { join } from '../../../lib/index.js'
+import type { Session } from '../../../lib/index.js'
+import { Lock } from '../../../lib/recipes/index.js'
+import { Child, eventually, temporaryDirectory } from '../../support.js'
+import { COMMAND, PATIENT, vivarium } from './support.js'
+
+interface Service {
+  readonly dir: string
+  readonly zk: Session
+  readonly gateway: Gateway
+  readonly at: readonly string[]
+}
+
+async function service(t: ExecutionContext): Promise<Service> {
+  const dir = temporaryDirectory(t)
+  const zk = await join({ dir })
+  const gateway = await serve(zk.replica, { port: 0 })
+  t.teardown(async () => {
+    await gateway.close()
+    await zk.close({ timeout: 0 })
+  })
+  return { dir, zk, gateway, at: ['--connect', `127.0.0.1:${gateway.port}`, ...PATIENT] }
+}
+
+function lock(t: ExecutionContext, options: readonly string[], script: string): Child {
+  return Child.start(t, COMMAND, ['lock', ...options, '/jobs/a', '--', 'sh', '-c', script])
+}
+
+/** Ignores SIGTERM, has a child, and prints the pids of the guard, itself and the child. It ends by itself at last. */
+const STUBBORN = 'trap "" TERM; sleep 90 & echo $PPID $$ $!; wait'
+
+async function stubborn(
+  t: ExecutionContext,
+  options: readonly string[],
+): Promise<{ readonly child: Child; readonly guard: number; readonly pids: readonly number[] }> {
+  const child = lock(t, options, STUBBORN)
+  await eventually('the command runs', () => child.lines.length > 0)
+  const [guard = NaN, ...pids] = (child.lines[0] ?? '').split(' ').map(Number)
+  return { child, guard, pids }
+}
+
+function living(pids: readonly number[]): readonly string[] {
+  const rows = execFileSync('ps', ['-A', '-o', 'pid=,stat='], { encoding: 'utf8' }).split('\n')
+  return rows.filter((row) => pids.includes(Number.parseInt(row)) && !row.includes('Z'))
+}
+
+test('the command waits for the recipe Lock, gets a greater token, and gives its exit code', async (t) => {
+  const { dir, zk } = await service(t)
+  const first = await new Lock(zk, '/jobs/a').acquire()
+  const child = lock(t, ['--dir', dir], 'echo $VIVARIUM_LOCK_TOKEN; exit 7')
+  await eventually('it waits', () => child.stderr.includes('waits for the lock /jobs/a'))
+  t.deepEqual(child.lines, [])
+  await first.release()
+  const { code, stdout } = await child.end()
+  t.is(code, 7)
+  const next = await new Lock(zk, '/jobs/a').tryAcquire()
+  t.true(first.token < Number(stdout) && Number(stdout) < (next?.token ?? 0), stdout)
+})
+
+test('a lock that is taken, a missing program and wrong arguments have their exit codes', async (t) => {
+  const { zk, at } = await service(t)
+  const codeOf = async (...args: string[]): Promise<number> =>
+    (await vivarium(['lock', ...at, ...args])).code
+  await new Lock(zk, '/taken').acquire()
+  t.is(await codeOf('-n', '/taken', '--', 'true'), 1)
+  t.is(await codeOf('-w', '0.1', '-E', '9', '/taken', '--', 'true'), 9)
+  t.is(zk.getChildrenSync('/taken').children.length, 1)
+  t.is(await codeOf('/free', '--', '/no/such/program'), 127)
+  t.is(await codeOf('/free', 'true', '-n'), 2)
+  t.is(await codeOf('free', '--', 'true'), 2)
+  t.is(await codeOf('-w', '5s', '/free', '--', 'true'), 2)
+})
+
+test('a signal goes to the command, and the lock is held until its last process has ended', async (t) => {
+  const { zk, at } = await service(t)
+  const script = '(trap "" TERM; echo up; exec sleep 90) & trap "echo $!; exit 5" TERM; wait'
+  const child = lock(t, at, `trap "" TERM; ${script}`)
+  await child.said('up')
+  await eventually('the shell has ended', () => {
+    child.process.kill('SIGTERM')
+    return child.stderr.includes('has left running')
+  })
+  t.is(await new Lock(zk, '/jobs/a').tryAcquire(), undefined)
+  process.kill(Number(child.lines[1]), 'SIGKILL')
+  t.is((await child.end()).code, 5)
+  t.truthy(await new Lock(zk, '/jobs/a').tryAcquire())
+})
+
+test('the command is killed if the znode of its lock is deleted', async (t) => {
+  const { zk, at } = await service(t)
+  const { child, pids } = await stubborn(t, at)
+  await zk.delete(`/jobs/a/${zk.getChildrenSync('/jobs/a').children[0]}`)
+  t.like(await child.end(), { code: 75 })
+  t.regex(child.stderr, /LOCK_LOST: .* was deleted/)
+  t.deepEqual(living(pids), [])
+})
+
+test('the lock continues at another server', async (t) => {
+  const { zk, gateway } = await service(t)
+  const other = await serve(zk.replica, { port: 0 })
+  t.teardown(() => other.close())
+  const servers = `127.0.0.1:${gateway.port},127.0.0.1:${other.port}`
+  const child = lock(t, ['--connect', servers, ...PATIENT], 'echo up; exec sleep 90')
+  await child.said('up')
+  await gateway.close()
+  await eventually('it has moved', () => other.connections().some(({ sessionId }) => sessionId))
+  t.is(await new Lock(zk, '/jobs/a').tryAcquire(), undefined)
+  child.process.kill('SIGINT')
+  t.is((await child.end()).code, 130)
+})
+
+const FAULTS: Readonly<Record<string, (pid: number, guard: number, of: Service) => unknown>> = {
+  'vivarium is killed': (pid) => process.kill(pid, 'SIGKILL'),
+  'vivarium is stopped': (pid) => process.kill(pid, 'SIGSTOP'),
+  'the guard is killed': (_pid, guard) => process.kill(guard, 'SIGKILL'),
+  'the guard is stopped and no server answers': (_pid, guard, { gateway }) => {
+    process.kill(guard, 'SIGSTOP')
+    return gateway.close()
+  },
+}
+
+for (const [fault, cause] of Object.entries(FAULTS)) {
+  test(`the command ends before another process gets the lock if ${fault}`, async (t) => {
+    const ours = await service(t)
+    const { child, guard, pids } = await stubborn(t, [...ours.at, '--session-timeout', '8000'])
+    t.is(living(pids).length, 2)
+    await cause(child.process.pid ?? NaN, guard, ours)
+    await new Lock(ours.zk, '/jobs/a').acquire()
+    t.deepEqual(living(pids), [])
+    child.process.kill('SIGCONT')
+    t.is((await child.end()).code, fault === 'vivarium is killed' ? null : 75)
+  })
+}
+
+test('a heartbeat extends the lease only when three later ones are decided', (t) => {
+  const start = { mono: 0, wall: 5000 }
+  const lease = new LockLease(12_000, start)
+  const ends = [1000, 1001, 2000, 3000, 4000, 9000].map((ms) => {
+    lease.confirm(later(start, ms))
+    return lease.end.mono
+  })
+  t.deepEqual(ends, [11_000, 11_000, 11_000, 11_000, 12_000, 13_000])
+  t.is(msUntil(lease.end, { mono: 9000, wall: 60_000 }), -42_000, 'the machine was suspended')
+})

@@ -1,0 +1,44 @@
+// How a command finds a server, how long it tries, and what it does when the server is lost.
+import test from 'ava'
+import { ReconnectingClient } from '../../../lib/cli/source/reconnecting-client.js'
+import { openRemote } from '../../../lib/cli/source/server.js'
+import { FakeSessions } from '../gateway/fake-sessions.js'
+import { gatewayOver, until } from '../gateway/support.js'
+
+test('a command waits for the end of an election, but not longer than --timeout', async (t) => {
+  const sessions = new FakeSessions()
+  const gateway = await gatewayOver(t, sessions)
+  const connect = `127.0.0.1:1,127.0.0.1:${gateway.port}`
+  sessions.isServing = false
+  await t.throwsAsync(openRemote({ connect, timeout: '200' }), { code: 'CONNECTION_LOSS' })
+  const opening = openRemote({ connect, timeout: '60000' })
+  const before = gateway.refusals()['NOT_SERVING'] ?? 0
+  await until(() => (gateway.refusals()['NOT_SERVING'] ?? 0) > before + 2)
+  sessions.isServing = true
+  const remote = await opening
+  t.teardown(() => remote.client.drop())
+  // Attempts at servers that refused the client do not count as the end of the connection.
+  t.is(await Promise.race([remote.ended, remote.client.connected]), undefined)
+})
+
+test('if no server listens, a command fails at once', async (t) => {
+  const opening = openRemote({ connect: '127.0.0.1:1', timeout: '60000' })
+  await t.throwsAsync(opening, { code: 'CONNECTION_LOSS' })
+})
+
+test('if a command ends while no server is reachable, its session is closed at the next one', async (t) => {
+  const sessions = new FakeSessions()
+  const gateway = await gatewayOver(t, sessions)
+  const remote = await openRemote({ connect: `127.0.0.1:${gateway.port}` })
+  const lasting = new ReconnectingClient(remote, () => Promise.reject(new Error('nothing goes on')))
+  const lost = t.throwsAsync(lasting.lost(), { code: 'CONNECTION_LOSS' })
+  sessions.isServing = false
+  sessions.last.client.onEnd('failed')
+  await until(() => (gateway.refusals()['NOT_SERVING'] ?? 0) > 0)
+  await lasting.end()
+  sessions.isServing = true
+  await until(() => sessions.last.writes.length === 1)
+  t.deepEqual(sessions.last.writes[0]?.body, { kind: 'closeSession' })
+  sessions.last.settle(1001)
+  await lost
+})

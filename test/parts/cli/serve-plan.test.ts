@@ -1,0 +1,145 @@
+// The files of `serve` are read as people save them, and its options supply what a zoo.cfg lacks.
+import { generateKeyPairSync } from 'node:crypto'
+import { truncateSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type ExecutionContext } from 'ava'
+import { readPassphrase, readSecret } from '../../../lib/cli/serve/config-files.js'
+import { planFromFlags, planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
+import type { ServeFlags, ServePlan } from '../../../lib/cli/serve/serve-plan.js'
+import { sizeOf } from '../../../lib/shell/directory/ensemble-file.js'
+import { encodeVoter } from '../../../lib/core/protocol/voter-list.js'
+import { served } from '../gateway/support.js'
+import { temporaryDirectory } from '../../support.js'
+import { vivarium } from './support.js'
+
+function file(t: ExecutionContext, content: string | Uint8Array): string {
+  const path = join(temporaryDirectory(t), 'file')
+  writeFileSync(path, content, { mode: 0o600 })
+  return path
+}
+
+function plan(t: ExecutionContext, lines: string | Uint8Array, flags: ServeFlags = {}): ServePlan {
+  return planFromZooCfg(file(t, lines), flags)
+}
+
+/** The text as editors and shells save it. */
+function variantsOf(text: string): Buffer[] {
+  const windows = `\ufeff${text.replaceAll('\n', '\r\n')}\r\n`
+  const wide = Buffer.from(windows, 'utf16le')
+  const texts = [text, `${text}\n`, `${text} \n`, `${text}\n\n`, `\n\t${text}`, windows]
+  return [...texts.map((each) => Buffer.from(each)), wide, Buffer.from(wide).swap16()]
+}
+
+const ALONE = 'dataDir=/nowhere\nclientPort=1\n'
+const SERVERS = `initLimit=1\nsyncLimit=1\nserver.1=a:1:2;3\nserver.2=b:4:5:observer\n`
+
+test('a secret is the same however it was saved, and its former form is kept', (t) => {
+  for (const text of ['sécret', 'two\nlines']) {
+    for (const bytes of variantsOf(text)) {
+      const { secret, formerSecret = Buffer.from(text) } = readSecret(file(t, bytes))
+      t.is(secret, text)
+      t.is(Buffer.from(formerSecret).toString(), bytes.toString().replace(/\r?\n$/, ''))
+    }
+  }
+  t.throws(() => readSecret(file(t, '\ufeff \r\n')), { message: /is empty$/ })
+  const flags = { 'secret-file': file(t, 's \n') }
+  for (const { internals } of [plan(t, ALONE, flags), planFromFlags({ dir: 'd', ...flags })])
+    t.deepEqual(internals.formerSecret, new TextEncoder().encode('s '))
+})
+
+test('blanks around the password of a key count only if the key needs them', (t) => {
+  const { privateKey } = generateKeyPairSync('ed25519')
+  for (const passphrase of ['word', 'word ']) {
+    const pem = privateKey.export({ type: 'pkcs8', format: 'pem', cipher: 'aes128', passphrase })
+    t.is(readPassphrase(file(t, 'word \n'), file(t, pem)), passphrase)
+  }
+})
+
+test('a zoo.cfg is the same in UTF-8 and UTF-16, and other bytes get their reason', (t) => {
+  const clean = plan(t, ALONE)
+  for (const bytes of variantsOf(ALONE)) t.deepEqual(plan(t, bytes), clean)
+  t.deepEqual(plan(t, Buffer.from(`# é\n${ALONE}`, 'latin1')), clean)
+  t.throws(() => plan(t, Buffer.from(ALONE, 'utf16le')), { message: /UTF-16 without a byte order/ })
+})
+
+test('oversized input is refused with a short message', async (t) => {
+  const large = file(t, '')
+  truncateSync(large, 2 ** 30)
+  t.throws(() => planFromZooCfg(large, {}), { message: /is larger than 4 MiB/ })
+  t.throws(() => readSecret(large), { message: /is larger than 4 MiB/ })
+  t.throws(() => plan(t, `${ALONE}tickTime=${'\\'.repeat(100_000)}x`), {
+    message: /line 3 has 50009 characters, and the limit is 8192$/,
+  })
+  const { message } = t.throws(() => planFromFlags({ dir: 'd', size: 'x'.repeat(100_000) }))
+  t.regex(message, /^--size x{1,500}… \(\d+ more characters\) …x{1,500}: expected a number$/)
+  const keys = Array.from({ length: 1000 }, (_, index) => `key${index}=1\n`)
+  t.true(plan(t, ALONE + keys.join('')).notes.includes('900 more keys are ignored'))
+  const input = new Uint8Array(64 * 2 ** 20 + 1)
+  const { code, stderr } = await vivarium(['set', '--dir', temporaryDirectory(t), '/a', '-'], input)
+  t.is(code, 2)
+  t.regex(stderr, /standard input has more than 67108864 bytes/)
+})
+
+test('an option supplies a key that zoo.cfg lacks', (t) => {
+  const bare = plan(t, 'tickTime=100', { dir: '/d', 'client-port': '7', size: '3' })
+  t.like(bare, { join: { dir: '/d', size: 3 }, gateway: { port: 7 } })
+  const addressed = plan(t, 'dataDir=/d\nclientPortAddress=::', { 'client-port': '7' })
+  t.like(addressed.gateway, { host: '::', port: 7 })
+  const guarded = plan(t, `${ALONE}enforce.auth.enabled=true`, { 'require-auth': 'digest' })
+  t.deepEqual(guarded.gateway.requiredAuth, ['digest'])
+  const patient = plan(t, `${ALONE}minSessionTimeout=90000`, { 'session-timeout': '90000-99000' })
+  t.is(patient.gateway.maxSessionTimeout, 99_000)
+  const members = { id: '1', listen: 'tcp://a:1', peers: '1=tcp://a:1;3' }
+  t.like(plan(t, ALONE, members).join, { id: 1, size: undefined, peers: { 1: 'tcp://a:1' } })
+  t.like(plan(t, `dataDir=/nowhere\n${SERVERS}`, { id: '1' }).join, { id: 1, listen: 'tcp://a:1' })
+})
+
+test('an option that names other data or members than zoo.cfg is refused', (t) => {
+  const dir = temporaryDirectory(t)
+  writeFileSync(join(dir, 'myid'), '1\n')
+  const lines = `dataDir=${dir}\n${SERVERS}`
+  t.throws(() => plan(t, lines, { dir: '/other' }), { message: /--dir and dataDir=/ })
+  t.throws(() => plan(t, lines, { id: '2' }), { message: /--id 2 contradicts the id 1/ })
+  t.throws(() => plan(t, lines, { size: '3' }), { message: /--size and the lines server/ })
+})
+
+test('the options of TLS supply single keys, and the other keys stay in force', (t) => {
+  const both = (key: string, value: string): string =>
+    `ssl.${key}=${value}\nssl.quorum.${key}=${value}\n`
+  const lines = `dataDir=/nowhere\nsecureClientPort=9\nsslQuorum=true\n${SERVERS}`
+  const [own, trusted] = [both('keyStore.location', 'o.pem'), both('trustStore.location', 'ca.pem')]
+  for (const [keys, flags, more] of [
+    [own, { 'tls-ca': 'ca.pem' }, {}],
+    [trusted, { 'tls-cert': 'o.pem', 'tls-key': 'o.pem' }, {}],
+    [own + trusted, { 'tls-crl': 'crl.pem' }, { crl: 'crl.pem' }],
+  ] as const) {
+    const { join: member, secureGateway } = plan(t, lines + keys, { id: '1', ...flags })
+    for (const tls of [member.tls, secureGateway?.tls])
+      t.like(tls, { cert: 'o.pem', key: 'o.pem', ca: 'ca.pem', ...more })
+  }
+  t.throws(() => plan(t, ALONE, { 'tls-crl': 'crl.pem' }), { message: /needs --tls-cert/ })
+})
+
+test('the ports for clients and the observers are passed on for the list of members', (t) => {
+  const linesOf = ({ internals }: ServePlan): unknown => internals.servers?.map(encodeVoter)
+  t.deepEqual(linesOf(plan(t, `dataDir=/nowhere\n${SERVERS}`, { id: '1' })), [
+    'server.1=a:1:2:participant;0.0.0.0:3',
+    'server.2=b:4:5:observer',
+  ])
+  t.deepEqual(linesOf(planFromFlags({ dir: 'd', peers: '1=tcp://a:1;a:3' })), [
+    'server.1=a:1:1:participant;a:3',
+  ])
+})
+
+test('data that a server refuses for its size gets that reason', async (t) => {
+  const { port } = await served(t)
+  const words = ['create', '--connect', `127.0.0.1:${port}`, '/a', '-']
+  const { stderr } = await vivarium(words, new Uint8Array(2_000_000))
+  t.regex(stderr, /the data has 2000000 bytes, and by default a server takes less than 1048576/)
+})
+
+test('an ensemble.json that an editor has saved with a byte order mark is read', (t) => {
+  const dir = temporaryDirectory(t)
+  writeFileSync(join(dir, 'ensemble.json'), '\ufeff{"version":1,"size":3,"sockets":"/s"}\r\n')
+  t.is(sizeOf(dir), 3)
+})

@@ -1,0 +1,19 @@
+// The options of `startWorkers`.
+import test from 'ava'
+import { checkWorkersOptions } from '../../../lib/cluster/options.js'
+
+test('workers do not inherit a program that was given on the command line', (t) => {
+  const { execArgv } = process
+  t.teardown(() => void (process.execArgv = execArgv))
+  for (const flags of [
+    ['-e', 'run()'],
+    ['--eval=run()'],
+    ['-p', '-e', 'run()'],
+    ['--input-type', 'module', '--eval', 'run()'],
+    ['--input-type=module', '-e', 'run()'],
+  ]) {
+    process.execArgv = [...flags, '--no-warnings']
+    const { program } = checkWorkersOptions({ exec: 'worker.js', dir: 'data' })
+    t.deepEqual(program.execArgv, ['--no-warnings'])
+  }
+})

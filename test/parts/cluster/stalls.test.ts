@@ -1,0 +1,55 @@
+// Which stopped workers `startWorkers` replaces, and when.
+import { spawn, spawnSync } from 'node:child_process'
+import test from 'ava'
+import { checkWorkersOptions } from '../../../lib/cluster/options.js'
+import { STALL_CHECK_MS, Stalls } from '../../../lib/cluster/stalls.js'
+import type { Running } from '../../../lib/cluster/stalls.js'
+import { stoppedAmong } from '../../../lib/cluster/stopped-processes.js'
+import { eventually } from '../../support.js'
+
+const worker = (pid: number, inSync: boolean, ...votes: number[]): Running => {
+  return { pid, report: { inSync, votes } }
+}
+const BLOCKED = [worker(1, true, 1), worker(2, false), worker(3, true)]
+
+test('a stopped worker is replaced only if the others cannot go on without it', (t) => {
+  const due = (stopped: number[], workers: Running[]): number[] => {
+    return new Stalls(0, () => stopped).due(workers)
+  }
+  t.deepEqual(due([1, 3], BLOCKED), [1], 'worker 3 has no vote')
+  t.deepEqual(due([1], [worker(1, false), worker(2, false)]), [1], 'it was stopped in join')
+  t.deepEqual(due([], [worker(1, true, 1), worker(2, false)]), [], 'it is only slow')
+  t.deepEqual(due([1], [worker(1, true, 1), worker(2, true, 2), worker(3, false)]), [])
+  t.deepEqual(due([1, 2, 3], BLOCKED), [], 'nobody waits for them')
+})
+
+test('the timeout starts again when a worker continues', (t) => {
+  let stopped = [1, 3]
+  const stalls = new Stalls(2 * STALL_CHECK_MS, () => stopped)
+  const check = (times: number): number[][] =>
+    Array.from({ length: times }, () => stalls.due(BLOCKED))
+  t.deepEqual(check(2), [[], []])
+  stopped = [3]
+  check(1)
+  stopped = [1, 3]
+  t.deepEqual(check(3), [[], [], [1]])
+})
+
+test('the option stallTimeout is a time or Infinity', (t) => {
+  const check = (stallTimeout: unknown): number => {
+    return checkWorkersOptions({ exec: 'worker.js', dir: 'data', stallTimeout }).stallMs
+  }
+  t.deepEqual([undefined, 0, Infinity].map(check), [5000, 0, Infinity])
+  for (const wrong of [-1, NaN, '5', false])
+    t.throws(() => check(wrong), { message: /stallTimeout/ })
+})
+
+test('a stopped process is told from a running one, with /proc and with ps', async (t) => {
+  const child = spawn('sleep', ['600'])
+  t.teardown(() => child.kill('SIGKILL'))
+  child.kill('SIGSTOP')
+  const pids = [process.pid, child.pid ?? 0]
+  await eventually('it is stopped', () => stoppedAmong(pids).length > 0)
+  t.deepEqual(stoppedAmong(pids), [child.pid])
+  if (spawnSync('ps').error === undefined) t.deepEqual(stoppedAmong(pids, 'darwin'), [child.pid])
+})

@@ -1,0 +1,40 @@
+/** For tests with workers: writes programs, sends requests, and lists running workers. */
+import { writeFileSync } from 'node:fs'
+import { get } from 'node:http'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { rootPath } from '../../support.js'
+
+/** Writes a program of an application into that directory. It joins, and then runs `rest`. */
+export function writeProgram(dir: string, rest: string, resume = false): string {
+  const path = join(dir, 'program.mjs')
+  const library = pathToFileURL(rootPath('dist/module/index.js')).href
+  writeFileSync(
+    path,
+    `import { join } from '${library}'
+     const { VIVARIUM_DIR: dir, VIVARIUM_SIZE: size } = process.env
+     const zk = await join({ dir, size: Number(size), resume: ${resume} })
+     ${rest}`,
+  )
+  return path
+}
+
+/** Returns the body of the answer from that port, over a new connection. */
+export function request(port: number, path = '/'): Promise<string> {
+  return new Promise((resolve, reject) => {
+    get({ port, path, host: '127.0.0.1', agent: false }, (response) => {
+      let body = ''
+      response.on('data', (chunk: Buffer) => (body += chunk.toString()))
+      response.once('end', () => resolve(body))
+      response.once('error', reject)
+    }).once('error', reject)
+  })
+}
+
+export function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0)
+  } catch {
+    return false
+  }
+}

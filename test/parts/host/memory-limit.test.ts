@@ -1,0 +1,97 @@
+/** The limit on the state: its default, and what an application sees of it. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join as joinPath } from 'node:path'
+import test from 'ava'
+import { STATE_BYTES_DEFAULT_MIN } from '../../../lib/core/base/limits.js'
+import { MemoryLimit, fittingBytes } from '../../../lib/shell/host/memory-limit.js'
+import { ownProcess } from '../../../lib/shell/directory/process-identity.js'
+import { join } from '../../../lib/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
+import { Tree } from '../../../lib/core/tree/tree.js'
+import { temporaryDirectory } from '../../support.js'
+
+const MIB = 1024 * 1024
+const DATA = { bytes: 1000, dataBytes: 950 }
+const ZNODES = { bytes: 1000, dataBytes: 0 }
+const CONTAINER = { totalBytes: 512 * MIB, heapBytes: 200 * MIB, processes: 1, copies: 2 }
+
+test('the default limit uses most of a container, and its processes share it', (t) => {
+  const alone = fittingBytes(CONTAINER, DATA)
+  t.true(alone > 150 * MIB && alone < 170 * MIB)
+  t.true(fittingBytes(CONTAINER, ZNODES) < alone)
+  t.true(fittingBytes({ ...CONTAINER, processes: 3, copies: 6 }, DATA) < alone / 3)
+  t.is(fittingBytes({ ...CONTAINER, processes: 20, copies: 40 }, DATA), STATE_BYTES_DEFAULT_MIN)
+})
+
+test('a heap limits the number of znodes, but not their data', (t) => {
+  const machine = { ...CONTAINER, totalBytes: 64 * 1024 * MIB }
+  t.is(fittingBytes(machine, ZNODES), machine.heapBytes)
+  t.true(fittingBytes(machine, DATA) > 19 * machine.heapBytes)
+})
+
+const linuxTest = process.platform === 'linux' ? test : test.skip
+
+linuxTest('another member on this machine lowers the default limit while it runs', async (t) => {
+  const child = spawn('cat')
+  t.teardown(() => child.kill())
+  const { pid = 0 } = child
+  const startTime = Number(readFileSync(`/proc/${pid}/stat`, 'utf8').split(' ')[21])
+  const tree = new Tree()
+  const limit = new MemoryLimit({})
+  const limitWith = (links: number): number => {
+    limit.report(tree, { connected: Array.from({ length: links }, () => 2) }, [0])
+    return limit.of({ bytes: 1e9, dataBytes: 1e9 - 1 })
+  }
+  const alone = limitWith(0)
+  const incarnation = { databaseId: 'other', incarnation: 1, incarnationKey: 1 }
+  tree.setMember({ replica: 2, incarnation, process: { ...ownProcess()!, pid, startTime } })
+  t.true(limitWith(1) < alone / 2)
+  child.stdin.end()
+  await once(child, 'exit')
+  t.is(limitWith(0), alone)
+})
+
+test('a process warns before the limit, and a refusal names the limit, the size and the remedy', async (t) => {
+  const dir = mkdtempSync(joinPath(tmpdir(), 'vivarium-limit-'))
+  await t.throwsAsync(join({ dir, maxStateBytes: 100 }), { code: 'BAD_ARGUMENTS' })
+  const zk = await join({ dir, maxStateBytes: MIB, sessionTimeout: 60_000 })
+  t.teardown(async () => {
+    await zk.close()
+    rmSync(dir, { recursive: true, force: true })
+  })
+  const warnings: string[] = []
+  process.on('warning', ({ message }) => {
+    if (message.startsWith('the state of')) warnings.push(message)
+  })
+  await zk.create('/large', Buffer.alloc(940_000))
+  await zk.create('/small')
+  t.is(warnings.length, 1)
+  t.regex(warnings[0]!, /has 0\.9 MiB.* limit of 1 MiB/)
+  t.is(zk.replica.status().bytesLimit, MIB)
+  await t.throwsAsync(zk.setData('/small', Buffer.alloc(200_000)), {
+    code: 'QUOTA_EXCEEDED',
+    message: /^setData \/small: the state has 0\.9 MiB.* limit of 1 MiB\. Delete znodes/,
+  })
+  await zk.delete('/large')
+  await zk.setData('/small', Buffer.alloc(200_000))
+})
+
+test.serial('consumers can empty a queue that has filled the state', async (t) => {
+  t.timeout(120_000)
+  await using zk = await join({ dir: temporaryDirectory(t), maxStateBytes: 65_536 })
+  const queue = new Queue(zk, '/jobs')
+  const puts = await Promise.allSettled(Array.from({ length: 150 }, () => queue.put('')))
+  let left = puts.filter(({ status }) => status === 'fulfilled').length
+  t.true(left > 0 && left < puts.length)
+  const done = new AbortController()
+  const work = (): void => {
+    left -= 1
+    if (left === 0) done.abort(new Error('empty'))
+  }
+  await t.throwsAsync(queue.consume(work, { attempts: 1, signal: done.signal }), {
+    message: 'empty',
+  })
+})

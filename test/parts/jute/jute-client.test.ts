@@ -1,0 +1,111 @@
+/** The client with servers that break the protocol. Only its connection ends, with a reason. */
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { ClientError, connect } from '../../../lib/cli/source/connection.js'
+import type { ConnectOptions, ZooKeeperClient } from '../../../lib/cli/source/connection.js'
+import { reconnect } from '../../../lib/cli/source/reconnect.js'
+import { encodeReply } from './encode.js'
+import { scriptedServer } from '../gateway/scripted-server.js'
+
+const GET_A = { kind: 'getData', path: '/a', watch: false } as const
+
+async function opened(t: ExecutionContext, options: ConnectOptions): Promise<ZooKeeperClient> {
+  const client = await connect(options)
+  t.teardown(() => client.drop())
+  return client
+}
+
+async function refusal(promise: Promise<unknown>): Promise<string> {
+  try {
+    await promise
+    return 'none'
+  } catch (error) {
+    if (error instanceof ClientError) return error.code
+    throw error
+  }
+}
+
+test('an answer in the wrong order ends the connection and rejects all waiting requests', async (t) => {
+  const place = await scriptedServer(t, (socket, { xid }) => {
+    if (xid === 2) socket.write(encodeReply({ xid: 2, zxid: 1, err: 0 }))
+  })
+  const reasons: string[] = []
+  const client = await opened(t, { ...place, onEnd: (reason) => reasons.push(reason.message) })
+  const answers = [1, 2, 3].map(() => refusal(client.request(GET_A)))
+  t.deepEqual(await Promise.all(answers), Array(3).fill('CONNECTION_LOSS'))
+  t.deepEqual(reasons, ['the server sent an answer to request 2 out of order'])
+  t.false(client.isConnected)
+})
+
+test('an answer that cannot be decoded ends the connection', async (t) => {
+  const place = await scriptedServer(t, (socket, { xid }) => {
+    socket.write(encodeReply({ xid, zxid: 1, err: 0 }))
+  })
+  const client = await opened(t, place)
+  t.is(await refusal(client.request(GET_A)), 'CONNECTION_LOSS')
+})
+
+test('an answer over the size limit ends the connection', async (t) => {
+  const place = await scriptedServer(t, (socket, { xid }) => {
+    socket.write(encodeReply({ xid, zxid: 1, err: 0 }, { kind: 'create', path: 'x'.repeat(100) }))
+  })
+  const client = await opened(t, { ...place, frameBytesMax: 100 })
+  t.is(await refusal(client.request(GET_A)), 'CONNECTION_LOSS')
+})
+
+test('an event that arrives before an answer is delivered before it, and an unknown error keeps its number', async (t) => {
+  const place = await scriptedServer(t, (socket, { xid, request }) => {
+    if (request.kind === 'ping') return
+    const event = Buffer.from('ffffffff0000000000000001000000000000000300000003000000022f61', 'hex')
+    socket.write(Buffer.concat([Buffer.of(0, 0, 0, event.length), event]))
+    socket.write(encodeReply({ xid, zxid: 2, err: -999 }))
+  })
+  const heard: string[] = []
+  const client = await opened(t, { ...place, onEvent: ({ type }) => heard.push(type) })
+  const error = await t.throwsAsync(client.request(GET_A), { instanceOf: ClientError })
+  t.is(error.code, 'UNKNOWN_ERROR')
+  t.is(error.errno, -999)
+  t.deepEqual(heard, ['NodeDataChanged'])
+  // The zxid of an event does not prove that the client has all earlier events.
+  t.is(client.session.lastZxid, 2)
+})
+
+test('a connection to a silent server ends after two thirds of the timeout', async (t) => {
+  const pings: number[] = []
+  const place = await scriptedServer(t, (_socket, { xid }) => pings.push(xid))
+  const reason = await new Promise<ClientError>((resolve) => {
+    void opened(t, { ...place, onEnd: resolve })
+  })
+  t.is(reason.code, 'CONNECTION_LOSS')
+  t.regex(reason.message, /silent/)
+  t.deepEqual(pings, [-2, -2])
+})
+
+test('connecting to a silent or missing server fails within the timeout', async (t) => {
+  const mute = await scriptedServer(t, () => undefined, new Uint8Array(0))
+  t.is(await refusal(connect({ ...mute, timeoutMs: 100 })), 'CONNECTION_LOSS')
+  const place = await scriptedServer(t, (socket) => socket.destroy())
+  t.is(await refusal(connect({ ...place, port: 1 })), 'CONNECTION_LOSS')
+  const auth = [{ scheme: 'digest', auth: 'a:b' }]
+  t.is(await refusal(connect({ ...place, auth })), 'CONNECTION_LOSS')
+})
+
+// The handshake has the same short timeout, so no other test may block this thread meanwhile.
+test.serial('`close` waits for the server, but not longer than the timeout', async (t) => {
+  const client = await connect({ ...(await scriptedServer(t, () => undefined)), timeoutMs: 100 })
+  await client.close()
+  t.false(client.isConnected)
+  await client.close()
+})
+
+test('a session continues at the first server that accepts it', async (t) => {
+  const place = await scriptedServer(t, () => undefined)
+  const client = await opened(t, place)
+  const servers = [{ host: '127.0.0.1', port: 1 }, { host: '127.0.0.1', port: 1 }, place]
+  const next = await reconnect(client, { servers, withinMs: 45_000 })
+  t.teardown(() => next.drop())
+  t.true(next.isConnected)
+  t.false(client.isConnected)
+  const error = reconnect(next, { servers: servers.slice(0, 1), withinMs: 100 })
+  t.is(await refusal(error), 'CONNECTION_LOSS')
+})

@@ -1,0 +1,117 @@
+// `shards`: each shard has one owner, the shards are spread evenly, and only as many move as necessary.
+import test from 'ava'
+import { shards } from '../../../../lib/recipes/index.js'
+import type { ShardRun } from '../../../../lib/recipes/index.js'
+import type { Session } from '../../../../lib/index.js'
+import { codeOf, namesIn, reasonOf, scene } from '../support.js'
+
+const COUNT = 10
+
+/** Calls `shards`, keeps `owned` up to date, and counts how often a shard was taken. */
+function takePart(session: Session, signal?: AbortSignal) {
+  const owned = new Map<number, ShardRun>()
+  const part = { owned, taken: 0, ended: Promise.resolve<unknown>(undefined) }
+  const job = async (ending: AbortSignal, run: ShardRun): Promise<void> => {
+    part.taken += 1
+    owned.set(run.shard, run)
+    await new Promise((resolve) => ending.addEventListener('abort', resolve))
+    owned.delete(run.shard)
+  }
+  part.ended = reasonOf(shards(session, 'orders', COUNT, job, { signal }))
+  return part
+}
+
+type Part = ReturnType<typeof takePart>
+
+function sizes(parts: readonly Part[]): string {
+  return parts.map(({ owned }) => owned.size).join()
+}
+
+test('shards are spread evenly, and only as many move as necessary', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two, three] = sessions
+  const first = takePart(one)
+  await world.until(() => sizes([first]) === '10')
+  const second = takePart(two)
+  await world.until(() => sizes([first, second]) === '5,5')
+  const third = takePart(three)
+  const all = [first, second, third]
+  await world.until(() => sizes(all) === '4,3,3')
+  await world.advance(1000)
+  t.deepEqual(
+    all.map(({ taken }) => taken),
+    [10, 5, 3],
+  )
+  const tokens = new Map([...second.owned].map(([shard, { token }]) => [shard, token]))
+  await world.kill(2)
+  await world.until(() => sizes([first, third]) === '5,5')
+  t.deepEqual([first.taken, third.taken], [11, 5])
+  for (const { owned } of [first, third]) {
+    for (const [shard, { token }] of owned) t.true(token > (tokens.get(shard) ?? 0))
+  }
+})
+
+test('a process whose session expired takes part again in the next one', async (t) => {
+  const { world, sessions } = await scene(t)
+  const parts = sessions.slice(0, 2).map((session) => takePart(session))
+  await world.until(() => sizes(parts) === '5,5')
+  await world.expire(sessions[0])
+  await world.until(() => sizes(parts) === '5,5' && parts[0]?.taken === 10, { timeout: 60_000 })
+  t.true([...(parts[0]?.owned.values() ?? [])].every(({ held }) => held))
+})
+
+test('an abort ends the jobs, and other processes take over the shards when the jobs have ended', async (t) => {
+  const { world, sessions } = await scene(t)
+  const abort = new AbortController()
+  const [first, second] = [takePart(sessions[0], abort.signal), takePart(sessions[1])]
+  await world.until(() => sizes([first, second]) === '5,5')
+  abort.abort('enough')
+  t.is(await first.ended, 'enough')
+  await world.until(() => sizes([first, second]) === '0,10')
+  t.is(namesIn(sessions[1], '/shards/orders/members').length, 1)
+})
+
+test('if a job throws, its process gives up its shards, and the others take over', async (t) => {
+  const { world, sessions } = await scene(t)
+  const failure = new Error('no disk')
+  const failing = shards(sessions[0], 'orders', COUNT, () => Promise.reject(failure))
+  t.is(await reasonOf(failing), failure)
+  const other = takePart(sessions[1])
+  await world.until(() => sizes([other]) === '10')
+})
+
+test('wrong arguments are refused, and so is another number of shards than in the other processes', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const job = (): undefined => undefined
+  for (const args of [
+    ['a/b', 1, job],
+    ['a', 0, job],
+    ['a', 1.5, job],
+    ['a', 1, 'job'],
+    ['a', 1, job, { resume: true }],
+  ]) {
+    const attempt = shards(one, ...(args as [string, number, () => undefined]))
+    t.is(await codeOf(attempt), 'BAD_ARGUMENTS')
+  }
+  const part = takePart(one)
+  await world.until(() => sizes([part]) === '10')
+  const other = await reasonOf(shards(two, 'orders', 12, job))
+  t.like(other, { code: 'BAD_ARGUMENTS' })
+  t.regex(String(other), /must be 10, as in the other processes, not 12/)
+})
+
+test('a process takes part again if its session expires while it creates the parent of the owners', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [session] = sessions
+  const { patient } = session
+  const create = patient.create.bind(patient)
+  let expiry: Promise<void> | undefined
+  patient.create = (async (...args: Parameters<typeof create>) => {
+    if (args[0].includes('/owners')) await (expiry ??= world.expire(session))
+    return create(...args)
+  }) as typeof create
+  const part = takePart(session)
+  await world.until(() => sizes([part]) === '10', { timeout: 60_000 })
+  t.not(expiry, undefined)
+})

@@ -1,0 +1,351 @@
+/**
+ * Runs a recipe with one seed, in an ensemble under virtual time. A few sessions have users that use the recipe again
+ * and again. Meanwhile there are faults: processes are killed or paused, threads are blocked, members lose their links,
+ * and sessions expire or are closed. After each event the recipe's property is checked.
+ *
+ * Then all faults end. The recipe must work again. When its users have stopped, it must have left no znode and no
+ * watch.
+ *
+ * A recipe is described by a `Property`. faults.ts causes the faults.
+ */
+import { Random } from '../../../../lib/core/base/random.js'
+import type { Session } from '../../../../lib/index.js'
+import { endOf } from '../../../../lib/recipes/common/session-life.js'
+import type { ReplicaBounds } from '../../../../lib/core/replica/options.js'
+import { startEnsemble } from '../../../../lib/testing/ensemble.js'
+import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { Faults } from './faults.js'
+
+// The faults make recipes warn of lost locks and failed replicas all the time.
+for (const print of process.listeners('warning')) {
+  process.off('warning', print).on('warning', (warning) => {
+    if (warning.name !== 'VivariumWarning') print(warning)
+  })
+}
+
+/** The property that a recipe must have. */
+export interface Property {
+  readonly name: string
+  /** Replaces the default limits of the replicas. */
+  readonly bounds?: Partial<ReplicaBounds>
+  start(trial: Trial): Subject
+}
+
+/** One run of a recipe, with the state for its checks. */
+export interface Subject {
+  /** Uses the recipe while `user.goesOn()` is true. An error is a violation, unless the session has ended. */
+  use(user: User): Promise<void>
+  /** Called after every event. Returns a violation in words. Must not change anything. */
+  violation(): string | undefined
+  /** After the faults, every user must make progress. If this is true, one user is enough. */
+  readonly isUnfair?: boolean
+  /** Called when the users have stopped, for a recipe that needs requests or time to end. */
+  finish?(sessions: readonly Session[], advance: (ms: number) => Promise<void>): Promise<void>
+  /**
+   * Called when no user uses the recipe any more, and every process has applied everything. Returns what the recipe has
+   * left behind, in words.
+   */
+  leftover(session: Session): string | undefined
+}
+
+/** The part of the run that a recipe's users need. */
+export interface Trial {
+  readonly seed: number
+  readonly dice: Random
+  readonly now: () => number
+  /**
+   * True if the code of that process can react to an event now. A process that is paused or blocked, or has just
+   * continued, cannot. Only `held` can be read there.
+   */
+  isAwake(process: number): boolean
+  /** True if there is no fault now, so that every connected session has a leader. */
+  isCalm(): boolean
+  fail(message: string): void
+}
+
+/** The user of one session. */
+export class User {
+  readonly process: number
+  readonly session: Session
+  readonly dice: Random
+  /** The number of successes. The property counts them. */
+  achieved = 0
+  readonly #world: Ensemble
+  readonly #isStopping: () => boolean
+
+  constructor(
+    world: Ensemble,
+    process: number,
+    session: Session,
+    dice: Random,
+    isStopping: () => boolean,
+  ) {
+    this.#world = world
+    this.process = process
+    this.session = session
+    this.dice = dice
+    this.#isStopping = isStopping
+  }
+
+  /** True if the session has ended or is being closed. */
+  get isOver(): boolean {
+    return !this.session.alive && endOf(this.session) !== undefined
+  }
+
+  /** The virtual time in ms. */
+  get now(): number {
+    return this.#world.now
+  }
+
+  /** True when all users must stop. */
+  get isStopping(): boolean {
+    return this.#isStopping()
+  }
+
+  goesOn(): boolean {
+    return !this.isOver && !this.isStopping
+  }
+
+  /** Waits in virtual time. Throws if the session has ended. */
+  async sleep(ms: number): Promise<void> {
+    await this.#world.advance(ms)
+    if (this.isOver) throw new SessionOver()
+  }
+}
+
+/** Ends a user whose process or session has ended. */
+export class SessionOver extends Error {}
+
+export interface Options {
+  /** The virtual time in ms with faults. */
+  readonly faultMs: number
+  /** The virtual time in ms after the faults in which every user must make progress. */
+  readonly calmMs: number
+  /** The sessions resume. Then a user outlives an expiry, and no call may be refused because of it. */
+  readonly resume: boolean
+}
+
+const OPTIONS: Options = { faultMs: 12_000, calmMs: 30_000, resume: false }
+const SESSION_TIMEOUT_MS = 1500
+const TICK_MS = 25
+
+export interface Report {
+  readonly seed: number
+  readonly violation: string | undefined
+  readonly achieved: number
+  readonly faults: Readonly<Record<string, number>>
+}
+
+/** Never rejects. */
+export async function runProperty(
+  property: Property,
+  seed: number,
+  options: Partial<Options> = {},
+): Promise<Report> {
+  const dice = new Random(seed)
+  const checked = checkEnsembleOptions({
+    seed,
+    size: [3, 3, 3, 1, 5][dice.integer(5)],
+    sessionTimeout: SESSION_TIMEOUT_MS,
+    sameMachine: dice.integer(2) === 0,
+  })
+  const world = await startEnsemble({ ...checked, bounds: property.bounds })
+  const run = new Run(property, world, dice, { ...OPTIONS, ...options })
+  let violation: string | undefined
+  try {
+    violation = await run.all()
+  } catch (error) {
+    violation =
+      run.violation ?? `the run failed: ${error instanceof Error ? error.stack : String(error)}`
+  }
+  await world.close().catch((error: unknown) => {
+    violation ??= String(error)
+  })
+  return { seed, violation, achieved: run.achieved, faults: run.faults.counts }
+}
+
+class Run implements Trial {
+  readonly seed: number
+  readonly dice: Random
+  readonly faults: Faults
+  violation: string | undefined
+  readonly #world: Ensemble
+  readonly #options: Options
+  readonly #subject: Subject
+  readonly #users = new Set<User>()
+  readonly #acting = new Set<Promise<void>>()
+  /** The successes of users that have ended. */
+  #past = 0
+  #isStopping = false
+  #lives = 0
+
+  constructor(property: Property, world: Ensemble, dice: Random, options: Options) {
+    this.seed = world.seed
+    this.dice = dice.fork('subject')
+    this.#world = world
+    this.#options = options
+    this.faults = new Faults(world, dice.fork('faults'), () => this.#check())
+    this.#subject = property.start(this)
+  }
+
+  get achieved(): number {
+    let achieved = this.#past
+    for (const user of this.#users) achieved += user.achieved
+    return achieved
+  }
+
+  readonly now = (): number => this.#world.now
+
+  isAwake(process: number): boolean {
+    return this.faults.isAwake(process)
+  }
+
+  isCalm(): boolean {
+    return this.faults.isCalm
+  }
+
+  fail(message: string): void {
+    this.violation ??= `${message} (seed ${this.seed}, at ${this.#world.now.toFixed(3)} ms)`
+  }
+
+  async all(): Promise<string | undefined> {
+    void this.#tick()
+    for (let id = 1; id <= this.#world.size; id += 1) this.#live(id)
+    await this.faults.run(this.#options.faultMs, {
+      sessions: () => [...this.#users].filter((user) => !user.isOver).map((user) => user.session),
+      restarted: (id) => this.#live(id),
+    })
+    if (this.violation === undefined) await this.#goOn()
+    if (this.violation === undefined) await this.#rest()
+    return this.violation
+  }
+
+  /**
+   * Lets virtual time pass in short steps, so that conditions are checked also if nothing happens. Ends with the world.
+   */
+  async #tick(): Promise<void> {
+    try {
+      for (;;) await this.#world.advance(TICK_MS)
+    } catch {
+      // The world was closed or has failed. Calls that wait in it report that.
+    }
+  }
+
+  /** Runs users in one process until it ends. After each session that ends, there is another one. */
+  #live(id: number): void {
+    this.#lives += 1
+    const dice = this.dice.fork(`life ${this.#lives}`)
+    const living = this.#liveOn(id, dice).catch((error: unknown) => {
+      if (this.#world.running.includes(id)) this.fail(`process ${id}: ${String(error)}`)
+    })
+    this.#acting.add(living)
+    void living.then(() => this.#acting.delete(living))
+  }
+
+  async #liveOn(id: number, dice: Random): Promise<void> {
+    const { resume } = this.#options
+    const owning = await this.#world.join(id, { resume }).catch(() => undefined)
+    if (owning === undefined) return
+    const second = this.#open(owning)
+    await Promise.all([
+      this.#useAll(id, owning, dice.fork('first')),
+      second.then(
+        (session) => this.#useAll(id, session, dice.fork('second')),
+        () => undefined,
+      ),
+    ])
+  }
+
+  #open({ replica }: Session): Promise<Session> {
+    return replica.openSession({ timeout: SESSION_TIMEOUT_MS, resume: this.#options.resume })
+  }
+
+  async #useAll(id: number, first: Session, dice: Random): Promise<void> {
+    for (let session = first; ;) {
+      const user = new User(this.#world, id, session, dice, () => this.#isStopping)
+      this.#users.add(user)
+      try {
+        await this.#subject.use(user)
+      } catch (error) {
+        // When the session ends, an earlier refusal may arrive at the same time.
+        if (!user.isOver) this.fail(`a user was refused: ${String(error)}`)
+      }
+      if (this.#isStopping) return
+      this.#past += user.achieved
+      this.#users.delete(user)
+      try {
+        session = await this.#open(session)
+      } catch {
+        return
+      }
+    }
+  }
+
+  /** Checks the property. Returns true if there is a violation. Used as a condition of waits. */
+  #check(): boolean {
+    if (this.violation === undefined) {
+      const violation = this.#subject.violation()
+      if (violation !== undefined) this.fail(violation)
+    }
+    return this.violation !== undefined
+  }
+
+  /** Checks that every user makes progress after the faults. */
+  async #goOn(): Promise<void> {
+    const until = this.#world.now + this.#options.calmMs
+    await this.#world.until(() => {
+      if (this.#check()) return true
+      return this.#world.now >= until || this.#areAllConnected()
+    })
+    const before = new Map([...this.#users].map((user) => [user, user.achieved]))
+    const hasNothing = (user: User): boolean => user.achieved <= (before.get(user) ?? 0)
+    const late = (): User[] => {
+      const users = [...this.#users].filter((user) => !user.isOver)
+      return this.#subject.isUnfair !== true || users.every(hasNothing)
+        ? users.filter(hasNothing)
+        : []
+    }
+    const end = this.#world.now + this.#options.calmMs
+    await this.#world.until(() => {
+      return this.#check() || this.#world.now >= end || late().length === 0
+    })
+    const [first] = late()
+    if (first === undefined) return
+    const { process, session } = first
+    this.fail(`progress: session ${session.id} of process ${process} got nothing any more`)
+  }
+
+  #areAllConnected(): boolean {
+    const users = [...this.#users]
+    return users.length >= this.#world.size && users.every(({ session }) => session.alive)
+  }
+
+  /** Stops all users, and checks that nothing is left behind. */
+  async #rest(): Promise<void> {
+    this.#isStopping = true
+    const end = this.#world.now + this.#options.calmMs
+    await this.#world.until(() => {
+      return this.#check() || this.#world.now >= end || this.#acting.size === 0
+    })
+    if (this.violation !== undefined) return
+    if (this.#acting.size > 0) return this.fail('rest: a user did not stop')
+    const sessions = [...this.#users].filter((user) => !user.isOver).map(({ session }) => session)
+    // A request that was aborted on its way is undone only after its answer. So several rounds are needed.
+    for (let round = 0; round < 4; round += 1) {
+      // A session that a fault has ended may learn of that only now.
+      await Promise.allSettled(sessions.map((session) => session.sync()))
+    }
+    // An expiry that a fault has begun must not interrupt `finish`.
+    if (this.#subject.finish !== undefined) await this.#world.advance(3 * SESSION_TIMEOUT_MS)
+    const living = sessions.filter(({ alive }) => alive)
+    await this.#subject.finish?.(living, (ms) => this.#world.advance(ms))
+    if (this.violation !== undefined) return
+    for (const session of living) {
+      const { watches, id } = session.replica.status()
+      if (watches > 0) return this.fail(`rest: ${watches} watches are left in process ${id}`)
+      const leftover = this.#subject.leftover(session)
+      if (leftover !== undefined) return this.fail(`rest: ${leftover}`)
+    }
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * `schedule`: no time has two runs, runs never overlap, and tokens grow. With some seeds, wall clocks are wrong for a
+ * while.
+ */
+import { schedule } from '../../../../lib/recipes/index.js'
+import type { ScheduledRun } from '../../../../lib/recipes/index.js'
+import { stepClock } from '../support.js'
+import type { Property } from './frame.js'
+
+const PATH = '/schedules/job/turns'
+/** Clocks are wrong only while there are other faults. */
+const STEPS_UNTIL_MS = 9000
+
+export const scheduleProperty: Property = {
+  name: 'schedule',
+  // This recipe is unfair: the first process in the queue has all runs.
+  start: (trial) => {
+    const running = new Set<ScheduledRun>()
+    const hasSteps = trial.dice.chance(0.5)
+    const times = new Set<number>()
+    let newest = { time: 0, token: 0 }
+    const begin = (run: ScheduledRun): void => {
+      const [time, { token }] = [run.time.getTime(), run]
+      if (times.has(time)) trial.fail(`the time ${time} has two runs`)
+      if (time < newest.time && !hasSteps) {
+        trial.fail(`the time ${time} has a run after that of ${newest.time}`)
+      }
+      if (token <= newest.token) trial.fail(`fence: token ${token} came after ${newest.token}`)
+      times.add(time)
+      newest = { time, token }
+      running.add(run)
+    }
+    return {
+      isUnfair: true,
+      use: async (user) => {
+        const ending = new AbortController()
+        const job = async (_: AbortSignal, run: ScheduledRun): Promise<void> => {
+          begin(run)
+          user.achieved += 1
+          // The run ends with the session, because a later session has another user.
+          await user.sleep(user.dice.integer(1500)).catch(() => undefined)
+          running.delete(run)
+        }
+        const ended = schedule(user.session, 'job', '* * * * * *', job, { signal: ending.signal })
+        ended.catch(() => undefined)
+        while (user.goesOn()) {
+          const isWrong = hasSteps && trial.now() < STEPS_UNTIL_MS && user.dice.chance(0.05)
+          const aheadMs = isWrong ? user.dice.range(-3, 60) * 1000 : 0
+          stepClock(user.session, aheadMs)
+          await user.sleep(100 + user.dice.integer(isWrong ? 3000 : 1)).catch(() => undefined)
+          stepClock(user.session, -aheadMs)
+        }
+        ending.abort('enough')
+        await ended.catch((reason: unknown) => {
+          if (reason !== 'enough') throw reason
+        })
+      },
+      violation: () => {
+        const held = [...running].filter((run) => run.held)
+        return held.length > 1 ? `${held.length} runs at one instant` : undefined
+      },
+      leftover: (session) => {
+        const left = session.existsSync(PATH) === null ? [] : session.getChildrenSync(PATH).children
+        return left.length === 0 ? undefined : left.join(', ')
+      },
+    }
+  },
+}

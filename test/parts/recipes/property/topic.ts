@@ -1,0 +1,112 @@
+/**
+ * `Topic`: all subscribers see one order, which keeps the order of each publisher. No message comes twice, and none is
+ * left out without a report. Besides the usual faults, the znode is deleted and snapshots replace local states.
+ */
+import { codeOf } from '../../../../lib/core/base/kind.js'
+import { Topic } from '../../../../lib/recipes/index.js'
+import type { Property, Trial, User } from './frame.js'
+
+/** The number of the publisher, and that of its message. */
+type Message = readonly [from: number, count: number]
+
+/** A replica or a thread that falls behind needs a snapshot. */
+const SHORT_LOG = { logBytesBeforeSnapshot: 4000, logBytesRetained: 500, viewCreditBytes: 4000 }
+
+/** What all subscribers have seen. */
+class Order {
+  readonly #next = new Map<string, string>()
+  readonly #before = new Map<string, string>()
+
+  /** @returns false if another subscriber has seen a different neighbour of one of the two. */
+  link(first: string, second: string): boolean {
+    const isKnown = (map: Map<string, string>, key: string, value: string): boolean =>
+      (map.get(key) ?? map.set(key, value).get(key)) === value
+    return isKnown(this.#next, first, second) && isKnown(this.#before, second, first)
+  }
+}
+
+class Subscriber {
+  readonly #trial: Trial
+  readonly #order: Order
+  readonly #counts = new Map<number, number>()
+  readonly seen = new Set<string>()
+  gaps = 0
+  #last: string | undefined
+
+  constructor(trial: Trial, order: Order) {
+    this.#trial = trial
+    this.#order = order
+  }
+
+  readonly onMissed = (): void => {
+    this.gaps += 1
+    this.#last = undefined
+  }
+
+  take([from, count]: Message): void {
+    const id = `${from}.${count}`
+    if (count <= (this.#counts.get(from) ?? 0)) this.#trial.fail(`${id} came late or twice`)
+    if (this.#last !== undefined && !this.#order.link(this.#last, id))
+      this.#trial.fail(`${id} follows ${this.#last} for one subscriber, but not for another`)
+    this.#counts.set(from, count)
+    this.seen.add(id)
+    this.#last = id
+  }
+}
+
+async function publishAll(
+  trial: Trial,
+  user: User,
+  from: number,
+  subscriber: Subscriber,
+): Promise<void> {
+  const { session, dice } = user
+  const topic = new Topic<Message>(session, '/topic')
+  let count = 0
+  const publish = async (afterMs: number): Promise<void> => {
+    if (afterMs > 0) await user.sleep(afterMs)
+    const { gaps } = subscriber
+    const message = [from, (count += 1)] as const
+    try {
+      await topic.publish(message)
+    } catch (error) {
+      // NO_NODE: a later message has overtaken this one. OUTCOME_UNKNOWN: a snapshot hides the end of the session.
+      if (codeOf(error) === 'NO_NODE' || codeOf(error) === 'OUTCOME_UNKNOWN') return
+      throw error
+    }
+    user.achieved += 1
+    await user.sleep(1)
+    if (subscriber.gaps === gaps && !subscriber.seen.has(message.join('.')))
+      trial.fail(`${message.join('.')} was committed, and its own session did not get it`)
+  }
+  while (user.goesOn()) {
+    const calls = Array.from({ length: dice.range(1, 5) }, () => publish(dice.integer(3)))
+    if (dice.chance(0.05)) session.delete('/topic/topic-messages').catch(() => undefined)
+    await Promise.all(calls)
+    await user.sleep(dice.integer(400))
+  }
+}
+
+export const topicProperty: Property = {
+  name: 'topic',
+  bounds: SHORT_LOG,
+  start: (trial) => {
+    const order = new Order()
+    let users = 0
+    return {
+      use: async (user) => {
+        const subscriber = new Subscriber(trial, order)
+        const topic = new Topic<Message>(user.session, '/topic')
+        const messages = topic.subscribe({ onMissed: subscriber.onMissed })
+        const read = async (): Promise<void> => {
+          for await (const message of messages) subscriber.take(message)
+        }
+        const publishing = publishAll(trial, user, (users += 1), subscriber)
+        await Promise.all([read(), publishing.finally(() => void messages.return())])
+      },
+      violation: () => undefined,
+      leftover: ({ scope }) =>
+        scope.core.localState.onSnapshot.size > 0 ? 'a listener for snapshots' : undefined,
+    }
+  },
+}

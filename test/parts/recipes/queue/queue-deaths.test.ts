@@ -1,0 +1,168 @@
+// `Queue.consume` with `attempts`: an item on which processes die becomes a dead letter, and no other item does.
+import test from 'ava'
+import type { Session } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { ConsumeOptions } from '../../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { namesIn, scene, stepClock } from '../support.js'
+
+const never = (): Promise<void> => new Promise(() => undefined)
+
+/**
+ * Starts process 1 again and again until the queue is empty. The item `killer` kills it, `bad` fails, and each other item
+ * takes longer than the killer needs. Returns the attempts that began.
+ */
+async function work(
+  world: Ensemble,
+  [first, other]: readonly [Session, Session, Session],
+  options: ConsumeOptions,
+  calls = 1,
+): Promise<string[]> {
+  const begun: string[] = []
+  const isEmpty = (): boolean => namesIn(other, '/jobs/items').length === 0
+  for (let session = first; begun.length < 100; session = await world.join(1)) {
+    let isDoomed = false
+    const consumer = async (data: Buffer, { attempt }: { attempt: number }): Promise<void> => {
+      begun.push(`${String(data)} ${attempt}`)
+      if (String(data) === 'bad' && attempt === 1) throw new Error('not yet')
+      await world.advance(String(data) === 'killer' ? 100 : 300)
+      if (String(data) !== 'killer') return
+      isDoomed = true
+      await never()
+    }
+    for (let call = 0; call < calls; call += 1) {
+      new Queue(session, '/jobs').consume(consumer, options).catch(() => undefined)
+    }
+    await world.until(() => isDoomed || isEmpty())
+    if (isEmpty()) break
+    await world.kill(1)
+    await world.restart(1)
+  }
+  return begun
+}
+
+async function lettersOf(session: Session): Promise<string[]> {
+  const letters = await new Queue(session, '/jobs').deadLetters()
+  return letters.map(({ data, error }) => `${String(data)}: ${error}`)
+}
+
+test('an item on which five processes have died is a dead letter, and a death uses up no attempt', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [, two] = sessions
+  for (const item of ['killer', 'next']) await new Queue(two, '/jobs').put(item)
+  const begun = await work(world, sessions, { attempts: 2 })
+  t.deepEqual(begun, [...Array.from({ length: 5 }, () => 'killer 1'), 'next 1'])
+  t.deepEqual(await lettersOf(two), ['killer: 5 processes have died while processing this item'])
+  t.deepEqual(namesIn(two, '/jobs/begun'), [])
+})
+
+for (const [title, options, calls] of [
+  ['with `concurrency`', { deaths: 2, concurrency: 3 }, 1],
+  ['if one death is allowed', { deaths: 1, concurrency: 3 }, 1],
+  ['in other calls of `consume`', { deaths: 2 }, 3],
+] as const) {
+  test(`items that ran beside the killer are not buried ${title}`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const [, two] = sessions
+    for (const item of ['before', 'killer', 'after']) await new Queue(two, '/jobs').put(item)
+    await work(world, sessions, { attempts: 2, ...options }, calls)
+    t.deepEqual(await lettersOf(two), ['killer: 2 processes have died while processing this item'])
+  })
+}
+
+test('an item that only waits for its retry or its delay is not charged with a death', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [, two] = sessions
+  const queue = new Queue(two, '/jobs')
+  await queue.put('late', { delay: 20_000 })
+  for (const item of ['bad', 'killer']) await queue.put(item)
+  const begun = await work(world, sessions, { attempts: 2, retryDelay: 20_000, deaths: 1 })
+  t.deepEqual(begun.toSorted(), ['bad 1', 'bad 2', 'killer 1', 'late 1'])
+  t.deepEqual(await lettersOf(two), ['killer: 1 process has died while processing this item'])
+})
+
+test('`close` does not count as a death while the lock is on its way', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const queue = new Queue(one, '/jobs')
+  await queue.put('a')
+  void queue.consume(never, { attempts: 1 })
+  await world.advance(0.01)
+  await one.close()
+  await two.sync()
+  // The mark was created and deleted.
+  t.like(two.existsSync('/jobs/begun'), { cversion: 2, numChildren: 0 })
+})
+
+test('no orderly end counts as a death', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  await new Queue(two, '/jobs').put('slow')
+  await one.sync()
+  const options = { attempts: 1, deaths: 1 }
+  const ends: ((session: Session, abort: AbortController) => Promise<unknown>)[] = [
+    (session) => session.close(),
+    (session) => session.drain({ timeout: 100 }),
+    async (_, abort) => abort.abort('enough'),
+  ]
+  for (const end of ends) {
+    const session = await one.replica.openSession()
+    const abort = new AbortController()
+    const { signal } = abort
+    let hasBegun = false
+    void new Queue(session, '/jobs').consume(
+      async (_, item) => {
+        hasBegun = true
+        await world.until(() => signal.aborted)
+        await item.requeue()
+      },
+      { ...options, signal },
+    )
+    await world.until(() => hasBegun)
+    await end(session, abort)
+    await world.advance(100)
+    abort.abort('over')
+    t.deepEqual([namesIn(two, '/jobs/begun'), namesIn(two, '/jobs/locks')], [[], []])
+  }
+  t.deepEqual(await lettersOf(two), [])
+})
+
+test('counting deaths costs no transaction, and the marks go with their item', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const queue = new Queue(one, '/jobs')
+  for (const item of ['a', 'b', 'c', 'stuck']) await queue.put(item)
+  const tokens: number[] = []
+  const consuming = queue.consume(
+    (data, { token }) => {
+      tokens.push(token)
+      return String(data) === 'stuck' ? never() : undefined
+    },
+    { attempts: 1 },
+  )
+  consuming.catch(() => undefined)
+  await world.until(() => tokens.length === 4)
+  t.is(tokens[3]! - tokens[1]!, 4)
+  await world.kill(1)
+  t.is(String(await new Queue(two, '/jobs').take()), 'stuck')
+  await two.sync()
+  t.deepEqual(namesIn(two, '/jobs/begun'), [])
+})
+
+test('a process whose clock is behind gives a failed item its last chance', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [dying = sessions[0], behind = sessions[0]] = sessions.filter(
+    ({ replica }) => replica.status().role !== 'leading',
+  )
+  await new Queue(dying, '/jobs').put('a')
+  const options = { attempts: 3, deaths: 2, concurrency: 2 }
+  let runs = 0
+  const consumer = (): Promise<void> => (++runs === 1 ? Promise.reject(new Error('no')) : never())
+  new Queue(dying, '/jobs').consume(consumer, options).catch(() => undefined)
+  await world.until(() => runs === 2)
+  await world.kill(sessions.indexOf(dying) + 1)
+  stepClock(behind, -3_600_000)
+  new Queue(behind, '/jobs').consume(consumer, options).catch(() => undefined)
+  await world.advance(6000)
+  t.is(runs, 3)
+})

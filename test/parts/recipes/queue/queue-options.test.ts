@@ -1,0 +1,141 @@
+// `Queue`: delays, concurrency, timeouts and temporary items.
+import test from 'ava'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { QueueItem } from '../../../../lib/recipes/index.js'
+import { codeOf, namesIn, reasonOf, scene, stepClock } from '../support.js'
+
+test('no way of taking gets a delayed item early, even if its clock is ahead', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions.filter(({ replica }) => replica.status().role !== 'leading')
+  const queue = new Queue(one!, '/jobs')
+  const start = world.now
+  for (const delay of [9000, 3000, 6000]) await queue.put(String(delay), { delay })
+  stepClock(two!, 3_600_000)
+  await one!.close()
+  await world.until(() => two!.alive)
+  const taker = new Queue(two!, '/jobs')
+  const given: string[] = []
+  const note = (data: Buffer): void => {
+    given.push(`${String(data)} after ${Math.floor((world.now - start) / 1000)} s`)
+  }
+  const taking = taker.take()
+  await world.advance(100)
+  t.deepEqual(namesIn(two!, '/jobs/locks'), [])
+  note(await taking)
+  const item = await taker.takeLocked()
+  note(item.data)
+  taker.consume(note).catch(() => undefined)
+  await world.until(() => given.length === 3)
+  t.deepEqual(given, ['3000 after 3 s', '6000 after 6 s', '9000 after 9 s'])
+})
+
+test('delayed items share one timer, and their producer makes them ordinary items in their order', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const queue = new Queue(one, '/jobs')
+  const { clock } = one
+  const setTimer = clock.setTimer.bind(clock)
+  let timers = 0
+  clock.setTimer = (ms, fire) => {
+    if (ms > 9000) timers += 1
+    return setTimer(ms, fire)
+  }
+  const items = Array.from({ length: 250 }, (_, index) => String(index))
+  await Promise.all(items.map((item) => queue.put(item, { delay: 10_000, priority: 7 })))
+  t.is(timers, 1)
+  // Takers of earlier releases accept exactly these names.
+  const ordinary = (): string[] =>
+    namesIn(one, '/jobs/items').filter((name) => /^item-0007-\d{10}$/.test(name))
+  t.deepEqual(ordinary(), [])
+  await world.advance(11_000)
+  const dataOf = (name: string): string => String(one.getDataSync(`/jobs/items/${name}`).data)
+  t.deepEqual(ordinary().toSorted().map(dataOf), items)
+  t.is(namesIn(one, '/jobs/items').length, items.length)
+})
+
+test('`concurrency` items run at a time, and an abort waits for all of them', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await Promise.all(Array.from({ length: 10 }, (_, index) => queue.put(String(index))))
+  const abort = new AbortController()
+  let [running, most, begun] = [0, 0, 0]
+  const consumer = async (): Promise<void> => {
+    running += 1
+    begun += 1
+    most = Math.max(most, running)
+    await world.advance(1000 + 100 * begun)
+    running -= 1
+  }
+  const consuming = queue.consume(consumer, { concurrency: 3, signal: abort.signal })
+  await world.until(() => begun === 6)
+  abort.abort('enough')
+  t.is(await reasonOf(consuming), 'enough')
+  t.deepEqual([most, running, begun], [3, 0, 6])
+  t.is(namesIn(sessions[0], '/jobs/items').length, 4)
+})
+
+test('after its timeout a consumer is told to stop, and the attempt fails even if it hangs', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  const queue = new Queue(one, '/jobs')
+  for (const item of ['hangs', 'quick']) await queue.put(item)
+  const items: QueueItem[] = []
+  const consumer = async (data: Buffer, item: QueueItem): Promise<void> => {
+    items.push(item)
+    if (String(data) === 'hangs') await new Promise(() => undefined)
+  }
+  t.is(await codeOf(queue.consume(consumer, { timeout: 500 })), 'ETIMEDOUT')
+  queue.consume(consumer, { timeout: 500, attempts: 2 }).catch(() => undefined)
+  await world.until(() => namesIn(one, '/jobs/dead').length === 1)
+  t.deepEqual(
+    items.map(({ data, signal }) => `${String(data)} ${signal.aborted}`),
+    ['hangs true', 'hangs true', 'quick false', 'hangs true'],
+  )
+  t.regex((await queue.deadLetters())[0]?.error ?? '', /timeout of 500 ms/)
+})
+
+test('temporary items leave no znode behind, however they end', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one, two] = sessions
+  const queue = new Queue(one, '/users/ann/mails', { temporary: true })
+  await Promise.all([queue.put('late', { delay: 3000 }), queue.put('a'), queue.put('b')])
+  const taker = new Queue(two, queue.path)
+  await (await taker.takeLocked()).requeue({ atEnd: true })
+  t.is(String(await taker.take()), 'b')
+  await (await taker.takeLocked()).bury('no')
+  t.is(String(await taker.take()), 'late')
+  await world.until(() => two.existsSync(`${queue.path}/temporary`) === null)
+  await (await taker.deadLetters())[0]?.retry()
+  const done: string[] = []
+  taker.consume((data) => void done.push(String(data)), { attempts: 1 }).catch(() => undefined)
+  await world.until(() => done.length === 1 && namesIn(two, '/users').length === 0)
+  t.deepEqual(done, ['a'])
+})
+
+test('no two items have the same name, even if the queue was empty in between', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  for (const temporary of [false, true]) {
+    const queue = new Queue(one, `/users/${temporary}`, { temporary })
+    const first = await queue.put('a')
+    await queue.take()
+    await world.advance(5000)
+    t.not(await queue.put('b'), first)
+  }
+})
+
+test('wrong options of a queue are refused with their names', async (t) => {
+  const { sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  const consumer = (): void => undefined
+  for (const [pattern, call] of [
+    [/'delay'.*-1/, () => queue.put('a', { delay: -1 })],
+    [/'concurrency'.*0/, () => queue.consume(consumer, { concurrency: 0 })],
+    [/'timeout'.*NaN/, () => queue.consume(consumer, { timeout: Number.NaN })],
+    [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],
+    [/'deaths' needs the option 'attempts'/, () => queue.consume(consumer, { deaths: 1 })],
+    [/'temporary'/, async () => new Queue(sessions[0], '/jobs', { temporary: 1 as never })],
+  ] as const) {
+    await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message: pattern })
+  }
+})

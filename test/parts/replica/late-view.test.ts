@@ -1,0 +1,26 @@
+/** A View that was attached while its replica served, like that of a worker thread. */
+import test from 'ava'
+import type { WatchEvent } from '../../../lib/core/protocol/watch-event.js'
+import type { ReplicaHandle } from '../../../lib/app/session/handle.js'
+import { Story } from './story.js'
+
+test('the watches of a View that was attached later report every change, also under a new leader', async (t) => {
+  const story = await Story.begin(3)
+  const [id = 0] = story.followers
+  const process = story.process(id)
+  process.addView()
+  const view = process.views[1]!.view
+  const session = await story.settled(view.openSession({}, { replica: {} as ReplicaHandle }))
+  await story.settled(session.create('/a'))
+  const events: WatchEvent[] = []
+  await story.settled(session.addWatch('/a', 'persistent', (event) => void events.push(event)))
+  const writer = await story.open(story.theLeader)
+  const writes = Array.from({ length: 10 }, () => writer.setData('/a', 'x'))
+  for (const write of writes) write.catch(() => undefined)
+  const { history } = process.replica.loaded!
+  await story.until(() => history.lastZxid >= history.committed + 10, 'proposals')
+  story.kill(story.theLeader)
+  await story.until(() => story.isServing(id) && history.committed === history.lastZxid, 'leader')
+  await story.run(100)
+  t.is(events.length, 10)
+})

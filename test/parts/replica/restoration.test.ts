@@ -1,0 +1,51 @@
+/** The first epoch of an ensemble that was restored or recovered. */
+import test from 'ava'
+import { Random } from '../../../lib/core/base/random.js'
+import { EPOCH_MAX, TOKEN_MAX, epochOf } from '../../../lib/core/protocol/zxid.js'
+import { firstEpoch } from '../../../lib/core/replica/first-epoch.js'
+import type { Predecessors } from '../../../lib/core/replica/first-epoch.js'
+
+const MINUTE = 60_000
+const DAY = 24 * 60 * MINUTE
+const YEAR = 365 * DAY
+
+function epochAfter(before: Partial<Predecessors>): number {
+  const plain = { epoch: 7, ageMs: 0, isRecovery: false, earlierEpoch: 0, afterToken: undefined }
+  return firstEpoch({ ...plain, ...before })
+}
+
+test('a restore skips a thousand epochs, and one for each minute since the backup', (t) => {
+  t.is(epochAfter({}), 1007)
+  t.is(epochAfter({ ageMs: 40 * MINUTE }), 1047)
+  t.is(epochAfter({ isRecovery: true }), 45_207)
+})
+
+test('neither a very old backup nor one with a future time uses up the epochs', (t) => {
+  t.true(epochAfter({ ageMs: 50 * YEAR }) < EPOCH_MAX / 2)
+  t.is(epochAfter({ ageMs: -YEAR }), epochAfter({}))
+})
+
+test('a recovery begins after any restore of a backup that is up to 30 days older than the survivor', (t) => {
+  const random = new Random(1)
+  for (let round = 0; round < 1000; round += 1) {
+    const ageMs = random.integer(500 * 24 * 60) * MINUTE
+    const olderMs = round === 0 ? 30 * DAY : random.integer(30 * 24 * 60) * MINUTE
+    const restored = epochAfter({ ageMs: ageMs + olderMs })
+    t.true(epochAfter({ ageMs, isRecovery: true }) >= restored + 1000)
+  }
+})
+
+test('no sequence of restores and no token leaves an ensemble without epochs', (t) => {
+  let earlierEpoch = 0
+  for (let round = 0; round < 5000; round += 1) earlierEpoch = epochAfter({ earlierEpoch })
+  t.true(earlierEpoch < EPOCH_MAX - 60_000)
+  const last = epochAfter({ afterToken: TOKEN_MAX })
+  t.true(last > epochOf(TOKEN_MAX) && last < EPOCH_MAX - 60_000)
+  const next = epochAfter({ epoch: last, ageMs: YEAR, isRecovery: true })
+  t.true(next > last && next < EPOCH_MAX - 30_000)
+})
+
+test('a restore begins after an earlier one that is nearby, also in the second half of the epochs', (t) => {
+  for (const earlierEpoch of [EPOCH_MAX / 2, 1_500_000, epochOf(TOKEN_MAX)])
+    t.is(epochAfter({ earlierEpoch }), earlierEpoch + 1000)
+})

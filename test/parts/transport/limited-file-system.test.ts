@@ -1,0 +1,70 @@
+/** Unix sockets on a file system that refuses `chmod`, `link` or `rename` for them. */
+import fs from 'node:fs'
+import { syncBuiltinESMExports } from 'node:module'
+import { join } from 'node:path'
+import ava from 'ava'
+import type { ExecutionContext } from 'ava'
+import { isAnswered } from '../../../lib/shell/directory/probe.js'
+import { listen } from '../../../lib/shell/transport/ipc.js'
+import type { Listener } from '../../../lib/shell/transport/ipc.js'
+import { temporaryDirectory } from '../../support.js'
+
+/** The tests replace functions of `node:fs`, and the umask. */
+const test = ava.serial
+
+function refuse(
+  t: ExecutionContext,
+  call: 'chmodSync' | 'linkSync' | 'renameSync',
+  code: string,
+): void {
+  const real = fs[call]
+  fs[call] = () => {
+    throw Object.assign(new Error(`${code}: refused`), { code })
+  }
+  syncBuiltinESMExports()
+  t.teardown(() => {
+    Object.assign(fs, { [call]: real })
+    syncBuiltinESMExports()
+  })
+}
+
+async function listening(t: ExecutionContext, path: string): Promise<Listener> {
+  const listener = await listen({ kind: 'unix', path }, (socket) => socket.destroy(), undefined)
+  t.teardown(() => listener.close())
+  return listener
+}
+
+test('without link, a socket gets its name, and only one of two listeners does', async (t) => {
+  const dir = temporaryDirectory(t)
+  const path = join(dir, '1.sock')
+  refuse(t, 'linkSync', 'ENOTSUP')
+  const [first, second] = await Promise.allSettled([listening(t, path), listening(t, path)])
+  t.like(second, { reason: { code: 'SLOT_TAKEN' } })
+  t.true(await isAnswered(`unix:${path}`))
+  if (first.status === 'fulfilled') await first.value.close()
+  t.deepEqual(fs.readdirSync(dir), [])
+})
+
+test('without chmod, a socket is used only if its mode or its directory keeps strangers out', async (t) => {
+  const [closed, open] = [temporaryDirectory(t), temporaryDirectory(t)]
+  fs.chmodSync(open, 0o755)
+  refuse(t, 'chmodSync', 'EINVAL')
+  const umask = process.umask(0o022)
+  t.teardown(() => process.umask(umask))
+  await listening(t, join(open, '1.sock'))
+  process.umask(0)
+  await listening(t, join(closed, '1.sock'))
+  await t.throwsAsync(listening(t, join(open, '2.sock')), {
+    message: /file system of .* refuses to set the mode .* other users could connect/,
+  })
+  t.deepEqual(fs.readdirSync(open), ['1.sock'])
+})
+
+test('a file system that cannot name a socket is given as the cause', async (t) => {
+  const dir = temporaryDirectory(t)
+  refuse(t, 'linkSync', 'EPERM')
+  refuse(t, 'renameSync', 'ENOTSUP')
+  await t.throwsAsync(listening(t, join(dir, '1.sock')), {
+    message: /file system does not support Unix sockets/,
+  })
+})

@@ -1,0 +1,93 @@
+/** The leader refuses writes that grow the state past its limit, and no others. */
+import test from 'ava'
+import { CONTAINER, SCAFFOLD } from '../../../lib/core/protocol/retention.js'
+import { refusingLimitOf } from '../../../lib/core/protocol/state-refusal.js'
+import { ZNODE_BYTES } from '../../../lib/core/tree/size.js'
+import type { TxnBody } from '../../../lib/core/tree/txn.js'
+import { Leader, create, multi, remove, setData } from './leader.js'
+
+const LOCKED = [{ perms: 31, scheme: 'digest', id: `user:${'x'.repeat(27)}=` }]
+
+/** A leader whose state has `/a` with four bytes, and room for so many bytes more. */
+function withRoom(bytes: number): { leader: Leader; session: number } {
+  const leader = new Leader()
+  const session = leader.openSession()
+  leader.submit(session, create('/a', { data: Buffer.from('four') }))
+  leader.commit()
+  leader.limitBytes = leader.tree.bytes + bytes
+  return { leader, session }
+}
+
+function limitIn(body: TxnBody): number | undefined {
+  return body.kind === 'error' ? refusingLimitOf(body) : undefined
+}
+
+test('a burst of writes fills the state exactly to its limit, and a deletion makes room at once', (t) => {
+  const { leader, session } = withRoom(3 * (ZNODE_BYTES + '/0'.length))
+  const { limitBytes } = leader
+  const refusals = [0, 1, 2, 3].map((name) => limitIn(leader.submit(session, create(`/${name}`))))
+  t.deepEqual(refusals, [undefined, undefined, undefined, limitBytes])
+  leader.commit(2)
+  t.is(limitIn(leader.submit(session, setData('/a', 'five!'))), limitBytes)
+  leader.submit(session, remove('/0'))
+  t.like(leader.submit(session, create('/3')), { kind: 'create' })
+  leader.commit()
+  t.is(leader.tree.bytes, limitBytes)
+  t.is(leader.tree.dataBytes, 4)
+})
+
+test('above the limit, sessions open and close, and writes work that do not grow the state', (t) => {
+  const { leader } = withRoom(-1000)
+  const session = leader.openSession()
+  t.like(leader.submit(session, setData('/a', 'same')), { kind: 'setData' })
+  t.like(leader.submit(session, setData('/a', 'x')), { kind: 'setData' })
+  t.like(leader.submit(session, multi(create('/b'), remove('/a'))), { kind: 'multi' })
+  t.like(leader.submit(session, remove('/b')), { kind: 'delete' })
+  t.like(leader.submit(session, { kind: 'closeSession' }), { kind: 'closeSession' })
+})
+
+test('above the limit, the znodes of a lock can be created, but only within a reserve', (t) => {
+  const { leader, session } = withRoom(0)
+  // The state is far above the limit, as after an upgrade.
+  const { limitBytes } = leader
+  leader.limitBytes = Infinity
+  for (const name of 'xyz') leader.submit(session, create(`/${name}`, { data: Buffer.alloc(1e6) }))
+  leader.commit()
+  leader.limitBytes = limitBytes
+  const before = leader.tree.bytes
+  const ephemeral = create('/s/c/lock-', { ephemeral: true, sequential: true })
+  t.like(leader.submit(session, create('/s', { retention: SCAFFOLD })), { kind: 'create' })
+  t.like(leader.submit(session, create('/s/c', { retention: CONTAINER })), { kind: 'create' })
+  t.like(leader.submit(session, multi(ephemeral, create('/mark'))), { kind: 'multi' })
+  t.is(limitIn(leader.submit(session, multi(create('/b')))), limitBytes)
+  t.is(limitIn(leader.submit(session, create('/b', { retention: 1000 }))), limitBytes)
+  for (let count = 0; count < 5000; count++) {
+    leader.submit(session, ephemeral)
+    leader.commit()
+  }
+  t.is(limitIn(leader.submit(session, ephemeral)), limitBytes)
+  t.is(Math.round((leader.tree.bytes - before) / 2 ** 12), 2 ** 8, 'the reserve is 1 MiB')
+})
+
+test('a multi that grows the state too much is refused as a whole, at its first growing operation', (t) => {
+  const { leader, session } = withRoom(ZNODE_BYTES + 10)
+  const refused = leader.submit(session, multi(setData('/a', ''), create('/b'), create('/c')))
+  t.like(refused, { code: 'QUOTA_EXCEEDED', index: 1 })
+  t.is(limitIn(refused), leader.limitBytes)
+  t.like(leader.submit(session, create('/b')), { kind: 'create' })
+  leader.commit()
+  t.is(leader.tree.get('/a')?.version, 0)
+})
+
+test('a new ACL counts toward the limit, and one that the state has already does not', (t) => {
+  const { leader, session } = withRoom(ZNODE_BYTES + 10)
+  const lock = { kind: 'setAcl', path: '/a', acl: LOCKED, version: -1 } as const
+  t.is(limitIn(leader.submit(session, create('/b', { acl: LOCKED }))), leader.limitBytes)
+  t.like(leader.submit(session, create('/b')), { kind: 'create' })
+  t.is(limitIn(leader.submit(session, lock)), leader.limitBytes)
+  leader.limitBytes = Infinity
+  leader.submit(session, lock)
+  leader.commit()
+  leader.limitBytes = leader.tree.bytes
+  t.like(leader.submit(session, { ...lock, path: '/b' }), { kind: 'setAcl' })
+})

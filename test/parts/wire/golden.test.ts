@@ -1,0 +1,115 @@
+/** Members of two releases exchange messages, so the bytes of each kind must stay as they are. */
+import test from 'ava'
+import type { Message } from '../../../lib/core/replica/message.js'
+import { decodeMessages, encodeMessages } from '../../../lib/shell/wire/message.js'
+import { plain } from './plain.js'
+
+const incarnation = { databaseId: 'db', incarnation: 3, incarnationKey: 4 }
+const registry = { asOf: 5, voters: [{ replica: 1, ...incarnation }] }
+
+const GOLDEN: readonly (readonly [hex: string, message: Message])[] = [
+  [
+    '919701020293010304c3c2c3',
+    {
+      kind: 'notification',
+      state: 'leading',
+      round: 2,
+      vote: { leader: 1, epoch: 3, zxid: 4 },
+      voter: true,
+      empty: false,
+      established: true,
+    },
+  ],
+  [
+    '91950206c3c201',
+    { kind: 'followerInfo', acceptedEpoch: 6, voter: true, empty: false, role: 'observer' },
+  ],
+  ['91920307', { kind: 'leaderInfo', epoch: 7 }],
+  [
+    '91990407c30605c3c2920105c2',
+    {
+      kind: 'ackEpoch',
+      epoch: 7,
+      fresh: true,
+      currentEpoch: 6,
+      lastZxid: 5,
+      voter: true,
+      empty: false,
+      epochEnds: [1, 5],
+      needsSnapshot: false,
+    },
+  ],
+  ['91920505', { kind: 'diff', from: 5 }],
+  ['91920605', { kind: 'snap', start: 5 }],
+  [
+    '91960707a163059205919401a264620304c2',
+    { kind: 'newLeader', epoch: 7, clusterId: 'c', lastZxid: 5, registry, bootstrap: false },
+  ],
+  ['9194080705c3', { kind: 'ackNewLeader', epoch: 7, lastZxid: 5, voter: true }],
+  ['9193090705', { kind: 'upToDate', epoch: 7, committed: 5 }],
+  [
+    '91920a919209c406940102c09107',
+    {
+      kind: 'proposal',
+      entries: [
+        { zxid: 9, txn: { time: 1, origin: undefined, digest: 2, body: { kind: 'sync' } } },
+      ],
+    },
+  ],
+  ['91930b09c3', { kind: 'ack', zxid: 9, voter: true }],
+  ['91920c09', { kind: 'commit', zxid: 9 }],
+  ['91921709', { kind: 'commitIfDurable', zxid: 9 }],
+  ['91930d0708', { kind: 'ping', epoch: 7, number: 8 }],
+  ['91930e0708', { kind: 'pong', epoch: 7, number: 8 }],
+  [
+    '91920f9195010302019106',
+    {
+      kind: 'forward',
+      requests: [{ kind: 'request', session: 3, cxid: 2, settled: 1, body: { kind: 'sync' } }],
+    },
+  ],
+  ['91921091920304', { kind: 'report', sessions: [[3, 4]] }],
+  ['91921191920304', { kind: 'lease', sessions: [[3, 4]] }],
+  [
+    '9194120090919703cd01f49401020001019192019301049106c0c0',
+    {
+      kind: 'snapNodes',
+      slice: 0,
+      nodes: [],
+      sessions: [
+        {
+          id: 3,
+          timeoutMs: 500,
+          origin: { replica: 1, incarnationKey: 2, view: 0, number: 1 },
+          lastCxid: 1,
+          outcomes: [{ cxid: 1, outcome: { kind: 'ok', zxid: 4, result: { kind: 'none' } } }],
+          password: undefined,
+          attached: undefined,
+        },
+      ],
+    },
+  ],
+  ['91921301', { kind: 'snapAck', slice: 1 }],
+  [
+    '919214950102039091930193a264620304c0',
+    {
+      kind: 'snapEnd',
+      tail: {
+        start: 1,
+        end: 2,
+        digest: 3,
+        sessions: [],
+        members: [{ replica: 1, incarnation, process: undefined }],
+      },
+    },
+  ],
+  ['91921509', { kind: 'divergence', zxid: 9 }],
+  ['91921693a264620304', { kind: 'oldCopy', newest: incarnation }],
+]
+
+for (const [hex, message] of GOLDEN) {
+  test(`the bytes of a message ${message.kind} are those of the last release`, (t) => {
+    t.is(Buffer.from(encodeMessages([message])).toString('hex'), hex)
+    t.deepEqual(plain(decodeMessages(Buffer.from(hex, 'hex'))), [message])
+  })
+}

@@ -1,0 +1,33 @@
+/** Explores a few small spaces completely, and checks that a bug would be found there. */
+import test from 'ava'
+import { Random } from '../../../lib/core/base/random.js'
+import { IS_THOROUGH } from '../../thorough.js'
+import { NO_LIMITS, explore } from './explore.js'
+import { openLibrary } from './library.js'
+import { hunt } from './planted.js'
+import { PLANTED } from './planted-list.js'
+import { SPACES } from './spaces.js'
+
+const QUICK = ['ack-newleader-early', 'voteless-counts', 'adopted-epochs-ignored']
+
+const library = await openLibrary()
+
+for (const space of SPACES) {
+  const run = space.isSlow === true && !IS_THOROUGH ? test.serial.skip : test.serial
+  run(`no reachable state violates an invariant: ${space.about}`, (t) => {
+    const limits = space.depth === undefined ? NO_LIMITS : { ...NO_LIMITS, depth: 14 }
+    const { outcome, path, states } = explore(space, library, space.small, limits)
+    t.is(outcome.violation?.message, undefined, path.join('\n'))
+    t.is(outcome.isWhole, space.depth === undefined)
+    // States that count as equal must behave equally. Otherwise the search would miss states.
+    t.true(states.compare(new Random(1), 50) > 50)
+  })
+}
+
+for (const planted of PLANTED.filter(({ name }) => QUICK.includes(name))) {
+  test.serial(`a planted bug is found: ${planted.bug}`, async (t) => {
+    const { outcome, path } = await hunt(planted)
+    t.not(outcome.violation, undefined)
+    t.true(path.length > 0)
+  })
+}

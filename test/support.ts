@@ -1,0 +1,185 @@
+/** Directories, waiting and child processes for the tests with real processes, sockets and files. */
+import { spawn } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import type { ExecutionContext } from 'ava'
+
+/** This timeout only guards against a hang: on a busy machine a process takes seconds to start. */
+const GUARD_MS: number = 45_000
+
+/** Registers teardown functions: a test, or a program that runs the same code without AVA. */
+export type Scope = Pick<ExecutionContext, 'teardown'>
+
+/** A directory of the test's own, removed when it ends. */
+export function temporaryDirectory(scope: Scope): string {
+  const directory = mkdtempSync(join(tmpdir(), 'vivarium-system-'))
+  scope.teardown(() => rmSync(directory, { recursive: true, force: true }))
+  return directory
+}
+
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => {
+    setTimeout(resolve, ms)
+  })
+}
+
+/** Calls `isTrue` until it returns true. Fails after `timeoutMs` with the description of the condition. */
+export async function eventually(
+  what: string,
+  isTrue: () => boolean | Promise<boolean>,
+  timeoutMs: number = GUARD_MS,
+): Promise<void> {
+  const end = performance.now() + timeoutMs
+  while (!(await isTrue())) {
+    if (performance.now() > end) throw new Error(`not within ${timeoutMs} ms: ${what}`)
+    await pause(20)
+  }
+}
+
+/**
+ * Below the ports that systems give to outgoing connections and to listeners on port 0: another process might get one
+ * of those before it is used. Also, repeated connection attempts to such a port may at last connect to themselves.
+ */
+const PORT_MIN = 20_000
+const PORTS = 10_000
+/** Distance between processes with consecutive ids. */
+const PORTS_PER_PROCESS = 101
+
+let nextPort = process.pid * PORTS_PER_PROCESS
+
+/** The first of several consecutive ports that are free now and that this process has not returned before. */
+export async function freePorts(count: number): Promise<number> {
+  for (;;) {
+    const first = PORT_MIN + (nextPort % PORTS)
+    nextPort += count
+    const ports = Array.from({ length: count }, (_, index) => first + index)
+    const isFree = await Promise.all(ports.map(canListen))
+    if (isFree.every(Boolean)) return first
+  }
+}
+
+function canListen(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer()
+    server.once('error', () => resolve(false))
+    server.listen({ port, exclusive: true }, () => server.close(() => resolve(true)))
+  })
+}
+
+/** The error code with which a promise rejects, or a description if there is none. */
+export async function codeOf(promise: Promise<unknown>): Promise<string> {
+  try {
+    await promise
+    return 'RESOLVED'
+  } catch (error) {
+    const code = error instanceof Error && 'code' in error ? error.code : undefined
+    return typeof code === 'string' ? code : String(error)
+  }
+}
+
+/** A compiled file beside this one. */
+export function programPath(name: string): string {
+  return fileURLToPath(new URL(name, import.meta.url))
+}
+
+/** The root of the repository, seen from the compiled tests. */
+export function rootPath(name = ''): string {
+  return fileURLToPath(new URL(`../../${name}`, import.meta.url))
+}
+
+export interface Ended {
+  readonly code: number | null
+  readonly signal: NodeJS.Signals | null
+  readonly stdout: string
+  readonly stderr: string
+}
+
+export interface StartOptions {
+  readonly execArgv?: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+  readonly cwd?: string
+}
+
+/** A program that runs to its own end. It prints lines of JSON. */
+export class Child {
+  readonly process: ChildProcess
+  readonly ended: Promise<Ended>
+  #stdout = ''
+  #stderr = ''
+  #isEnded = false
+
+  /** `node <path> <args>`; killed when the test ends. */
+  static start(
+    scope: Scope,
+    path: string,
+    args: readonly string[],
+    options: StartOptions = {},
+  ): Child {
+    const child = new Child(path, args, options)
+    scope.teardown(() => child.kill())
+    return child
+  }
+
+  private constructor(path: string, args: readonly string[], options: StartOptions) {
+    const { execArgv = [], env = {}, cwd } = options
+    this.process = spawn(process.execPath, [...execArgv, path, ...args], {
+      stdio: ['ignore', 'pipe', 'pipe'],
+      env: { ...process.env, ...env },
+      ...(cwd === undefined ? {} : { cwd }),
+    })
+    this.process.stdout?.on('data', (chunk: Buffer) => (this.#stdout += chunk.toString()))
+    this.process.stderr?.on('data', (chunk: Buffer) => (this.#stderr += chunk.toString()))
+    this.ended = new Promise((resolve) => {
+      this.process.once('close', (code, signal) => {
+        this.#isEnded = true
+        resolve({ code, signal, stdout: this.#stdout, stderr: this.#stderr })
+      })
+    })
+  }
+
+  get lines(): readonly string[] {
+    return this.#stdout.split('\n').slice(0, -1)
+  }
+
+  get stderr(): string {
+    return this.#stderr
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded
+  }
+
+  /** Resolves once the process has printed that line. */
+  async said(line: string, timeoutMs: number = GUARD_MS): Promise<void> {
+    await eventually(
+      `a child says ${line}; it said ${this.#stdout} ${this.#stderr}`,
+      () => {
+        if (this.lines.includes(line)) return true
+        if (this.#isEnded)
+          throw new Error(`it ended before ${line}: ${this.#stdout}${this.#stderr}`)
+        return false
+      },
+      timeoutMs,
+    )
+  }
+
+  /** Waits for the process to exit by itself. Fails after `timeoutMs`. */
+  async end(timeoutMs: number = GUARD_MS): Promise<Ended> {
+    const pid = this.process.pid ?? 0
+    await eventually(
+      `process ${pid} ends by itself; it said ${this.#stdout}${this.#stderr}`,
+      () => this.#isEnded,
+      timeoutMs,
+    )
+    return this.ended
+  }
+
+  async kill(signal: NodeJS.Signals = 'SIGKILL'): Promise<void> {
+    this.process.kill(signal)
+    await this.ended
+  }
+}

@@ -1,0 +1,87 @@
+/** Mistakes of an operator must neither split a shared directory into two ensembles nor lock its processes out. */
+import { rmSync } from 'node:fs'
+import { relative } from 'node:path'
+import test from 'ava'
+import { sizeOf } from '../../../lib/shell/directory/ensemble-file.js'
+import { join } from '../../../lib/index.js'
+import type { JoinOptions } from '../../../lib/index.js'
+import { digestIdentity } from '../../../lib/app/api/auth.js'
+import { Remote } from '../remote.js'
+import { codeOf, temporaryDirectory } from '../../support.js'
+
+async function joinAndClose(options: JoinOptions): Promise<void> {
+  await (await join(options)).close()
+}
+
+function onlyMember(dir: string, id: number): JoinOptions {
+  const listen = `unix:${dir}/member.sock`
+  return { dir, id, listen, peers: { [id]: listen } }
+}
+
+test('a database that a listed member left in a shared directory does not become a second leader', async (t) => {
+  const dir = temporaryDirectory(t)
+  await joinAndClose({ dir })
+  await joinAndClose(onlyMember(dir, 2))
+  await Remote.join(t, { dir })
+  await t.throwsAsync(joinAndClose({ dir }), { code: 'FOREIGN_REPLICA', message: /2\.db/ })
+})
+
+test('a refused start neither deletes the size of a directory nor records a wrong one', async (t) => {
+  const dir = temporaryDirectory(t)
+  const remotes = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir, size: 3 })))
+  await Promise.all(remotes.map((remote) => remote.kill()))
+  t.is(await codeOf(joinAndClose(onlyMember(dir, 1))), 'FOREIGN_REPLICA')
+  t.is(sizeOf(dir), 3)
+  rmSync(`${dir}/ensemble.json`)
+  t.is(await codeOf(joinAndClose({ dir })), 'FOREIGN_REPLICA')
+  t.is(sizeOf(dir), undefined)
+})
+
+test('writing `/zookeeper/config` does not change the voters', async (t) => {
+  const dir = temporaryDirectory(t)
+  const zk = await join({ dir, superDigest: digestIdentity('super', 'test').id })
+  t.teardown(() => zk.close())
+  await zk.addAuth('digest', 'super:test')
+  await zk.setData('/zookeeper/config', 'server.1=:participant\nserver.2=:participant')
+  await zk.sync()
+  t.is(sizeOf(dir), 1)
+  await zk.replica.reconfigure({ size: 2 })
+  t.is(await codeOf(zk.setData('/zookeeper/config', 'server.1=:participant')), 'BAD_ARGUMENTS')
+  t.is(sizeOf(dir), 2)
+})
+
+test('a listed member ends the sharing of a directory only if no process shares it any more', async (t) => {
+  const dir = temporaryDirectory(t)
+  const sharing = await Remote.join(t, { dir })
+  await joinAndClose(onlyMember(dir, 9))
+  t.is(sizeOf(dir), 1)
+  await sharing.kill()
+  await joinAndClose(onlyMember(dir, 1))
+  t.is(sizeOf(dir), undefined)
+})
+
+test('the database of an only voter does not lead alone in a directory of three voters', async (t) => {
+  const dir = temporaryDirectory(t)
+  await joinAndClose(onlyMember(dir, 1))
+  t.is(await codeOf(joinAndClose({ dir, size: 3 })), 'FOREIGN_REPLICA')
+  await t.notThrowsAsync(joinAndClose({ dir }))
+})
+
+test('a listed member that finds no leader leaves the directory shared', async (t) => {
+  const dir = temporaryDirectory(t)
+  await joinAndClose({ dir })
+  const peers = { 8: `unix:${dir}/a.sock`, 9: `unix:${dir}/b.sock` }
+  const zk = await join({ dir, id: 9, listen: peers[9], peers, readOnly: true })
+  await zk.close({ timeout: 0 })
+  t.is(sizeOf(dir), 1)
+})
+
+test('a member with a relative socket path stays in the list after a change', async (t) => {
+  const dir = temporaryDirectory(t)
+  const listen = `unix:${relative('.', dir)}/a.sock`
+  const zk = await join({ dir, id: 1, listen, peers: { 1: listen } })
+  t.teardown(() => zk.close())
+  t.deepEqual(await zk.replica.reconfigure({ remove: [2] }), [
+    { id: 1, address: `unix:${dir}/a.sock` },
+  ])
+})

@@ -1,0 +1,74 @@
+// The programs of the README work when pasted: they compile under strict settings, run, and run again.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { execFile } from 'node:child_process'
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import * as vivarium from '../../../lib/index.js'
+import { Child, eventually, rootPath, temporaryDirectory } from '../../support.js'
+
+const run = promisify(execFile)
+
+/** The README's programs, in order: a job, a lock, live configuration, znodes. */
+const PROGRAMS = [
+  ...readFileSync(rootPath('README.md'), 'utf8').matchAll(/```ts\n([^]*?)```/g),
+].map(([, code = '']) => code)
+
+/** An application that depends on this package. Has the README's programs as 0.ts and 0.js, 1.ts and 1.js … */
+function application(t: ExecutionContext): string {
+  const dir = temporaryDirectory(t)
+  mkdirSync(join(dir, 'node_modules'))
+  symlinkSync(rootPath(), join(dir, 'node_modules', 'vivarium'))
+  symlinkSync(rootPath('node_modules/@types'), join(dir, 'node_modules', '@types'))
+  writeFileSync(join(dir, 'package.json'), '{ "type": "module" }')
+  for (const [index, code] of PROGRAMS.entries()) {
+    for (const kind of ['ts', 'js']) writeFileSync(join(dir, `${index}.${kind}`), code)
+  }
+  return dir
+}
+
+test('the programs of the README compile in strict TypeScript', async (t) => {
+  t.timeout(120_000)
+  const dir = application(t)
+  t.is(PROGRAMS.length, 4)
+  const tsc = rootPath('node_modules/typescript/bin/tsc')
+  const flags = ['--strict', '--exactOptionalPropertyTypes', '--module', 'nodenext', '--noEmit']
+  const files = PROGRAMS.map((_, index) => `${index}.ts`)
+  const { stdout } = await run(process.execPath, [tsc, ...flags, '--types', 'node', ...files], {
+    cwd: dir,
+  })
+  t.is(stdout, '')
+})
+
+test('the job of the README runs in one process, and in the other one when that is killed', async (t) => {
+  t.timeout(120_000)
+  const dir = application(t)
+  const start = (): Child => Child.start(t, join(dir, '0.js'), [], { cwd: dir })
+  const runs = (child: Child): boolean =>
+    child.lines.includes(`process ${child.process.pid} runs the job`)
+  const first = start()
+  await eventually('the first process runs the job', () => runs(first))
+  const second = start()
+  await eventually('the second process has a database', () => existsSync(join(dir, 'data/2.db')))
+  t.false(runs(second))
+  await first.kill()
+  await eventually('the second process runs the job', () => runs(second))
+})
+
+test('the other programs of the README run, end by themselves, and run again', async (t) => {
+  t.timeout(120_000)
+  const dir = application(t)
+  const outputs = [/fencing token \d+/, /every [\d.]+ ms/, /\/member-\d+ is one of \[/]
+  for (const expected of [...outputs, ...outputs]) {
+    const path = join(dir, `${outputs.indexOf(expected) + 1}.js`)
+    const { code, stdout, stderr } = await Child.start(t, path, [], { cwd: dir }).end()
+    t.is(code, 0, stderr)
+    t.regex(stdout, expected)
+  }
+})
+
+test('docs/api.md names every value that the package exports', (t) => {
+  const text = readFileSync(rootPath('docs/api.md'), 'utf8')
+  for (const name of Object.keys(vivarium)) t.regex(text, new RegExp(`\`${name}\\b`), name)
+})

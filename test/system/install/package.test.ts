@@ -1,0 +1,213 @@
+/** Installs the packed package in a new project, then loads it and compiles against it, without a network. */
+import { execFile } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { build } from 'esbuild'
+import { rootPath, temporaryDirectory } from '../../support.js'
+import { ADAPTERS, ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
+import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.js'
+import { MISUSED, TYPED, WHOLE_API } from './programs.js'
+import { SQLITE_PACKAGE } from './sqlite-package.js'
+
+const run = promisify(execFile)
+
+const project = mkdtempSync(join(tmpdir(), 'vivarium-package-'))
+const own = join(project, 'node_modules/vivarium')
+const manifest = JSON.parse(readFileSync(rootPath('package.json'), 'utf8'))
+/** The unbundled dependencies, which a test project takes from this checkout. */
+const LENT = [...Object.keys(manifest.dependencies), SQLITE_PACKAGE].filter((name) => {
+  return !manifest.bundleDependencies.includes(name)
+})
+let tarballBytes = 0
+
+test.before(async () => {
+  const args = ['pack', '--ignore-scripts', '--json', '--pack-destination', project]
+  const { stdout } = await run('npm', args, { cwd: rootPath(), maxBuffer: 1e8 })
+  const [{ filename, size }] = JSON.parse(stdout)
+  tarballBytes = size
+  mkdirSync(own, { recursive: true })
+  await run('tar', ['-xzf', join(project, filename), '--strip-components=1', '-C', own])
+  for (const name of LENT) lend(name, project)
+  for (const name of ['typed.ts', 'typed.mts', 'typed.cts']) write(name, TYPED)
+  write('whole-api.mts', WHOLE_API)
+  write('misused.mts', MISUSED)
+  write('module.mjs', MODULE)
+  write('commonjs.cjs', COMMONJS)
+  write('parts.mjs', MODULE_PARTS)
+  write('parts.cjs', COMMONJS_PARTS)
+})
+
+test.after.always(() => rmSync(project, { recursive: true, force: true, maxRetries: 9 }))
+
+function write(name: string, text: string): void {
+  writeFileSync(join(project, name), text)
+}
+
+function lend(name: string, to: string): void {
+  const path = join(to, 'node_modules', name)
+  mkdirSync(dirname(path), { recursive: true })
+  symlinkSync(rootPath(`node_modules/${name}`), path)
+}
+
+/** A project in which the package is installed, perhaps without one of its dependencies. */
+function otherProject(t: ExecutionContext, without?: string): string {
+  const dir = temporaryDirectory(t)
+  cpSync(own, join(dir, 'node_modules/vivarium'), { recursive: true })
+  for (const name of LENT) if (name !== without) lend(name, dir)
+  writeFileSync(join(dir, 'attempt.mjs'), ATTEMPT)
+  return dir
+}
+
+/** Returns the result of `join` in that project. The program must not crash. */
+async function attempt(dir: string): Promise<string> {
+  return (await run(process.execPath, ['attempt.mjs'], { cwd: dir })).stdout
+}
+
+/** The compiler's messages; empty if there are none. */
+async function compile(...args: readonly string[]): Promise<string> {
+  const compiler = rootPath('node_modules/typescript/bin/tsc')
+  const options = { cwd: project }
+  const { stdout } = await run(process.execPath, [compiler, ...args], options).catch((e) => e)
+  return stdout
+}
+
+async function said(...args: readonly string[]): Promise<string> {
+  const dir = mkdtempSync(join(project, 'data-'))
+  const { stdout } = await run(process.execPath, [...args, dir], { cwd: project })
+  return stdout.trim()
+}
+
+test('the package bundles node-ipc and its dependencies in locked versions, with licences, and has no tests', (t) => {
+  const lock = JSON.parse(readFileSync(rootPath('package-lock.json'), 'utf8'))
+  for (const name of ['node-ipc', 'event-pubsub', 'js-message', 'js-queue', 'strong-type']) {
+    const folder = join(own, 'node_modules', name)
+    const { version } = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+    t.is(version, lock.packages[`node_modules/${name}`].version)
+    t.true(existsSync(join(folder, 'licence')) || existsSync(join(folder, 'licence.md')), name)
+  }
+  t.deepEqual(readdirSync(join(own, 'dist')).toSorted(), ['commonjs', 'module'])
+  t.true(tarballBytes < 2_000_000, `${tarballBytes} bytes`)
+})
+
+test('an ES module imports it and joins', async (t) => {
+  t.is(await said('module.mjs'), 'joined')
+})
+
+test('a CommonJS file requires it and joins, also where Node cannot require ES modules', async (t) => {
+  t.is(await said('commonjs.cjs'), 'joined')
+  t.is(await said('--no-experimental-require-module', 'commonjs.cjs'), 'joined')
+})
+
+test('each entry point finds the files that it reads or starts', async (t) => {
+  t.is(await said('parts.mjs'), '200 true true')
+  t.is(await said('--no-experimental-require-module', 'parts.cjs'), '200 true true')
+  const { stdout } = await run(process.execPath, [join(own, manifest.bin.vivarium), '--version'])
+  t.is(stdout.trim(), manifest.version)
+})
+
+test('each adapter loads by import and by require, or says that its peer is missing', async (t) => {
+  const dir = otherProject(t)
+  writeFileSync(join(dir, 'adapters.cjs'), ADAPTERS)
+  const loaded = async (): Promise<string> => {
+    const args = ['--no-experimental-require-module', 'adapters.cjs']
+    return (await run(process.execPath, args, { cwd: dir })).stdout.trim().replaceAll('\n', ', ')
+  }
+  t.is(await loaded(), 'RateLimitStore, INSTALLATION, createStore, KeyvStore, INSTALLATION')
+  for (const name of Object.keys(manifest.peerDependencies)) lend(name, dir)
+  t.is(await loaded(), 'RateLimitStore, SessionStore, createStore, KeyvStore, createAdapter')
+})
+
+test('TypeScript finds its types with each setting for modules', async (t) => {
+  for (const [files, ...options] of [...NEW_SETTINGS, ...SETTINGS]) {
+    t.is(await compile(...COMPILER_OPTIONS, ...options, ...files), '', options.join(' '))
+  }
+})
+
+test('a file that uses the whole API compiles with default and with strict options', async (t) => {
+  const files = ['whole-api.mts', 'misused.mts']
+  for (const options of EXTREMES) {
+    const flags = options.split(' ').filter(Boolean)
+    t.is(await compile('--noEmit', ...flags, ...files), '', options)
+  }
+})
+
+test('the main declarations need no types that are missing after the installation', (t) => {
+  const lib = join(own, 'dist/module')
+  const found = reachable(lib, 'index.d.ts')
+  t.true(found.size > 10)
+  for (const name of found) {
+    const text = readFileSync(join(lib, name), 'utf8')
+    for (const [, from = ''] of text.matchAll(/from '([^']+)'/g)) {
+      t.regex(from, /^(node:|\.\.?\/)/, name)
+    }
+  }
+})
+
+/** The declaration files that are reachable from `entry`. */
+function reachable(lib: string, entry: string, found: Set<string> = new Set()): Set<string> {
+  if (found.has(entry)) return found
+  found.add(entry)
+  const text = readFileSync(join(lib, entry), 'utf8')
+  for (const [, from = ''] of text.matchAll(/(?:from|import\()\s*'(\.[^']+)\.js'/g)) {
+    reachable(lib, join(dirname(entry), `${from}.d.ts`), found)
+  }
+  return found
+}
+
+test('a missing part of the installation is named, with a solution', async (t) => {
+  const bundled = otherProject(t)
+  rmSync(join(bundled, 'node_modules/vivarium/dist/module/host/replica-thread.bundle.cjs'))
+  const expected = /^INSTALLATION .*replica-thread\.bundle\.cjs.*--external:vivarium/
+  t.regex(await attempt(bundled), expected)
+  t.regex(
+    await attempt(otherProject(t, SQLITE_PACKAGE)),
+    /^INSTALLATION .*better-sqlite3.*do not omit the optional/,
+  )
+})
+
+test('an addon without a binary is named, with a solution', async (t) => {
+  const dir = otherProject(t, SQLITE_PACKAGE)
+  const folder = `node_modules/${SQLITE_PACKAGE}`
+  cpSync(rootPath(folder), join(dir, folder), {
+    recursive: true,
+    filter: (path) => !/better-sqlite3(-13)?\/(build|deps|prebuilds)/.test(path),
+  })
+  for (const name of ['bindings', 'file-uri-to-path']) lend(name, dir)
+  const advice = SQLITE_PACKAGE.endsWith('13')
+    ? 'npm run build-release'
+    : 'npm rebuild better-sqlite3'
+  t.regex(await attempt(dir), new RegExp(`^INSTALLATION .*${advice}`, 's'))
+})
+
+test('tools without support for `exports` find a file and types for each entry point', (t) => {
+  const entries = Object.keys(manifest.exports).filter((entry) => !entry.endsWith('.json'))
+  const { '*': types } = manifest.typesVersions
+  for (const entry of entries) {
+    const [path] = entry === '.' ? [manifest.types] : types[entry.slice(2)]
+    t.true(existsSync(join(own, path)), entry)
+  }
+  t.true(existsSync(join(own, manifest.main)))
+})
+
+for (const format of ['esm', 'cjs'] as const) {
+  test(`in a bundle (${format}), join fails with the advice to mark the package as external`, async (t) => {
+    const outfile = join(project, `bundle-${format}/main.${format === 'esm' ? 'mjs' : 'cjs'}`)
+    const entryPoints = [join(project, 'module.mjs')]
+    await build({ entryPoints, outfile, format, bundle: true, platform: 'node', logLevel: 'error' })
+    t.regex(await said(outfile), /^INSTALLATION .*--external:vivarium/)
+  })
+}

@@ -1,0 +1,120 @@
+/** Today's build of the library, and those of released commits, which are made from the repository's own history. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { copyFile, mkdir, mkdtemp, readFile, rename, rm, symlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
+import { build } from 'esbuild'
+import { SQLITE_PACKAGE } from '../install/sqlite-package.js'
+import { rootPath } from '../../support.js'
+
+/**
+ * Released commits, oldest first. After a release its commit is added here, and nowhere else. Files of every release must
+ * open; ensembles are mixed with the last one.
+ *
+ * They use the packages that are installed for today's code. If a release needs other versions, let `compile` take its
+ * package-lock.json too and run `npm ci` in its folder: Node finds packages there first.
+ */
+const RELEASED: readonly string[] = [
+  '8c11f43e69f9a766db00029bc542ac34acc1d384',
+  '9143eb1ecd57eeda25b6901014c8773c844f35d5',
+]
+
+const run = promisify(execFile)
+/** Shared by all processes of this checkout, and ignored by git. */
+const CACHE: string = rootPath('node_modules/.cache/vivarium-releases')
+
+/** A compiled library that a process can load. */
+export interface Build {
+  readonly name: string
+  /** URL of the compiled `lib/`. */
+  readonly library: string
+}
+
+export const TODAY: Build = { name: 'today', library: libraryIn(rootPath()) }
+
+/** The builds of all releases, oldest first; `missing` says in one line why there are none. */
+export async function releasedBuilds(): Promise<{
+  readonly builds: readonly Build[]
+  readonly missing?: string
+}> {
+  try {
+    return { builds: await Promise.all(RELEASED.map(releasedBuild)) }
+  } catch (error) {
+    if (!(error instanceof MissingCommit) || process.env.CI === 'true') throw error
+    return { builds: [], missing: error.message }
+  }
+}
+
+/** The history does not reach back to a release: a shallow clone, or files without a repository. */
+class MissingCommit extends Error {}
+
+async function releasedBuild(commit: string): Promise<Build> {
+  const name = commit.slice(0, 7)
+  const folder = join(CACHE, `${commit}-${SQLITE_PACKAGE}`)
+  if (!existsSync(folder)) {
+    const git = ['-C', rootPath(), 'cat-file', '-e', `${commit}^{commit}`]
+    await run('git', git).catch(() => {
+      throw new MissingCommit(`commit ${name} is not in this repository: fetch its whole history`)
+    })
+    await compile(commit, folder)
+  }
+  return { name, library: libraryIn(folder) }
+}
+
+/**
+ * Compiles `lib/` of a commit without checking its types. The result gets its final name when it is complete. If another process was
+ * faster, its result is as good.
+ */
+async function compile(commit: string, folder: string): Promise<void> {
+  await mkdir(CACHE, { recursive: true })
+  const output = await mkdtemp(`${folder}-`)
+  const source = join(output, 'source')
+  try {
+    await mkdir(source)
+    const archive = join(output, 'archive.tar')
+    const files = ['lib', 'package.json', 'tsconfig.json']
+    await run('git', ['-C', rootPath(), 'archive', '-o', archive, commit, ...files])
+    await run('tar', ['-xf', archive, '-C', source])
+    await build({
+      entryPoints: [join(source, 'lib/**/*.ts')],
+      outbase: source,
+      outdir: join(output, 'dist'),
+      tsconfig: join(source, 'tsconfig.json'),
+      format: 'esm',
+    })
+    await bundleThread(join(output, 'dist/lib/host'))
+    await copyFile(join(source, 'package.json'), join(output, 'package.json'))
+    // Releases know only this name, and the package of that name has no binary on a newer Node.
+    await mkdir(join(output, 'node_modules'))
+    await symlink(`../../../../${SQLITE_PACKAGE}`, join(output, 'node_modules/better-sqlite3'))
+    await Promise.all([source, archive].map((path) => rm(path, { recursive: true })))
+    await rename(output, folder).catch((error: unknown) => {
+      if (!existsSync(folder)) throw error
+    })
+  } finally {
+    await rm(output, { recursive: true, force: true })
+  }
+}
+
+/** From `9143eb1` on, the replica's thread runs one CommonJS file. This makes it as `.build/bundle.js` of that release does. */
+async function bundleThread(host: string): Promise<void> {
+  const name = 'replica-thread.bundle.cjs'
+  if (!(await readFile(join(host, 'thread.js'), 'utf8')).includes(name)) return
+  await build({
+    entryPoints: [join(host, 'replica-thread.js')],
+    outfile: join(host, name),
+    bundle: true,
+    packages: 'external',
+    platform: 'node',
+    format: 'cjs',
+    alias: { 'msgpackr/pack': 'msgpackr/index-no-eval' },
+    define: { 'import.meta.url': 'ownUrl' },
+    banner: { js: "const ownUrl = require('node:url').pathToFileURL(__filename).href" },
+  })
+}
+
+function libraryIn(folder: string): string {
+  return pathToFileURL(join(folder, 'dist/lib/')).href
+}

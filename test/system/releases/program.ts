@@ -1,0 +1,163 @@
+/**
+ * An application on any build of the library: it has a znode of each kind, writes without pause, and serves ZooKeeper's clients.
+ * It records each resolved write in a file, synchronously. `node program.js <settings as JSON>`
+ */
+import { openSync, writeSync } from 'node:fs'
+import type * as Gateway from '../../../lib/gateway/index.js'
+import type * as Vivarium from '../../../lib/index.js'
+
+export interface Settings {
+  /** URL of the build's `lib/`. */
+  readonly library: string
+  /** File that all processes of the ensemble append to. */
+  readonly notes: string
+  readonly options: Vivarium.JoinOptions
+  /** First writes so much that its replica takes a snapshot and trims its log, as the others do. */
+  readonly isLarge: boolean
+}
+
+/** The periodic report of the process. */
+export interface Report {
+  readonly status: Vivarium.Status
+  readonly metrics: Readonly<Record<string, number>>
+  /** For ZooKeeper's clients. */
+  readonly port: number
+  /** The number of resolved writes. */
+  readonly writes: number
+  /** The counters of all processes; `undefined` until the command `rest` has come and all own writes are settled. */
+  readonly counters: readonly Counter[] | undefined
+  /** The code with which the last change of the voters was refused. */
+  readonly refusal: string | undefined
+}
+
+/** A znode that one process counts up: its n-th write makes the data n and the version n. */
+export interface Counter {
+  readonly path: string
+  readonly version: number
+  readonly data: string
+}
+
+/** `rest`: write no more. `leave`: close everything and end. `change`: remove the first voter, which must be refused. */
+export type Command = 'rest' | 'leave' | 'change'
+
+const REPORT_MS = 100
+/** The number of writes in flight, so that some are undecided whenever a leader dies. */
+const BURST = 4
+const PAUSE_MS = 60
+/** Data of the maximum size. */
+const DATA: string = 'x'.repeat(2 ** 20)
+
+// The test is gone.
+process.on('disconnect', die)
+
+const { library, notes, options, isLarge } = JSON.parse(process.argv[2] ?? '') as Settings
+const { acl, join } = (await import(`${library}index.js`)) as typeof Vivarium
+const { serve } = (await import(`${library}gateway/index.js`)) as typeof Gateway
+
+const file = openSync(notes, 'a')
+const zk = await join(options)
+zk.replica.on('divergence', (zxid) => note('failed', `the state differed at ${zxid}`))
+const gateway = await serve(zk.replica, { port: 0 })
+const own = await furnish()
+let writes = 0
+let isStopping = false
+let isResting = false
+let refusal: string | undefined
+const written = write()
+const reporting = setInterval(report, REPORT_MS)
+
+process.on('message', (command: Command) => {
+  if (command === 'change') return void change()
+  isStopping = true
+  void written.then(() => {
+    if (command === 'leave') return leave()
+    isResting = true
+    return undefined
+  })
+})
+
+function die(): void {
+  process.kill(process.pid, 'SIGKILL')
+}
+
+async function change(): Promise<void> {
+  refusal = undefined
+  try {
+    await zk.replica.reconfigure({ remove: [1], timeout: 0 })
+    refusal = 'none'
+  } catch (error) {
+    refusal = error instanceof Error && 'code' in error ? String(error.code) : String(error)
+  }
+}
+
+/** One line, written before this call returns. */
+function note(...words: readonly (string | number)[]): void {
+  writeSync(file, `${words.join(' ')}\n`)
+}
+
+/** @returns The path that this process counts up. */
+async function furnish(): Promise<string> {
+  await zk.addAuth('digest', 'application:secret')
+  await zk.createPath('/processes')
+  const path = await zk.create('/processes/', '0', { sequential: true })
+  await Promise.all([
+    zk.create(`${path}/ephemeral`, '', { ephemeral: true }),
+    zk.create(`${path}/container`, '', { container: true }),
+    zk.create(`${path}/container/child`),
+    zk.create(`${path}/temporary`, '', { ttl: 3_600_000 }),
+    zk.create(`${path}/private`, 'secret', { acl: acl.creatorAll }),
+    zk.setQuota(path, { count: 10, hardBytes: 2 * DATA.length }),
+  ])
+  if (isLarge) {
+    await zk.create(`${path}/large`)
+    while (zk.replica.metrics().snapshotsTaken === 0) await zk.setData(`${path}/large`, DATA)
+  }
+  return path
+}
+
+async function write(): Promise<void> {
+  let number = 0
+  while (!isStopping) {
+    await Promise.all(Array.from({ length: BURST }, () => set((number += 1))))
+    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+  }
+}
+
+async function set(number: number): Promise<void> {
+  try {
+    const { version } = await zk.setData(own, String(number))
+    writes += 1
+    note('resolved', own, number, Date.now())
+    if (version !== number) note('failed', `write ${number} to ${own} gave version ${version}`)
+  } catch (error) {
+    note('failed', `write ${number} to ${own}: ${String(error)}`)
+  }
+}
+
+function report(): void {
+  const told: Report = {
+    status: zk.replica.status(),
+    metrics: zk.replica.metrics(),
+    port: gateway.port,
+    writes,
+    counters: isResting ? counters() : undefined,
+    refusal,
+  }
+  process.send?.(told)
+}
+
+function counters(): Counter[] {
+  return zk.getChildrenSync('/processes').children.map((name) => {
+    const path = `/processes/${name}`
+    const { data, stat } = zk.getDataSync(path, { encoding: 'utf8' })
+    return { path, version: stat.version, data }
+  })
+}
+
+async function leave(): Promise<void> {
+  clearInterval(reporting)
+  await gateway.close()
+  await zk.close()
+  process.off('disconnect', die)
+  process.disconnect()
+}
