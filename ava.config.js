@@ -7,27 +7,32 @@
  */
 import { readdirSync, writeFileSync } from 'node:fs'
 
-const TOGETHER = [
+const PARTS = [
   'base',
   'protocol',
   'zab',
   'tree',
-  'wire',
   'replica',
+  'wire',
+  'api',
   'session',
-  'model',
+  'view',
   'recipes',
-  'sim/checkers',
+]
+const TOGETHER = [
+  ...PARTS.map((name) => `parts/${name}`),
+  'simulation/model',
+  'simulation/sim/checkers',
 ]
 
 const areFilesNamed = process.argv.slice(2).some((argument) => /[/*]|\.js$/.test(argument))
 
-/** Writes a test file that imports all others of the folder. @returns Patterns that select it instead of them. */
+/** Writes a test file that imports all others of the folder and its subfolders. @returns Patterns that select it instead of them. */
 function together(folder) {
   const path = `dist/test/${folder}`
-  const names = readdirSync(path).filter((name) => name.endsWith('.test.js'))
+  const names = readdirSync(path, { recursive: true }).filter((name) => name.endsWith('.test.js'))
   writeFileSync(`${path}/together.js`, names.map((name) => `import './${name}'\n`).join(''))
-  return [`!${path}/*.test.js`, `${path}/together.js`]
+  return [`!${path}/**/*.test.js`, `${path}/together.js`]
 }
 
 // Node parses these certificates at each start, which can double the cost of a small process. Only npm needs them (test/npm.ts).

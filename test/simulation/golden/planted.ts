@@ -3,21 +3,13 @@
  * bug's script must then fail; a different trace is not enough. Run `node dist/test/simulation/golden/planted.js [name]`.
  */
 import { spawnSync } from 'node:child_process'
-import {
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { PLANTED } from './planted-list.js'
 import type { Planted } from './planted-list.js'
-import { SCRIPTS_FOLDER, scriptNames } from './script.js'
+import { SCRIPTS_FOLDER } from './script.js'
 
 const built = fileURLToPath(new URL('../../../', import.meta.url))
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
@@ -26,11 +18,9 @@ const root = fileURLToPath(new URL('../../../../', import.meta.url))
 function run({ mutant, script }: Planted): string[] {
   const folder = mkdtempSync(join(tmpdir(), 'vivarium-planted-'))
   try {
-    for (const part of ['lib', 'test/simulation/golden', 'test/simulation/sim'])
+    for (const part of ['lib', 'test/simulation'])
       cpSync(join(built, part), join(folder, 'dist', part), { recursive: true })
-    mkdirSync(join(folder, 'test/simulation/golden'), { recursive: true })
-    for (const name of scriptNames())
-      cpSync(join(SCRIPTS_FOLDER, name), join(folder, 'test/simulation/golden', name))
+    cpSync(SCRIPTS_FOLDER, join(folder, relative(root, SCRIPTS_FOLDER)), { recursive: true })
     writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
     for (const { file, edits } of [mutant, ...(mutant.also === undefined ? [] : [mutant.also])])

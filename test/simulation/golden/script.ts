@@ -11,7 +11,7 @@ import { Words } from './words.js'
 
 /** The scripts are beside the sources, not in `dist`. */
 export const SCRIPTS_FOLDER: string = fileURLToPath(
-  new URL('../../../../test/simulation/golden/', import.meta.url),
+  new URL('../../../../test/simulation/golden/scripts/', import.meta.url),
 )
 
 export interface Run {

@@ -62,7 +62,7 @@ for (const mutant of MUTANTS) {
 }
 
 function plantAll(mutant: Mutant, folder: string): void {
-  for (const part of ['lib', 'test/simulation/sim', 'test/simulation/model'])
+  for (const part of ['lib', 'test/simulation'])
     cpSync(join(built, part), join(folder, 'dist', part), { recursive: true })
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
   symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
