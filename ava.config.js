@@ -30,7 +30,11 @@ const areFilesNamed = process.argv.slice(2).some((argument) => /[/*]|\.js$/.test
 /** Writes a test file that imports all others of the folder and its subfolders. @returns Patterns that select it instead of them. */
 function together(folder) {
   const path = `dist/test/${folder}`
-  const names = readdirSync(path, { recursive: true }).filter((name) => name.endsWith('.test.js'))
+  // The build keeps the output of a file that was renamed, so the sources decide.
+  const sources = readdirSync(`test/${folder}`, { recursive: true })
+  const names = sources
+    .filter((name) => name.endsWith('.test.ts'))
+    .map((name) => name.replace(/ts$/, 'js'))
   writeFileSync(`${path}/together.js`, names.map((name) => `import './${name}'\n`).join(''))
   return [`!${path}/**/*.test.js`, `${path}/together.js`]
 }
@@ -40,8 +44,17 @@ if (process.env.NODE_EXTRA_CA_CERTS)
   process.env.VIVARIUM_TEST_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS
 delete process.env.NODE_EXTRA_CA_CERTS
 
+const isQuick = process.env.VIVARIUM_QUICK === '1' && !areFilesNamed
+
+// These tests need the published files, which a run for coverage has replaced.
+const bundled = process.env.VIVARIUM_COVERAGE === '1' ? ['!dist/test/system/install/*'] : []
+
 export default {
-  files: ['dist/test/**/*.test.js', ...(areFilesNamed ? [] : TOGETHER.flatMap(together))],
+  files: [
+    isQuick ? 'dist/test/simulation/golden/*.test.js' : 'dist/test/**/*.test.js',
+    ...(areFilesNamed ? [] : TOGETHER.flatMap(together)),
+    ...bundled,
+  ],
   require: ['./dist/test/guard.js'],
   workerThreads: false,
   concurrency: 4,

@@ -358,7 +358,7 @@ interface Diagnostic {
   readonly code: string
 }
 
-/** Lints the faulty project as `npm run check` lints this one. */
+/** Lints the faulty project as `npm run lint` lints this one. */
 async function lint(): Promise<Report> {
   const script = join(root, 'node_modules/oxlint/bin/oxlint')
   const output = await new Promise<string>((resolve, reject) => {

@@ -32,7 +32,7 @@ const TEST_BODY = /^( *)\S.*\(t\) => \{\n([^]*?)^\1\}/gm
 function documents(): string[] {
   const docs = existsSync(join(root, 'docs')) ? readdirSync(join(root, 'docs')) : []
   const pages = docs.filter((name) => name.endsWith('.md')).map((name) => `docs/${name}`)
-  const top = ['README.md', 'CHANGELOG.md', 'SECURITY.md']
+  const top = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md']
   return [...top, ...pages].filter((file) => existsSync(join(root, file)))
 }
 

@@ -1,7 +1,7 @@
 /**
  * The shop under load, with a worker killed every three seconds. The exit code is 1 if a guarantee is broken.
  *
- *   node dist/test/parts/adapters/shop-run.js [--kills 40]
+ *   npm run long -- shop [--kills 40]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 /**
  * Plants one bug at a time and shows that the explorer finds it. Run it after a build:
- * `node dist/test/simulation/explore/planted.js [name]`. With a name it prints the trace of the violation.
+ * `npm run long -- planted [name]`. With a name it prints the trace of the violation.
  */
 import { explore } from './explore.js'
 import type { Explored } from './explore.js'

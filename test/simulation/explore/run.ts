@@ -1,5 +1,5 @@
 /**
- * Explores each space with each of its budgets: `node dist/test/simulation/explore/run.js [space …] [--small]
+ * Explores each space with each of its budgets: `npm run long -- explore [space …] [--small]
  * [--states n] [--depth n] [--crashes n --breaks n --stalls n --asks n --elections n]`. A budget on the command line
  * replaces those of the space. The exit code is 1 after a violation.
  */

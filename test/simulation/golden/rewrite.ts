@@ -1,5 +1,5 @@
 /**
- * Runs the scripts after a build and says which are red: `node dist/test/simulation/golden/rewrite.js [name …]`. With `--rewrite` the new
+ * Runs the scripts after a build and says which are red: `npm run long -- scripts [name …]`. With `--rewrite` the new
  * traces are written, but never that of a script whose expectations do not hold.
  */
 import { writeFileSync } from 'node:fs'

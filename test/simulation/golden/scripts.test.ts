@@ -9,7 +9,7 @@ for (const name of scriptNames()) {
     const text = readScript(name)
     const run = runScript(text)
     t.deepEqual(run.complaints, [])
-    t.is(run.text, text, 'if the new trace is right: npm run scripts -- --rewrite')
+    t.is(run.text, text, 'if the new trace is right: npm run long -- scripts --rewrite')
   })
 }
 

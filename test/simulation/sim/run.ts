@@ -98,7 +98,7 @@ async function shrink(options: SimOptions): Promise<void> {
   say(
     `${shrunk.runs} runs: ${size} replicas, ${left} faults (${kinds.map(([name]) => name).join(', ')})`,
   )
-  say(`replay it with: npm run sim -- --case ${file}`)
+  say(`replay it with: npm run long -- sim --case ${file}`)
 }
 
 async function runSeeds(from: number, count: number): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Whole ensembles under virtual time and seeded faults: some seeds, and every case that was kept. `npm run sim`
+ * Whole ensembles under virtual time and seeded faults: some seeds, and every case that was kept. `npm run long -- sim`
  * runs as many as you like.
  */
 import test from 'ava'
@@ -36,7 +36,7 @@ for (let first = 1; first <= SEEDS; first += AT_ONCE) {
         (report) => {
           totals.add(report)
           const { seed, violation } = report
-          t.is(violation, undefined, `replay with: npm run sim -- --seed ${seed}`)
+          t.is(violation, undefined, `replay with: npm run long -- sim --seed ${seed}`)
         },
       )
     },

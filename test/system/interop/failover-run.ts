@@ -1,7 +1,7 @@
 /**
  * Three `vivarium serve` processes; the one that a client is connected to is killed, again and again.
  *
- *   node dist/test/system/interop/failover-run.js --rounds 20
+ *   npm run long -- failover --rounds 20
  *
  * Prints how long the client was without a server each time; ends with 1 if a session, an ephemeral or a watch was lost.
  */

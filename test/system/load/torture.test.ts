@@ -1,4 +1,4 @@
-/** Half a minute of `kill -9`; `node dist/test/system/load/torture.js --minutes 5` does the same for longer. */
+/** Half a minute of `kill -9`; `npm run long -- torture --minutes 5` does the same for longer. */
 import test from 'ava'
 import { torture } from './torture-run.js'
 

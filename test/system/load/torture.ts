@@ -1,4 +1,4 @@
-/** `node dist/test/system/load/torture.js [--minutes 5] [--seed n]`: the torture for as long as wanted. */
+/** `npm run long -- torture [--minutes 5] [--seed n]`: the torture for as long as wanted. */
 import { parseArgs } from 'node:util'
 import { torture } from './torture-run.js'
 

@@ -1,5 +1,5 @@
 /**
- * `npm run members -- --rounds 20 --rate 3500`: members come and go under load while processes are killed (rounds.ts). Prints
+ * `npm run long -- members --rounds 20 --rate 3500`: members come and go under load while processes are killed (rounds.ts). Prints
  * the longest time without an answer. Ends with 1 if a write is lost.
  *
  * With `--shared` they are processes of one directory, and its `size` changes.

@@ -1,5 +1,5 @@
 /**
- * `npm run upgrade -- [--form shared|tcp|unix] [--rounds 3] [--seconds 60]`: an upgrade under load in each form, or in one.
+ * `npm run long -- upgrade [--form shared|tcp|unix] [--rounds 3] [--seconds 60]`: an upgrade under load in each form, or in one.
  * Ends with 1 if a write failed, was lost or was applied twice.
  */
 import { parseArgs } from 'node:util'

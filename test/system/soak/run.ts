@@ -1,8 +1,8 @@
 /**
  * Runs a web service of four workers under load, with pauses, kills and deployments.
  *
- *   npm run soak -- [--minutes 30] [--seed 1]
- *   npm run soak -- --faults 'pause of all,deployment'      only these faults, one right after the other
+ *   npm run long -- soak [--minutes 30] [--seed 1]
+ *   npm run long -- soak --faults 'pause of all,deployment'      only these faults, one right after the other
  *
  * A new process hides the leaks of the old one. So in the middle two thirds of the run no fault ends the voter or the
  * measured observer. The verdict on growth covers that time.

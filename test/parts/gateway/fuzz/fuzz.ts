@@ -1,7 +1,7 @@
 /**
  * Runs the fuzzer for long:
  *
- *     node --expose-gc dist/test/parts/gateway/fuzz/fuzz.js --cases 200000 --seed 1 [--memory]
+ *     npm run long -- fuzz --cases 200000 --seed 1 [--memory]
  *
  * The replica has its own thread and database, so the heap of this thread belongs to the gateway and the View. With
  * `--memory`, everything is in this thread, and the heap is not checked. The exit code is 1 after a violation.

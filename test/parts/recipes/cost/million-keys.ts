@@ -2,7 +2,7 @@
  * Passes keys that live for a second through a `Store`, and then through `consume`, with a real replica. Prints memory
  * and znodes after each tenth. The exit code is 1 unless both level off and no znode is left:
  *
- *   node --expose-gc dist/test/parts/recipes/cost/million-keys.js [--keys 1000000] [--rate 20000]
+ *   npm run long -- million-keys [--keys 1000000] [--rate 20000]
  */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -2,8 +2,8 @@
  * Plants bugs in the recipes, one at a time in a copy of the compiled code, and runs the recipe's property until a seed
  * fails:
  *
- *   node dist/test/parts/recipes/property/planted.js              all bugs, one after the other, and prints a table
- *   node dist/test/parts/recipes/property/planted.js NAME         that bug, or all of that recipe
+ *   npm run long -- planted-recipes              all bugs, one after the other, and prints a table
+ *   npm run long -- planted-recipes NAME         that bug, or all of that recipe
  *
  * If the text of a change is not found, that is an error: the list must be updated.
  */

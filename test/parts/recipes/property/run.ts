@@ -1,9 +1,9 @@
 /**
  * Runs the properties of the recipes with many seeds:
  *
- *   node dist/test/parts/recipes/property/run.js                              every recipe, seeds 1 … 20
- *   node dist/test/parts/recipes/property/run.js --recipe lock --seeds 500    seeds 1 … 500 of one recipe (`--from`: first seed)
- *   node dist/test/parts/recipes/property/run.js --recipe lock --seed 42      one seed
+ *   npm run long -- recipes                              every recipe, seeds 1 … 20
+ *   npm run long -- recipes --recipe lock --seeds 500    seeds 1 … 500 of one recipe (`--from`: first seed)
+ *   npm run long -- recipes --recipe lock --seed 42      one seed
  *
  * `--resume` uses sessions with the option `resume`. `--fault-ms` is the virtual time with faults in each seed.
  * `--until-red` ends with the first violation. The exit code is 1 if there was one.

@@ -2,9 +2,9 @@
  * Planted bugs: each is a small change of the built library, made in a copy, that the simulator must find within a
  * minute. After a build:
  *
- *   node dist/test/simulation/sim/mutants/mutants.js              plants all, one after the other, and prints a table
- *   node dist/test/simulation/sim/mutants/mutants.js NAME         plants that one
- *   node dist/test/simulation/sim/mutants/mutants.js NAME --shrink  … and makes the first red seed as small as possible
+ *   npm run long -- mutants              plants all, one after the other, and prints a table
+ *   npm run long -- mutants NAME         plants that one
+ *   npm run long -- mutants NAME --shrink  … and makes the first red seed as small as possible
  *
  * A change whose text is no longer found is an error: the list must follow the code.
  */

@@ -1,11 +1,11 @@
 /**
  * The differential run: random scripts, each done to Apache ZooKeeper and to a gateway, compared answer by answer.
  *
- *   node dist/test/system/interop/differential/differential.js --seeds 20 --operations 5000
- *   node dist/test/system/interop/differential/differential.js --seed 7 --operations 5000 --shrink
- *   node dist/test/system/interop/differential/differential.js --scenarios
- *   node dist/test/system/interop/differential/differential.js --ensemble     ours has three replicas, and each connection goes to the next
- *   node dist/test/system/interop/differential/differential.js --itself --seeds 3     two ZooKeepers: what differs is the comparison's fault
+ *   npm run long -- differential --seeds 20 --operations 5000
+ *   npm run long -- differential --seed 7 --operations 5000 --shrink
+ *   npm run long -- differential --scenarios
+ *   npm run long -- differential --ensemble     ours has three replicas, and each connection goes to the next
+ *   npm run long -- differential --itself --seeds 3     two ZooKeepers: what differs is the comparison's fault
  *
  * Ends with 1 at the first difference of any seed; says what it was.
  */

@@ -1,0 +1,30 @@
+/**
+ * `npm run coverage -- [arguments of AVA]`: runs the tests under c8, and writes a report into `dist/coverage`.
+ *
+ * c8 cannot merge the counts of bundles. So for this run the published files only point to a copy of the single modules.
+ * A process that is killed reports nothing.
+ */
+import { spawnSync } from 'node:child_process'
+import { cpSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { from, publicEntries, root } from './shared.js'
+
+const THREAD = 'shell/thread/replica-thread.bundle.cjs'
+const copy = join(root, 'dist/copy')
+
+function run(command, ...args) {
+  const env = { ...process.env, VIVARIUM_COVERAGE: '1' }
+  return spawnSync(command, args, { cwd: root, env, stdio: 'inherit' }).status ?? 1
+}
+
+if (run('npm', 'run', '--silent', 'build') !== 0) process.exit(1)
+writeFileSync(join(from, THREAD), "import('./replica-thread.js')\n")
+cpSync(from, copy, { recursive: true })
+for (const entry of [...publicEntries, 'cli/index.js']) {
+  const published = entry.replace('/index.js', '.js')
+  const up = '../'.repeat(published.split('/').length)
+  writeFileSync(join(root, 'dist/module', published), `export * from '${up}copy/${entry}'\n`)
+}
+process.exitCode = run('npx', '--yes', 'c8@12.0.0', 'ava', ...process.argv.slice(2))
+rmSync(copy, { recursive: true })
+run('npm', 'run', '--silent', 'build')

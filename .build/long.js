@@ -1,0 +1,63 @@
+/** `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it lists them. docs/testing.md has their arguments. */
+import { spawnSync } from 'node:child_process'
+import { root } from './shared.js'
+
+/** Each run has a description, and its programs below `dist/test`. */
+const RUNS = {
+  sim: ['the simulator: whole ensembles under seeded faults', 'simulation/sim/run.js'],
+  explore: ['every interleaving of small state spaces', 'simulation/explore/run.js'],
+  scripts: ['rewrites the traces of the golden scripts', 'simulation/golden/rewrite.js'],
+  mutants: ['plants bugs that the simulator must catch', 'simulation/sim/mutants/mutants.js'],
+  planted: [
+    'plants bugs that golden scripts and the explorer must catch',
+    'simulation/golden/planted.js',
+    'simulation/explore/planted.js',
+  ],
+  recipes: ['the safety property of each recipe, over many seeds', 'parts/recipes/property/run.js'],
+  'planted-recipes': [
+    'plants bugs that these properties must catch',
+    'parts/recipes/property/planted.js',
+  ],
+  'million-keys': [
+    'a million keys pass through a Store and through consume',
+    'parts/recipes/cost/million-keys.js',
+  ],
+  shop: ['the example shop under load, while its workers are killed', 'parts/adapters/shop-run.js'],
+  torture: ['kills real processes at random while they write', 'system/load/torture.js'],
+  fuzz: ['hostile clients of the gateway', 'parts/gateway/fuzz/fuzz.js'],
+  differential: [
+    'the same random scripts for Apache ZooKeeper and vivarium',
+    'system/interop/differential/differential.js',
+  ],
+  failover: [
+    "kills the processes that ZooKeeper's clients are connected to",
+    'system/interop/failover-run.js',
+  ],
+  faults: ['real processes with full and failing disks', 'system/faults/run.js'],
+  members: ['adds, removes and kills members while all write', 'system/members/run.js'],
+  survive: ['kills the processes that host voters', 'system/load/survival.js'],
+  soak: ['a web service through pauses, kills and deployments', 'system/soak/run.js'],
+  upgrade: ['upgrades and downgrades an ensemble under load', 'system/releases/upgrade.js'],
+  'install-matrix': [
+    'package managers, runtimes, tools and frameworks',
+    'system/install/matrix.js',
+  ],
+}
+
+function run(command, args) {
+  const { status } = spawnSync(command, args, { cwd: root, stdio: 'inherit' })
+  if (status !== 0) process.exit(status ?? 1)
+}
+
+const [name, ...args] = process.argv.slice(2)
+if (Object.hasOwn(RUNS, name)) {
+  run('npm', ['run', '--silent', 'build'])
+  // The fuzzer measures the heap.
+  for (const program of RUNS[name].slice(1))
+    run(process.execPath, ['--expose-gc', `dist/test/${program}`, ...args])
+} else {
+  if (name !== undefined) process.exitCode = 2
+  console.log('npm run long -- NAME [arguments]\n')
+  for (const [each, [description]] of Object.entries(RUNS))
+    console.log(`  ${each.padEnd(17)}${description}`)
+}
