@@ -23,6 +23,7 @@ import type { RequestTrace } from '../api/diagnostics.js'
 import { Lease } from '../api/lease.js'
 import type { Moment } from '../api/lease.js'
 import { Listeners } from '../api/listeners.js'
+import { HeldWrites } from './held-writes.js'
 import type { LocalState } from './local-state.js'
 import { microtask } from '../api/microtask.js'
 import type { Clock, TimerHandle } from './port.js'
@@ -70,6 +71,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   readonly lease: Lease
   readonly listeners: Listeners<SessionEvents> = new Listeners<SessionEvents>(SESSION_EVENTS)
   readonly watches: SessionWatches
+  readonly held: HeldWrites = new HeldWrites()
   /**
    * The session's identities, for the permission checks of all later requests and reads. The array is replaced, never
    * changed.
@@ -222,7 +224,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    * microtask, or before the session's next request, waiting read or end.
    */
   collect(submit: () => void): void {
-    this.submitCollected()
+    this.#submitEarlier()
     this.#collecting = submit
     microtask(() => this.#collecting === submit && this.submitCollected())
   }
@@ -231,6 +233,11 @@ export class SessionCore implements ViewSession, WatchOwner {
     const submit = this.#collecting
     this.#collecting = undefined
     submit?.()
+  }
+
+  #submitEarlier(): void {
+    this.submitCollected()
+    this.held.submitAll()
   }
 
   /**
@@ -246,7 +253,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
-    this.submitCollected()
+    this.#submitEarlier()
     if (trace === undefined && isTracing())
       return traced(contextOf(body, this.#id), (started) =>
         this.submit(body, bytes, signal, convert, owner, started),
@@ -344,7 +351,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void {
     if (this.#ended !== undefined) return
-    this.submitCollected()
+    this.#submitEarlier()
     assert(why !== 'moved', 'a session of the application must not move between Views')
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal

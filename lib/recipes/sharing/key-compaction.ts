@@ -34,7 +34,7 @@ export async function compact(
   const { session } = place
   const lock = lockPath(place)
   // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
-  await session.multi([op.create(lock, '', { ephemeral: true }), createBatch(place, [], done)])
+  await send(place, [op.create(lock, '', { ephemeral: true }), createBatch(place, [], done)])
   try {
     await replaceBatches(place, copy)
   } catch (error) {
@@ -44,7 +44,7 @@ export async function compact(
 }
 
 async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
-  const { session, path } = place
+  const { path } = place
   const { rows, time, shiftMs } = copy.read()
   const { position, base } = copy
   const keys = rows.size
@@ -54,7 +54,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   const step = MULTI_OPERATIONS_MAX - start.length
   const write = async (ops: readonly Op[]): Promise<void> => {
     for (let at = 0; at < ops.length; at += step)
-      await session.multi([...start, ...ops.slice(at, at + step)])
+      await send(place, [...start, ...ops.slice(at, at + step)])
   }
   const needed: Op[] = []
   const leftovers: Op[] = []
@@ -83,6 +83,11 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
     ...(items.length === 0 ? [op.delete(head)] : []),
     op.delete(lock),
   ])
+}
+
+/** The calls that wait for a compaction must go on waiting. */
+function send({ session }: KeysPlace, ops: readonly Op[]): Promise<unknown> {
+  return session.scope.core.held.overtake(() => session.multi(ops))
 }
 
 function textOf(item: Row | Answer): string {

@@ -130,11 +130,18 @@ export class KeyCopy {
       const { session, seen, done = -1, commands } = batch
       const version = [position, seen.toString(36)].join('-')
       const results = this.table.apply(commands, time, version)
-      if (this.answers.get(done)?.session === session) this.answers.delete(done)
+      if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
       if (results.length > 0) this.answers.set(position, { position, session, results })
       this.position = position
       this.logBytes += bytes + ZNODE_BYTES
     })
+  }
+
+  #forgetAnswers(writer: number, done: number): void {
+    for (const { position, session } of this.answers.values()) {
+      if (position > done) return
+      if (session === writer) this.answers.delete(position)
+    }
   }
 
   #readAll(): void {

@@ -221,6 +221,11 @@ export class KeyTable {
   }
 }
 
+/** The bytes that the command adds to a table at most. */
+export function growthOf([, key, value]: Command): number {
+  return ROW_BYTES + key.length + (typeof value === 'string' ? lengthOf(value) : 0)
+}
+
 function pointsIn(row: Row | undefined): Points {
   return typeof row?.value === 'object' ? row.value : NO_POINTS
 }

@@ -1,6 +1,6 @@
 /**
  * Sends the commands of one process to one set of keys. One batch is on its way at a time, and the calls that are made
- * meanwhile form the next one. No batch can fail because of another, so nothing is repeated.
+ * meanwhile form the next one. But before another request of the session, a store sends all its calls at once.
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -9,14 +9,17 @@ import { nameOf } from '../../core/protocol/path.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
+import type { Op } from '../../app/api/op.js'
+import type { Session } from '../../app/session/session.js'
 import { isExpected } from '../common/endings.js'
 import type { KeyCopy } from './key-copy.js'
 import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
+import { growthOf } from './key-table.js'
 import type { Command, Result } from './key-table.js'
 import { createBatch, parseKeysName, useReserve } from './key-znodes.js'
 import type { KeysPlace } from './key-znodes.js'
-import { withParent } from '../common/parents.js'
+import { createScaffolds } from '../common/parents.js'
 
 const COMMANDS_MAX = 1000
 /** More than the bytes of a command without its key and value, together with those of a batch without commands. */
@@ -50,6 +53,15 @@ export class KeyWrites {
   #limit = { at: -Infinity, bytes: Infinity }
   #isBusy = false
   #last: number | undefined
+  /** Resolves when the calls that `#sendAll` has sent are settled. */
+  #early: Promise<unknown> | undefined
+  /** The bytes by which those calls may grow the keys. */
+  #earlyBytes = 0
+  /** The numbers of the last batch that was sent, and of the last one that was written. */
+  #sent = 0
+  #written = 0
+  /** The number of batches that have found no path and are not settled. No later batch is sent meanwhile. */
+  #repeating = 0
 
   /** @param prepare Called before each batch, which waits for the promise. Must not fail. */
   constructor(place: KeysPlace, copy: KeyCopy, prepare: () => Promise<void> | undefined) {
@@ -77,6 +89,11 @@ export class KeyWrites {
     this.#waiting.push(call)
     this.#countRefund(command, 1)
     this.flush()
+    if (this.#place.kind === 'store') {
+      const { core } = this.#place.session.scope
+      core.submitCollected()
+      core.held.add(this.#sendInOrder)
+    }
     return answer.promise as Promise<T>
   }
 
@@ -102,28 +119,42 @@ export class KeyWrites {
 
   async #run(isTick: boolean): Promise<void> {
     if (isTick) await this.#send([], true)
-    while (this.#waiting.length > 0) {
+    while (this.#waiting.length > 0 || this.#early !== undefined) {
       await this.#prepare()
-      await this.#sendNext()
+      const early = this.#early
+      this.#early = undefined
+      await (early ?? this.#sendNext())
     }
+    this.#place.session.scope.core.held.delete(this.#sendInOrder)
     this.#isBusy = false
   }
 
   /** Like any other write, a call that was made before `close` takes effect. */
   readonly #sendAll = (): void => {
-    while (this.#waiting.length > 0) void this.#sendNext()
+    while (this.#waiting.length > 0) {
+      const calls = this.#takeCalls()
+      const growing = calls.filter(({ command }) => this.#copy.table.isGrownBy(command))
+      const bytes = growing.reduce((sum, { command }) => sum + growthOf(command), 0)
+      this.#earlyBytes += bytes
+      const sending = this.#sendNext(calls).then(() => (this.#earlyBytes -= bytes))
+      this.#early = this.#early?.then(() => sending) ?? sending
+    }
+  }
+
+  readonly #sendInOrder = (): void => {
+    if (this.#repeating === 0) this.#sendAll()
   }
 
   /** Sends one batch, and one sync for all calls that want one. Never rejects. */
-  async #sendNext(): Promise<void> {
-    const calls = this.#takeCalls()
+  async #sendNext(calls = this.#takeCalls()): Promise<void> {
+    const { patient, scope } = this.#place.session
     const writes = calls.filter(({ command }) => command !== SYNC)
     const sending = writes.length > 0 ? this.#send(writes, false) : undefined
     if (writes.length < calls.length) {
       const syncs = calls.filter(({ command }) => command === SYNC)
       try {
         // The batch may have to be sent again. So its own answer must come first.
-        await Promise.all([sending, this.#place.session.patient.sync()])
+        await Promise.all([sending, scope.core.held.overtake(() => patient.sync())])
         for (const call of syncs) settle(call, true)
       } catch (error) {
         this.#reject(syncs, error)
@@ -162,7 +193,7 @@ export class KeyWrites {
 
   /** Returns an error if the keys may not grow. Otherwise a state could become too full for their next checkpoint. */
   #fullError(): Error | undefined {
-    const { bytes } = this.#copy.table
+    const bytes = this.#copy.table.bytes + this.#earlyBytes
     const { session, path } = this.#place
     if (bytes < STATE_RESERVE_BYTES * STATE_SHARE) return undefined
     const now = session.clock.mono()
@@ -199,7 +230,7 @@ export class KeyWrites {
     const batch = createBatch(this.#place, commands, this.done)
     const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]
     const sentAt = session.clock.wall()
-    const [created] = await withParent(session, path, () => session.patient.multi(ops))
+    const [created] = await this.#commit(ops)
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
     if (calls.length === 0) return []
@@ -208,6 +239,36 @@ export class KeyWrites {
     const results = this.#copy.answers.get(this.#last ?? -1)?.results
     if (results?.length === calls.length) return results
     throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
+  }
+
+  /** Creates the path if it is missing. Rejects with `NO_NODE` if a repetition would come after a later batch. */
+  async #commit(ops: readonly Op[]): ReturnType<Session['multi']> {
+    const { session, path } = this.#place
+    const number = ++this.#sent
+    let isRepeating = false
+    try {
+      for (;;) {
+        const [parents, writing] = session.scope.core.held.overtake(
+          () => [createScaffolds(session, path), session.patient.multi(ops)] as const,
+        )
+        try {
+          const results = await writing
+          this.#written = number
+          return results
+        } catch (error) {
+          if (codeOf(error) !== 'NO_NODE') throw error
+          if (!isRepeating) this.#repeating += 1
+          isRepeating = true
+          await Promise.all([
+            ...parents,
+            session.scope.core.held.overtake(() => session.patient.sync()),
+          ])
+          if (this.#written > number) throw error
+        }
+      }
+    } finally {
+      if (isRepeating) this.#repeating -= 1
+    }
   }
 
   #countRefund([kind, key]: Command, change: 1 | -1): void {

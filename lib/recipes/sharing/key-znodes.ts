@@ -30,7 +30,7 @@ export interface Batch {
   readonly session: number
   /** The last zxid that the writer had seen. It makes versions unique, also if the positions begin anew. */
   readonly seen: number
-  /** The position of an earlier batch whose results the writer has got. */
+  /** The writer has got the results of its batches up to this position. */
   readonly done?: number | undefined
   readonly commands: readonly Command[]
 }
