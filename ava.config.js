@@ -25,7 +25,14 @@ const TOGETHER = [
   'simulation/sim/checkers',
 ]
 
-const areFilesNamed = process.argv.slice(2).some((argument) => /[/*]|\.js$/.test(argument))
+// The pattern of `--match` looks like one of files.
+const areFilesNamed = process.argv.some(
+  (argument, index, all) =>
+    index >= 2 &&
+    !argument.startsWith('-') &&
+    /[/*]|\.js$/.test(argument) &&
+    !['--match', '-m'].includes(all[index - 1]),
+)
 
 /** Writes a test file that imports all others of the folder and its subfolders. @returns Patterns that select it instead of them. */
 function together(folder) {

@@ -11,12 +11,18 @@ import { root } from './shared.js'
 const SOURCES = ['lib', 'test', 'examples', 'benchmarks']
 /** An editor saves a file in several steps. */
 const SETTLE_MS = 200
+const FLAGS_WITH_VALUE = new Set('--match -m --timeout -T --concurrency -c --config'.split(' '))
 
 const given = process.argv.slice(2).filter((argument) => argument !== '--watch')
-const firstFlag = given.findIndex((argument) => argument.startsWith('-'))
-const flags = firstFlag === -1 ? [] : given.splice(firstFlag)
+const flags = given.filter(isForAva)
 // npm runs a script in the root, and tells where the command was typed.
-const paths = given.map((path) => relative(root, resolve(process.env.INIT_CWD ?? '.', path)))
+const paths = given
+  .filter((argument, index) => !isForAva(argument, index))
+  .map((path) => relative(root, resolve(process.env.INIT_CWD ?? '.', path)))
+
+function isForAva(argument, index) {
+  return argument.startsWith('-') || FLAGS_WITH_VALUE.has(given[index - 1])
+}
 
 function below(folder) {
   return readdirSync(join(root, folder), { recursive: true }).map((name) => join(folder, name))
