@@ -1,6 +1,6 @@
 /**
  * The application's handle of a replica in an ensemble for tests. Each start of the replica has a new one. It does the
- * same as `open-replica-handle.ts`, but with a simulated process instead of a thread.
+ * same as app/join/replica-handle.ts, but with a simulated process instead of a thread.
  */
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../core/protocol/zxid.js'

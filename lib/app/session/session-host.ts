@@ -1,6 +1,6 @@
 /**
  * The interface between a View and its sessions, which belong to the application (session-core.ts) or to a client of a
- * gateway (remote-core.ts).
+ * gateway (app/view/gateway-session.ts).
  */
 import type { Outcome, SessionId, SessionRequest } from '../../core/protocol/request.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'

@@ -5,7 +5,7 @@
  * replica and the machine through which it was opened, until its timeout has passed. Any replica can take the session
  * over with `attach`.
  *
- * This file has only types. remote-sessions.ts and remote-core.ts implement them.
+ * This file has only types. gateway-sessions.ts and gateway-session.ts implement them.
  */
 import type { Acl, Identity } from '../../core/protocol/acl.js'
 import type { Outcome, RequestBody, SessionId } from '../../core/protocol/request.js'

@@ -1,4 +1,4 @@
-/** Implements the interface for gateways (remote.ts) with the View of a replica. */
+/** Implements the interface for gateways (gateway-port.ts) with the View of a replica. */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { PASSWORD_BYTES, REQUEST_BYTES_IN_FLIGHT_MAX } from '../../core/base/limits.js'
 import { NO_AUTH } from '../../core/protocol/acl.js'

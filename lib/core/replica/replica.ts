@@ -1,5 +1,5 @@
 /**
- * One member of the ensemble: consensus (zab/), the replicated state (tree/), and their connection.
+ * One member of the ensemble: consensus (core/zab/), the replicated state (core/tree/), and their connection.
  *
  * The host (or the simulator) passes each input of a turn (a batch) to `accept`, then calls `finish` once, and executes
  * the effects of all calls in the given order. `step` is a turn with one input. The host answers each `persist` once

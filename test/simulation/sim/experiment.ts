@@ -1,6 +1,6 @@
 /**
  * The run of one seed: a simulated world, a workload, the decided history and the checkers. This file only connects
- * them. The behaviour is in lib/testing, client.ts and faults/.
+ * them. The behaviour is in lib/testing, clients/ and faults/.
  */
 import type { Random } from '../../../lib/core/base/random.js'
 import type { SessionId } from '../../../lib/core/protocol/request.js'
