@@ -14,6 +14,7 @@ import {
   createPart,
   listKeysZnodes,
   lockPath,
+  nextPosition,
   useReserve,
 } from './key-znodes.js'
 import type { Answer, KeysPlace, RowFields } from './key-znodes.js'
@@ -46,9 +47,10 @@ export async function compact(
 async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   const { path } = place
   const { rows, time, shiftMs } = copy.read()
-  const { position, base } = copy
+  const { base, isMisplaced } = copy
+  const position = isMisplaced ? nextPosition(place) - 1 : copy.position
   const keys = rows.size
-  const items = [...rows.values(), ...copy.answers.values()]
+  const items = [...rows.values(), ...(isMisplaced ? [] : copy.answers.values())]
   const lock = lockPath(place)
   const start = [op.check(lock), ...useReserve(place)]
   const step = MULTI_OPERATIONS_MAX - start.length

@@ -8,7 +8,13 @@ import type { Clock } from '../../app/session/port.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
-import { checkpointPath, listKeysZnodes, parseKeysName, readKeysZnode } from './key-znodes.js'
+import {
+  checkpointPath,
+  listKeysZnodes,
+  nextPosition,
+  parseKeysName,
+  readKeysZnode,
+} from './key-znodes.js'
 import type { Answer, Batch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -60,6 +66,11 @@ export class KeyCopy {
     } catch {
       return undefined
     }
+  }
+
+  /** True if an import has not kept the path's sequence number. New batches would not count until a compaction. */
+  get isMisplaced(): boolean {
+    return this.tryRead() !== undefined && nextPosition(this.#place) <= this.position
   }
 
   /** Estimates the table's time of a write that the leader would make now. */

@@ -48,6 +48,7 @@ export type OnChange = (before: Row | undefined, after: Row | undefined) => void
 
 /** The approximate bytes of a row in a checkpoint, without its key and value. */
 const ROW_BYTES = 40
+const NOT_PLAIN = /[^ !#-[\]-~]/
 const NO_POINTS: Points = []
 
 export class KeyTable {
@@ -223,7 +224,7 @@ export class KeyTable {
 
 /** The bytes that the command adds to a table at most. */
 export function growthOf([, key, value]: Command): number {
-  return ROW_BYTES + key.length + (typeof value === 'string' ? lengthOf(value) : 0)
+  return ROW_BYTES + lengthOf(key) + (typeof value === 'string' ? lengthOf(value) : 0)
 }
 
 function pointsIn(row: Row | undefined): Points {
@@ -235,10 +236,12 @@ function meets(row: Row | undefined, condition: Condition): boolean {
 }
 
 function bytesOf({ key, value }: Row): number {
-  return ROW_BYTES + key.length + lengthOf(value)
+  return ROW_BYTES + lengthOf(key) + lengthOf(value)
 }
 
 function lengthOf(value: Stored): number {
   if (typeof value === 'number') return 0
-  return typeof value === 'string' ? value.length : 8 * value.length
+  if (typeof value !== 'string') return 8 * value.length
+  // A unit can take six bytes in JSON, and strangers choose keys and values.
+  return NOT_PLAIN.test(value) ? Buffer.byteLength(JSON.stringify(value)) : value.length
 }

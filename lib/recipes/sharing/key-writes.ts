@@ -142,7 +142,7 @@ export class KeyWrites {
   }
 
   readonly #sendInOrder = (): void => {
-    if (this.#repeating === 0) this.#sendAll()
+    if (this.#repeating === 0 && !this.#copy.isMisplaced) this.#sendAll()
   }
 
   /** Sends one batch, and one sync for all calls that want one. Never rejects. */
@@ -226,6 +226,10 @@ export class KeyWrites {
     const { session, path } = this.#place
     // Nothing may be written after a batch that cannot be read.
     if (session.scope.core.syncRefusal === undefined) this.#copy.read()
+    if (this.#copy.isMisplaced) {
+      const message = `${path} takes no writes until its imported znodes have been compacted`
+      throw refusalError({ code: 'BAD_DATA', message })
+    }
     const commands = calls.map(({ command }) => command)
     const batch = createBatch(this.#place, commands, this.done)
     const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]

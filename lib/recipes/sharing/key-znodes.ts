@@ -92,6 +92,11 @@ export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
   return own.sort((left, right) => left.position - right.position)
 }
 
+/** The position that the next batch gets; `Infinity` if the path is missing. */
+export function nextPosition({ session: { scope }, path }: KeysPlace): number {
+  return scope.core.localState.tree.get(scope.toTreePath(path))?.created ?? Infinity
+}
+
 export function lockPath({ path, kind }: KeysPlace): string {
   return joinPath(path, `${kind}-compacting`)
 }

@@ -18,10 +18,13 @@ import type { KeysKind, KeysPlace } from './key-znodes.js'
 import { endOf } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
+import { sleep } from '../common/time.js'
 
 /** The greatest length of a key, in UTF-16 units. */
 const KEY_UNITS_MAX = 1024
 const CHECK_MS = 1000
+/** A write looks this often whether another process has compacted imported znodes. */
+const IMPORT_MS = 50
 /** Batches are compacted when they are larger than this and than a checkpoint. */
 const LOG_BYTES_MIN = 1024 * 1024
 /** They are also compacted after this time, and later if checkpoints would write more than `IDLE_BYTES_PER_MS`. */
@@ -50,6 +53,8 @@ export class SharedKeys {
   /** The time before which a failed compaction is not repeated, by the monotonic clock. */
   #retryAt = 0
   #isWarned = false
+  /** The wall clock minus the monotonic clock, at the last check. */
+  #offsetMs: number
   /** The positions of the last batch and checkpoint at the last check, and since when that checkpoint is known. */
   #seen: { readonly position: number; readonly base: number; readonly baseAt: number }
 
@@ -59,6 +64,7 @@ export class SharedKeys {
     this.copy = new KeyCopy(place)
     this.writes = new KeyWrites(place, this.copy, () => this.#beforeWrite())
     this.#seen = { position: -1, base: -1, baseAt: session.clock.mono() }
+    this.#offsetMs = session.clock.wall() - session.clock.mono()
     // Each call reports the end of the session.
     if (endOf(session) !== undefined) return
     const stop = observe(session, path, 'persistentRecursive', {
@@ -90,6 +96,7 @@ export class SharedKeys {
     const { table, answers, position, base } = copy
     const { session } = this.#place
     const now = session.clock.mono()
+    if (this.#isTimeInDoubt()) writes.flush()
     const isQuiet = position === this.#seen.position && !writes.isBusy
     this.#seen = { position, base, baseAt: base === this.#seen.base ? this.#seen.baseAt : now }
     const { sessions } = session.scope.core.localState.tree
@@ -116,7 +123,20 @@ export class SharedKeys {
     else if (expired > 0 && isQuiet) writes.flush()
   }
 
+  /** Only a write of its own tells a process that its clock is ahead of the leader's, or that the clocks went back. */
+  #isTimeInDoubt(): boolean {
+    const { copy } = this
+    const { clock } = this.#place.session
+    const offsetMs = clock.wall() - clock.mono()
+    const hasStepped = offsetMs < this.#offsetMs - CHECK_MS
+    this.#offsetMs = offsetMs
+    const hasNewBatch = this.#seen.position >= 0 && copy.position > this.#seen.position
+    const isAhead = hasNewBatch && copy.now() - copy.table.time > 2 * CHECK_MS
+    return copy.table.rows.size > 0 && (hasStepped || isAhead)
+  }
+
   #beforeWrite(): Promise<void> | undefined {
+    if (this.copy.isMisplaced) return this.#adoptImport()
     const { logBytes, table, isCompacting } = this.copy
     const bytesMax = Math.max(LOG_BYTES_MIN, table.bytes)
     if (logBytes < bytesMax) return undefined
@@ -124,6 +144,14 @@ export class SharedKeys {
     const compaction = this.#compaction ?? (isFree ? this.#compact() : undefined)
     // Otherwise processes that end right after their write would never finish a compaction.
     return logBytes > 2 * bytesMax ? compaction : undefined
+  }
+
+  async #adoptImport(): Promise<void> {
+    const { session } = this.#place
+    while (this.copy.isMisplaced && session.clock.mono() >= this.#retryAt) {
+      if (!this.copy.isCompacting) await (this.#compaction ?? this.#compact())
+      if (this.copy.isMisplaced) await sleep(session, IMPORT_MS, undefined)
+    }
   }
 
   /** Never rejects. */
