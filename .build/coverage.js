@@ -23,7 +23,10 @@ cpSync(from, copy, { recursive: true })
 for (const entry of [...publicEntries, 'cli/index.js']) {
   const published = entry.replace('/index.js', '.js')
   const up = '../'.repeat(published.split('/').length)
-  writeFileSync(join(root, 'dist/module', published), `export * from '${up}copy/${entry}'\n`)
+  writeFileSync(
+    join(root, 'dist/module', published),
+    `#!/usr/bin/env node\nexport * from '${up}copy/${entry}'\n`,
+  )
 }
 process.exitCode = run('npx', '--yes', 'c8@12.0.0', 'ava', ...process.argv.slice(2))
 rmSync(copy, { recursive: true })
