@@ -1,6 +1,7 @@
 /** Tests that mount file systems. They need a mount namespace of their own, which many containers refuse. */
 import { spawnSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
 import ava from 'ava'
 
 const ALONE = ['-Urm', '--propagation', 'private']
@@ -15,3 +16,6 @@ export const testWithMounts: typeof ava.serial.skip = canMount ? ava.serial : av
 export function afterMounts(mounts: string): [string, ...string[]] {
   return ['unshare', ...ALONE, 'sh', '-c', `${mounts} && exec "$0" "$@"`]
 }
+
+/** A shell command that hides /proc. The loader then cannot find the libraries of a Node that has its own beside it. */
+export const HIDE_PROC: string = `mount -t tmpfs none /proc && export LD_LIBRARY_PATH="${join(dirname(process.execPath), '../lib')}"`

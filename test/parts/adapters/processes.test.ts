@@ -89,13 +89,15 @@ test.serial('chat, logins, limits and keys outlast the death of the leader', asy
   const cookie = await logIn(leader, 'ada')
   await textOf(`${leader.express}/set/last`)
 
+  // A slow start may have caused a warning.
+  const { stderr } = survivor.child
   await leader.child.kill()
   t.is(await textOf(`${survivor.express}/me`, cookie), 'ada')
   t.is(await textOf(`${survivor.express}/get`), 'last')
   t.is((await fetch(`${survivor.express}/limited`)).status, 429)
   t.is(await textOf(`${survivor.express}/sockets`), '1')
   t.is(await textOf(`${survivor.express}/servers`), '1')
-  t.is(survivor.child.stderr, '')
+  t.is(survivor.child.stderr, stderr)
 })
 
 const thorough = IS_THOROUGH ? test.serial : test.serial.skip

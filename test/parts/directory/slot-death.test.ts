@@ -10,7 +10,7 @@ import { ownProcess } from '../../../lib/shell/directory/process-identity.js'
 import { hasDied } from '../../../lib/shell/directory/slot-death.js'
 import { recordHolder } from '../../../lib/shell/directory/slot-holder.js'
 import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
-import { afterMounts, testWithMounts } from '../../mounts.js'
+import { HIDE_PROC, afterMounts, testWithMounts } from '../../mounts.js'
 import { Remote } from '../../system/remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
 
@@ -99,7 +99,7 @@ withProc(
 
 testWithMounts('without /proc, sessions end with their process, and not before', async (t) => {
   const dir = temporaryDirectory(t)
-  const wrapper = afterMounts('mount -t tmpfs none /proc')
+  const wrapper = afterMounts(HIDE_PROC)
   const [leader, killed, stopped] = [1, 2, 3].map(() => Remote.start(t, { wrapper })) as [
     Remote,
     Remote,

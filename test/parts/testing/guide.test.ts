@@ -23,7 +23,10 @@ test('all tests of the example pass under node:test', async (t) => {
   const dir = project(t)
   writeFileSync(join(dir, 'office.test.js'), shownFile('office.test.js'))
   const path = join(dir, 'office.test.js')
-  const { code, stdout } = await Child.start(t, path, [], { cwd: dir }).end()
+  const { code, stdout } = await Child.start(t, path, [], {
+    cwd: dir,
+    execArgv: ['--test-reporter=tap'],
+  }).end()
   t.is(code, 0, stdout)
   t.true(titles().length >= 4)
   for (const title of titles()) t.regex(stdout, new RegExp(`^ok \\d - ${title}`, 'm'))
@@ -40,7 +43,10 @@ test('the example’s tests fail if the service has the defect that they look fo
   writeFileSync(join(dir, 'office.js'), careless)
   writeFileSync(join(dir, 'office.test.js'), shownFile('office.test.js'))
   const path = join(dir, 'office.test.js')
-  const { code, stdout } = await Child.start(t, path, [], { cwd: dir }).end()
+  const { code, stdout } = await Child.start(t, path, [], {
+    cwd: dir,
+    execArgv: ['--test-reporter=tap'],
+  }).end()
   t.is(code, 1)
   t.is(stdout.match(/^not ok/gm)?.length, 3, stdout)
   t.regex(stdout, /two in office/)

@@ -19,7 +19,7 @@ import type { ExecutionContext } from 'ava'
 import { joinWith } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { SlotLock } from '../../../lib/shell/storage/slot-lock.js'
-import { afterMounts, testWithMounts } from '../../mounts.js'
+import { HIDE_PROC, afterMounts, testWithMounts } from '../../mounts.js'
 import { Remote, agreed } from '../remote.js'
 import type { RemoteOptions } from '../remote.js'
 import { temporaryDirectory } from '../../support.js'
@@ -119,7 +119,7 @@ testWithMounts(
 testWithMounts('processes with and without /proc find each other', async (t) => {
   const base = temporaryDirectory(t)
   const env = { TMPDIR: made(base, 'tmp') }
-  const hidden = { ...container('mount -t tmpfs tmpfs /proc'), env }
+  const hidden = { ...container(HIDE_PROC), env }
   for (const dir of [made(base, 'short'), made(base, 'l'.repeat(150))]) {
     const remotes = await Promise.all(
       [hidden, {}, hidden].map((options) => Remote.join(t, { dir, size: 3 }, options)),
