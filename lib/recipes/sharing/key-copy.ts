@@ -38,6 +38,8 @@ export class KeyCopy {
   /** The tree that the copy was read from; `undefined` if it must be read again. */
   #tree: object | undefined
   #readZxid = 0
+  /** What decided the session's permissions when the copy was read. */
+  #access: readonly unknown[] = []
   #isRefreshDue = false
   /** The leader's wall clock is ahead of this process's by this time. */
   #aheadMs = 0
@@ -68,6 +70,17 @@ export class KeyCopy {
     }
   }
 
+  /** A watch is silent about znodes that its session may not read. So the copy is read again if that may have changed. */
+  checkAccess(): void {
+    if (this.#accessNow().some((part, at) => part !== this.#access[at])) this.#tree = undefined
+  }
+
+  #accessNow(): readonly unknown[] {
+    const { scope } = this.#place.session
+    const znode = scope.core.localState.tree.get(scope.toTreePath(this.#place.path))
+    return [scope.core.auth, znode?.czxid, znode?.aversion]
+  }
+
   /** True if an import has not kept the path's sequence number. New batches would not count until a compaction. */
   get isMisplaced(): boolean {
     return this.tryRead() !== undefined && nextPosition(this.#place) <= this.position
@@ -87,8 +100,13 @@ export class KeyCopy {
 
   onEvent({ type, path, zxid }: WatchEvent): void {
     const { session, path: folder, kind } = this.#place
+    if (path === folder) {
+      this.checkAccess()
+      return void this.tryRead()
+    }
     const name = parentOf(path) === folder ? parseKeysName(nameOf(path)) : undefined
     if (name?.kind !== kind) return
+    if (type === 'NodeCreated') this.checkAccess()
     if (this.#tree === session.scope.core.localState.tree) {
       if (zxid <= this.#readZxid || this.#follow(type, name)) return
       this.#tree = undefined
@@ -175,6 +193,7 @@ export class KeyCopy {
       throw error
     }
     this.#tree = tree
+    this.#access = this.#accessNow()
     this.#readZxid = tree.lastZxid
     if (this.listeners.size > 0) this.#tellDifference(before, this.table)
   }

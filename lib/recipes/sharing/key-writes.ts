@@ -155,6 +155,7 @@ export class KeyWrites {
       try {
         // The batch may have to be sent again. So its own answer must come first.
         await Promise.all([sending, scope.core.held.overtake(() => patient.sync())])
+        this.#copy.checkAccess()
         for (const call of syncs) settle(call, true)
       } catch (error) {
         this.#reject(syncs, error)

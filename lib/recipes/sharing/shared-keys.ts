@@ -83,6 +83,7 @@ export class SharedKeys {
     const { session } = this.#place
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
     try {
+      this.copy.checkAccess()
       this.copy.read()
       if (session.alive && !session.draining) this.#check()
     } catch {

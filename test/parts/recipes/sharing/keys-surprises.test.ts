@@ -1,6 +1,6 @@
-// Keys stay right after an import, after steps of the clocks, and if strangers choose them.
+// Keys stay right after an import, a step of the clocks or a change of access, and if strangers choose them.
 import test from 'ava'
-import { join } from '../../../../lib/index.js'
+import { acl, join } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { temporaryDirectory } from '../../../support.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
@@ -59,4 +59,18 @@ test('keys and values count with the bytes that they take in the state', async (
     t.is(await codeOf(fill(0, 110)), 'QUOTA_EXCEEDED')
     await store.clear()
   }
+})
+
+test('a session that could not read some writes is told, and reads them when it may', async (t) => {
+  const { sessions } = await scene(t)
+  const [owner, late] = sessions
+  const store = new Store(late, '/s')
+  t.is(store.size, 0)
+  await owner.addAuth('digest', 'web:secret')
+  await owner.create('/s', '', { acl: acl.creatorAll })
+  await new Store(owner, '/s').add('n')
+  await store.ready()
+  t.throws(() => store.get('n'), { code: 'NO_AUTH' })
+  await late.addAuth('digest', 'web:secret')
+  t.is(await store.add('n'), 2)
 })
