@@ -17,7 +17,7 @@ import {
   nextPosition,
   useReserve,
 } from './key-znodes.js'
-import type { Answer, KeysPlace, RowFields } from './key-znodes.js'
+import type { KeysPlace, RowFields } from './key-znodes.js'
 
 /** A part has at most this many UTF-16 units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
@@ -50,7 +50,9 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   const { base, isMisplaced } = copy
   const position = isMisplaced ? nextPosition(place) - 1 : copy.position
   const keys = rows.size
-  const items = [...rows.values(), ...(isMisplaced ? [] : copy.answers.values())]
+  const answers = isMisplaced ? [] : copy.answers.values()
+  // Commands go on while the checkpoint is written.
+  const items = [...Array.from(rows.values(), fieldsOf), ...answers]
   const lock = lockPath(place)
   const start = [op.check(lock), ...useReserve(place)]
   const step = MULTI_OPERATIONS_MAX - start.length
@@ -69,7 +71,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   let texts: string[] = []
   let units = 0
   for (const item of items) {
-    const text = textOf(item)
+    const text = JSON.stringify(item)
     if (units + text.length > PART_UNITS_MAX && texts.length > 0) {
       await write([createPart(place, checkpointPath(place, position, parts++), texts)])
       ;[texts, units] = [[], 0]
@@ -92,8 +94,7 @@ function send({ session }: KeysPlace, ops: readonly Op[]): Promise<unknown> {
   return session.scope.core.held.overtake(() => session.multi(ops))
 }
 
-function textOf(item: Row | Answer): string {
-  if ('results' in item) return JSON.stringify(item)
-  // JSON writes `Infinity` as null.
-  return JSON.stringify([item.key, item.value, item.version, item.expiresAt] satisfies RowFields)
+/** Copies a row. JSON writes an expiry of `Infinity` as null. */
+function fieldsOf({ key, value, version, expiresAt }: Row): RowFields {
+  return [key, typeof value === 'object' ? value.slice() : value, version, expiresAt]
 }

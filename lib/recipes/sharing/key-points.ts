@@ -41,20 +41,20 @@ export function judge(
 }
 
 /** Adds points. In a long list they join the last pair, whose points then count a little longer. */
-export function withPoints(points: Points, now: number, count: number, intervalMs: number): Points {
-  const next = points.slice(firstCounted(points, now))
-  const last = next.length - 2
+export function addPoints(points: number[], now: number, count: number, intervalMs: number): void {
+  const first = firstCounted(points, now)
+  if (first > 0) points.splice(0, first)
+  const last = points.length - 2
   const freeAt = now + intervalMs
-  const lastAt = last < 0 ? -Infinity : next[last]!
+  const lastAt = last < 0 ? -Infinity : points[last]!
   const partMs = intervalMs / PARTS
   const isNear =
-    next.length >= 2 * PARTS && Math.floor(lastAt / partMs) === Math.floor(freeAt / partMs)
-  if (lastAt < freeAt && !isNear) next.push(freeAt, count)
+    points.length >= 2 * PARTS && Math.floor(lastAt / partMs) === Math.floor(freeAt / partMs)
+  if (lastAt < freeAt && !isNear) points.push(freeAt, count)
   else {
-    next[last] = Math.max(lastAt, freeAt)
-    next[last + 1] = next[last + 1]! + count
+    points[last] = Math.max(lastAt, freeAt)
+    points[last + 1] = points[last + 1]! + count
   }
-  return next
 }
 
 /** Removes the newest points. */

@@ -3,19 +3,21 @@
  * with the same times, and so gets the same keys and results. The meaning of a command is a part of the stored format.
  */
 import { KeyedHeap } from '../../core/base/keyed-heap.js'
-import { judge, withPoints, withoutPoints } from './key-points.js'
+import { addPoints, judge, withoutPoints } from './key-points.js'
 import type { Consumption, Points } from './key-points.js'
 
 /** A number, the text of another value (store-values.ts), or the points of a rate limiter's key. */
 export type Stored = number | string | Points
 
-/** One key. A change makes a new row, so a checkpoint can be written while commands go on. */
+/** One key. Commands change it in place, unless the table has an `onChange`. */
 export interface Row {
   readonly key: string
-  readonly value: Stored
-  readonly version: string
+  value: Stored
+  version: string
   /** By the table's time; `Infinity` for never. */
-  readonly expiresAt: number
+  expiresAt: number
+  /** Its approximate size in a checkpoint. */
+  bytes: number
   /** The value as the application has read it. */
   decoded: unknown
   /** The `validate` that made `decoded`, or `undefined` for none; `null` before the first read. */
@@ -107,20 +109,24 @@ export class KeyTable {
     expiresAt: number,
     version = this.#version,
   ): void {
-    // The Map keeps its first string for the key. Another one in the row would double the memory.
-    const row: Row = {
-      key: before?.key ?? key,
-      value,
-      version,
-      expiresAt,
-      decoded: undefined,
-      decodedBy: null,
+    const bytes = ROW_BYTES + lengthOf(key) + lengthOf(value)
+    this.bytes += bytes - (before?.bytes ?? 0)
+    // The Map keeps its first string for the key. Another one would double the memory.
+    const own = before?.key ?? key
+    if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(own, expiresAt)
+    if (before !== undefined && this.onChange === undefined) {
+      // A new row would live long enough to cost the garbage collector more than the whole command.
+      before.value = value
+      before.version = version
+      before.expiresAt = expiresAt
+      before.bytes = bytes
+      before.decoded = undefined
+      before.decodedBy = null
+      return
     }
-    this.rows.set(row.key, row)
-    this.bytes += bytesOf(row) - (before === undefined ? 0 : bytesOf(before))
-    if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(row.key, expiresAt)
-    if (this.onChange === undefined) return
-    if (before?.value !== value || before.version !== version) this.onChange(before, row)
+    const row = { key: own, value, version, expiresAt, bytes, decoded: undefined, decodedBy: null }
+    this.rows.set(own, row)
+    if (before?.value !== value || before.version !== version) this.onChange?.(before, row)
   }
 
   /** Ranks the key by its expiry if that is still to come. */
@@ -176,10 +182,11 @@ export class KeyTable {
 
   #take(row: Row | undefined, command: Command & { 0: 'take' }): Consumption {
     const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
-    const points = pointsIn(row)
+    const points = typeof row?.value === 'object' ? (row.value as number[]) : []
     const consumption = judge(points, this.time, count, limit, intervalMs)
-    if (consumption.allowed)
-      this.#putPoints(row, key, withPoints(points, this.time, count, intervalMs))
+    if (!consumption.allowed) return consumption
+    addPoints(points, this.time, count, intervalMs)
+    this.#putPoints(row, key, points)
     return consumption
   }
 
@@ -198,7 +205,10 @@ export class KeyTable {
   ): boolean {
     const { rows } = this
     if (room > 0 && rows.size >= room && before === undefined) return false
-    if (room < 0) rows.delete(key)
+    if (room < 0 && before !== undefined) {
+      rows.delete(key)
+      rows.set(before.key, before)
+    }
     this.#put(before, key, value, expiresAt)
     if (room >= 0) return true
     while (rows.size > -room) {
@@ -213,7 +223,7 @@ export class KeyTable {
     if (row === undefined) return
     this.rows.delete(key)
     this.#expiries.delete(key)
-    this.bytes -= bytesOf(row)
+    this.bytes -= row.bytes
     this.onChange?.(row, undefined)
   }
 
@@ -233,10 +243,6 @@ function pointsIn(row: Row | undefined): Points {
 
 function meets(row: Row | undefined, condition: Condition): boolean {
   return condition === 0 || condition === (row?.version ?? null)
-}
-
-function bytesOf({ key, value }: Row): number {
-  return ROW_BYTES + lengthOf(key) + lengthOf(value)
 }
 
 function lengthOf(value: Stored): number {

@@ -314,7 +314,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'consume',
     bug: 'all points of a key are free when its oldest are',
     file: 'sharing/key-points.js',
-    edits: [['const freeAt = now + intervalMs;', 'const freeAt = next[0] ?? now + intervalMs;']],
+    edits: [['const freeAt = now + intervalMs;', 'const freeAt = points[0] ?? now + intervalMs;']],
   },
   {
     name: 'settled-up-to',
