@@ -6,6 +6,7 @@ import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { splitRuns } from './key-runs.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
 import {
@@ -158,7 +159,7 @@ export class KeyCopy {
     readKeysZnode<Batch>(this.#place.session, path, (batch, time, bytes) => {
       const { session, seen, done = -1, commands } = batch
       const version = [position, seen.toString(36)].join('-')
-      const results = this.table.apply(commands, time, version)
+      const results = this.table.apply(splitRuns(commands), time, version)
       if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
       if (results.length > 0) this.answers.set(position, { position, session, results })
       this.position = position

@@ -15,6 +15,8 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Session } from '../../app/session/session.js'
+import { joinRuns } from './key-runs.js'
+import type { Run } from './key-runs.js'
 import type { Command, Result, Stored } from './key-table.js'
 
 export type KeysKind = 'store' | 'limits'
@@ -32,7 +34,7 @@ export interface Batch {
   readonly seen: number
   /** The writer has got the results of its batches up to this position. */
   readonly done?: number | undefined
-  readonly commands: readonly Command[]
+  readonly commands: readonly (Command | Run)[]
 }
 
 /** The results of a batch. Checkpoints keep them for a writer that catches up by a snapshot. */
@@ -113,7 +115,8 @@ export function createBatch(
 ): Op {
   const { session, path, kind } = place
   const seen = session.scope.core.localState.tree.lastZxid
-  const data = JSON.stringify({ format: FORMAT, session: session.id, seen, done, commands })
+  const batch: Batch = { session: session.id, seen, done, commands: joinRuns(commands) }
+  const data = JSON.stringify({ format: FORMAT, ...batch })
   return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
 }
 

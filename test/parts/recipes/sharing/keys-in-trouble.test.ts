@@ -1,7 +1,7 @@
 // The keys of a `Store` survive snapshots, expiries, deaths during a compaction, and a full state.
 import test from 'ava'
 import { acl, join } from '../../../../lib/index.js'
-import { Store } from '../../../../lib/recipes/index.js'
+import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { eventually, temporaryDirectory } from '../../../support.js'
 import { codeOf, namesIn, scene, stepClock } from '../support.js'
 
@@ -119,9 +119,56 @@ test('znodes of the first format are read', async (t) => {
     '/s/store-keys-0',
     `{"format":1,"time":${time - 5},"shiftMs":0,"parts":1,"keys":4,"items":[${rows}]}`,
   )
-  const commands = '[["add","n",2,0,0],["set","text",5,0,0,null],["replace","new","true",0,0,0]]'
+  const commands =
+    '[["add","n",2,0,0],["set","text",5,0,0,null],["replace","new","true",0,0,0],["add",["n","m"],[4,5],0,0]]'
   const batch = `{"format":1,"session":1,"seen":1,"commands":${commands}}`
   await zk.create('/s/store-batch-', batch, { sequential: true })
-  const expected = { bytes: Buffer.from([0, 255]), text: { a: 1 }, n: 3, new: true }
+  const expected = { bytes: Buffer.from([0, 255]), text: { a: 1 }, n: 7, new: true, m: 5 }
   t.deepEqual(Object.fromEntries(new Store(zk, '/s')), expected)
+})
+
+test('each call of a batch keeps its own value and options', async (t) => {
+  const { sessions } = await scene(t)
+  const store = new Store(sessions[0], '/s')
+  const small = new Store(sessions[0], '/s', { maxKeys: 1 })
+  const calls = [
+    store.set('a', 1),
+    store.set('b', 2),
+    store.set('a', 3, { ifAbsent: true }),
+    store.set('c', 4),
+    codeOf(small.set('d', 5)),
+    store.set('e', 6),
+    store.set('f', 7, { ttl: 60_000 }),
+    store.delete('e'),
+    store.delete('c', { ifVersion: 'other' }),
+  ]
+  t.deepEqual(await Promise.all(calls), [
+    true,
+    true,
+    false,
+    true,
+    'QUOTA_EXCEEDED',
+    true,
+    true,
+    true,
+    false,
+  ])
+  t.deepEqual(Object.fromEntries(store), { a: 1, b: 2, c: 4, f: 7 })
+  t.deepEqual([store.entry('b')?.ttl, store.entry('f')!.ttl <= 60_000], [Infinity, true])
+})
+
+test('points that are consumed while a checkpoint is written count once', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [zk, other] = sessions
+  const rate = { limit: 1000, interval: 3_600_000 }
+  const limiter = new RateLimiter(zk, '/l', rate)
+  // These keys fill several parts, so the last key is written some round trips after the checkpoint's position.
+  const keys = Array.from({ length: 1100 }, (_, index) => String(index).padEnd(1000))
+  await Promise.all([...keys, 'last'].map((key) => limiter.consume(key)))
+  const hasHead = (): boolean => namesIn(zk, '/l').some((name) => /keys-\d+$/.test(name))
+  let remaining = 0
+  do ({ remaining } = await limiter.consume('last'))
+  while (!hasHead())
+  await world.advance(100)
+  t.is(new RateLimiter(other, '/l', rate).peek('last').remaining, remaining)
 })
