@@ -22,12 +22,15 @@ export interface Opened<T> {
 }
 
 const TIMEOUT_MS = 10_000
+/** A call stays queued after its timeout. With this many of them, new calls are refused, so that an outage cannot fill the memory. */
+const OVERDUE_MAX = 1000
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class Backend<T> {
   readonly #path: string
   readonly #timeoutMs: number
   readonly #opening: Promise<Opened<T>>
+  #overdue = 0
   /** The last `sync` that was sent. */
   #sent: Promise<unknown> = Promise.resolve()
   /** The `sync` that follows it, and has not been sent yet. */
@@ -56,13 +59,23 @@ export class Backend<T> {
   async run<R>(work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {
     const opened = await this.#opening
     const { clock } = opened.session
+    if (this.#overdue >= OVERDUE_MAX) {
+      const message = `the store at ${this.#path} has not answered ${this.#overdue} calls within ${this.#timeoutMs} ms, and takes no more until it does`
+      throw new DOMException(message, 'TimeoutError')
+    }
     return new Promise((resolve, reject) => {
       const working = Promise.resolve(work(opened))
+      let isOverdue = false
       const timer = clock.setTimer(this.#timeoutMs, () => {
+        isOverdue = true
+        this.#overdue += 1
         const message = `the store at ${this.#path} got no answer within ${this.#timeoutMs} ms`
         reject(new DOMException(message, 'TimeoutError'))
       })
-      void working.then(resolve, reject).then(() => clock.clearTimer(timer))
+      void working.then(resolve, reject).then(() => {
+        clock.clearTimer(timer)
+        if (isOverdue) this.#overdue -= 1
+      })
     })
   }
 

@@ -73,6 +73,22 @@ test('a call without a leader ends with a TimeoutError', async (t) => {
   await t.throwsAsync(reading, { name: 'TimeoutError', message: /\/logins .* 500 ms/, any: true })
 })
 
+test('an outage queues a limited number of calls, and calls work again after it', async (t) => {
+  const [, b, world] = await start(t)
+  const logins = loginsOf(b, '/logins', { timeout: 100 })
+  await world.partition([1], [2])
+  const burst = (): Promise<unknown> =>
+    Promise.allSettled(
+      Array.from({ length: 1000 }, (_, n) => logins.set(`${n}`, loginFor(HOUR_MS))),
+    )
+  await burst()
+  await t.throwsAsync(logins.set('late', loginFor(HOUR_MS)), { name: 'TimeoutError', any: true })
+  await world.heal()
+  await world.advance(3000)
+  t.like(await logins.get('999'), { name: 'ada' })
+  t.is(await logins.get('late'), null)
+})
+
 test('concurrent reads share a write, and an early touch costs none', async (t) => {
   const [a] = await start(t)
   const logins = loginsOf(a, '/logins')
