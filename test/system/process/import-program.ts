@@ -1,5 +1,7 @@
 /** Imports the library without using it, and prints the differences as lines of JSON. */
 import { setTimeout as sleep } from 'node:timers/promises'
+// From Node 24 on, this module loads `worker_threads` by itself.
+import 'node:util'
 
 interface Held {
   readonly listeners: number
