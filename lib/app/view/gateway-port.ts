@@ -44,8 +44,6 @@ export interface RemoteSessions {
   metrics(): Readonly<Record<string, number>>
   /** All sessions of the ensemble that have not ended, remote ones and those of processes. */
   all(): Iterable<SessionSummary>
-  /** The number of ephemerals of all sessions. */
-  readonly ephemeralCount: number
   /**
    * Resolves when everything that was committed before the call is applied here. A quorum confirms this.
    *

@@ -61,13 +61,6 @@ class ViewRemoteSessions implements RemoteSessions {
     return this.#view.localState.tree.lastZxid
   }
 
-  get ephemeralCount(): number {
-    let count = 0
-    for (const { ephemerals } of this.#view.localState.tree.sessions.values())
-      count += ephemerals.size
-    return count
-  }
-
   status(): Status {
     return this.#view.status()
   }

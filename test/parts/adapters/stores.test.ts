@@ -253,3 +253,19 @@ test('wrong arguments are refused at once, and a failed join reaches each call',
   const store = new RateLimitStore(Promise.reject(new Error('not joined')), '/limits')
   await t.throwsAsync(store.increment('key'), { message: 'not joined' })
 })
+
+test('Keyv writes many keys and deletes one, and a rate limiter forgets all keys', async (t) => {
+  const [a, b] = await start(t)
+  const [near, far] = [new Keyv(new KeyvStore(a, '/k')), new Keyv(new KeyvStore(b, '/k'))]
+  await near.setMany([
+    { key: 'x', value: 1 },
+    { key: 'y', value: 2 },
+  ])
+  t.deepEqual([await near.delete('x'), await near.delete('x')], [true, false])
+  t.deepEqual(await far.getMany(['x', 'y']), [undefined, 2])
+  const limits = new RateLimitStore(a, '/limits')
+  limits.init({ windowMs: HOUR_MS, limit: 5 })
+  await limits.increment('key')
+  await limits.resetAll()
+  t.is((await limits.increment('key')).totalHits, 1)
+})

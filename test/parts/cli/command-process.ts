@@ -2,6 +2,7 @@
  * Runs many commands in one process, because the start of Node.js takes longer than most commands. Each command runs as
  * in a process of its own: it ends when none of its handles keeps the event loop alive.
  */
+import { takeCoverage } from 'node:v8'
 import { Readable } from 'node:stream'
 import { setImmediate as turn, setTimeout as delay } from 'node:timers/promises'
 
@@ -47,6 +48,8 @@ async function run({ args, input }: Order): Promise<Result> {
   const code = Number(process.exitCode ?? 0)
   process.exitCode = undefined
   const [stdout = '', stderr = ''] = outputs.map((end) => end())
+  // This process is killed at the end, so it reports its coverage now, if that is measured.
+  if (process.env['NODE_V8_COVERAGE']) takeCoverage()
   return { code, stdout, stderr }
 }
 

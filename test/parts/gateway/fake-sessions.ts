@@ -114,7 +114,6 @@ export class FakeSessions implements RemoteSessions {
   isReadable = true
   isFull = false
   lastZxid = 1000
-  readonly ephemeralCount = 0
   readonly opened: FakeSession[] = []
   isPrompt = true
   readonly waiting: ((error?: Error) => void)[] = []

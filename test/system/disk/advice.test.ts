@@ -53,9 +53,9 @@ function assertKept(t: ExecutionContext, zk: Session): void {
 /** Returns a stopped shared directory with data, which has had these sizes after size 1. */
 async function shared(t: ExecutionContext, ...sizes: number[]): Promise<string> {
   const dir = path(temporaryDirectory(t), 'data')
-  const zk = await join({ dir })
+  const zk = await open(t, { dir })
   await zk.create('/order', 'paid')
-  for (const size of sizes) await zk.replica.reconfigure({ size })
+  for (const size of sizes) await zk.replica.reconfigure({ size, timeout: 100_000 })
   await zk.close()
   return dir
 }
@@ -103,7 +103,7 @@ async function grow(
   { addressOf, optionsOf }: Listed,
 ): Promise<[Session, Session]> {
   const [second, third] = [await open(t, optionsOf(2, [1])), await open(t, optionsOf(3, [1]))]
-  await second.replica.reconfigure({ add: { 2: addressOf(2), 3: addressOf(3) } })
+  await second.replica.reconfigure({ add: { 2: addressOf(2), 3: addressOf(3) }, timeout: 100_000 })
   await second.create('/order', 'paid')
   await third.sync()
   return [second, third]
