@@ -7,25 +7,21 @@
  */
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import createDebug from 'debug'
 import { probe } from '../transport/socket-file.js'
 import { ownProcess } from './process-identity.js'
 import { SharedDirectory } from './shared-directory.js'
-
-const log = createDebug('vivarium:slots')
 
 /** Listens where that is needed, and returns the function that ends it. After an error, sessions end by their timeout. */
 export function showLife(dir: string, id: number): () => void {
   if (process.platform !== 'linux' || ownProcess() !== undefined) return () => undefined
   const server = createServer((socket) => socket.destroy()).unref()
-  const onError = (error: unknown): void => log('the sign of life has failed: %o', error)
   let directory: SharedDirectory | undefined
   try {
     directory = new SharedDirectory(dir)
     // Without `exclusive`, the primary process of `node:cluster` would own the socket.
-    server.on('error', onError).listen({ path: pathIn(directory, id), exclusive: true })
-  } catch (error) {
-    onError(error)
+    server.on('error', () => undefined).listen({ path: pathIn(directory, id), exclusive: true })
+  } catch {
+    // The directory cannot be opened, so the replica reports an error of its own.
   }
   return () => {
     server.close()

@@ -170,7 +170,7 @@ function reachable(lib: string, entry: string, found: Set<string> = new Set()): 
 
 test('a missing part of the installation is named, with a solution', async (t) => {
   const bundled = otherProject(t)
-  rmSync(join(bundled, 'node_modules/vivarium/dist/module/host/replica-thread.bundle.cjs'))
+  rmSync(join(bundled, 'node_modules/vivarium/dist/module/shell/thread/replica-thread.bundle.cjs'))
   const expected = /^INSTALLATION .*replica-thread\.bundle\.cjs.*--external:vivarium/
   t.regex(await attempt(bundled), expected)
   t.regex(
