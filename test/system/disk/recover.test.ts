@@ -82,6 +82,8 @@ test('any process of a shared directory can be the survivor, and the others go o
   const remotes = await Promise.all([1, 2, 3].map(() => Remote.join(t, { dir, size: 3 })))
   remotes.push(await Remote.join(t, { dir, size: 3 }))
   await remotes[3]!.call('create', '/kept', 'it is')
+  // An observer answers before its own disk has the write. After an orderly end it has it.
+  await remotes.pop()!.close()
   await Promise.all(remotes.map((remote) => remote.kill()))
   for (const name of fs.readdirSync(dir))
     if (/^[123]\.db/.test(name)) fs.rmSync(joinPath(dir, name))
