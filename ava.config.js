@@ -26,6 +26,24 @@ const TOGETHER = [
 ]
 
 // The pattern of `--match` looks like one of files.
+/** Long runs of real processes. Only the thorough run and CI have them, unless the command line names them. */
+const LONG = [
+  'soak/soak',
+  'faults/rounds',
+  'load/torture',
+  'load/large',
+  'releases/upgrade',
+  'interop/failover',
+  'interop/differential/differential',
+  'interop/zk-cli',
+  'disk/rot',
+  'ensemble/catch-up',
+  'ensemble/resize',
+  'ensemble/strangers',
+  'process/beside',
+  'examples/recipes',
+].map((name) => `!dist/test/system/${name}.test.js`)
+
 const areFilesNamed = process.argv.some(
   (argument, index, all) =>
     index >= 2 &&
@@ -56,11 +74,15 @@ const isQuick = process.env.VIVARIUM_QUICK === '1' && !areFilesNamed
 // These tests need the published files, which a run for coverage has replaced.
 const bundled = process.env.VIVARIUM_COVERAGE === '1' ? ['!dist/test/system/install/*'] : []
 
+const isShort =
+  !areFilesNamed && process.env.VIVARIUM_THOROUGH !== '1' && process.env.VIVARIUM_COVERAGE !== '1'
+
 export default {
   files: [
     isQuick ? 'dist/test/simulation/golden/*.test.js' : 'dist/test/**/*.test.js',
     ...(areFilesNamed ? [] : TOGETHER.flatMap(together)),
     ...bundled,
+    ...(isShort ? LONG : []),
   ],
   require: ['./dist/test/guard.js'],
   workerThreads: false,
