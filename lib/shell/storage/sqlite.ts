@@ -21,10 +21,12 @@ export interface Packages {
 }
 
 const INSTALLED: Packages = {
-  load13: () => withBinary(createRequire(import.meta.url)('better-sqlite3-13')),
-  load12: () => withBinary(createRequire(import.meta.url)('better-sqlite3')),
+  load13: () => withBinary(load('better-sqlite3-13')),
+  load12: () => withBinary(load('better-sqlite3')),
   is12Compiled: () => {
-    const main = createRequire(import.meta.url).resolve('better-sqlite3')
+    const main: string = Reflect.apply(createRequire(import.meta.url).resolve, undefined, [
+      'better-sqlite3',
+    ])
     return existsSync(main.replace(/lib.index\.js$/, 'build/config.gypi'))
   },
 }
@@ -100,6 +102,11 @@ function isNode({ bun, deno }: Versions): boolean {
 function runtimeOf({ bun, deno, node }: Versions): string {
   if (bun !== undefined) return `Bun ${bun}`
   return deno === undefined ? `Node ${node}` : `Deno ${deno}`
+}
+
+/** A bundler must not see the name, because it would fail for the version that is not installed. */
+function load(name: string): Sqlite {
+  return Reflect.apply(createRequire(import.meta.url), undefined, [name])
 }
 
 /** The package loads its binary only for the first connection. */
