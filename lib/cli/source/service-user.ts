@@ -26,7 +26,7 @@ export function actAsServiceUser(dir: string, id: number): void {
   }
 }
 
-/** The options with which a child process gets the ids of the user who has started this one. */
+/** Returns the `uid` and `gid` for a child process. If root acts as the service's user, the child runs as root again. */
 export function realUser(): {
   readonly uid?: number | undefined
   readonly gid?: number | undefined
