@@ -1,4 +1,4 @@
-/** `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it lists them. docs/testing.md has their arguments. */
+/** `npm run long -- NAME [arguments]`: builds, and starts one of the long runs. Without a name it lists them. docs/internals/testing.md has their arguments. */
 import { spawnSync } from 'node:child_process'
 import { root } from './shared.js'
 

@@ -1,4 +1,4 @@
-// docs/advice.md lists every message that tells people to touch files, processes or members, with a test that follows it.
+// docs/internals/advice.md lists every message that tells people to touch files, processes or members, with a test that follows it.
 import test from 'ava'
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ const NO_MESSAGE = /^\s*(\/\/|\/?\*|summary:)|\bhelp: /
 /** These folders have no real files or processes. */
 const HARMLESS = /^(testing|admin\/page)\//
 
-const page = readFileSync(join(root, 'docs/advice.md'), 'utf8')
+const page = readFileSync(join(root, 'docs/internals/advice.md'), 'utf8')
 const rows = page
   .split('\n')
   .filter((line) => line.startsWith('| “'))
@@ -34,7 +34,7 @@ const lines = readdirSync(join(root, 'lib'), { recursive: true, encoding: 'utf8'
   })
   .filter(({ line }) => !NO_MESSAGE.test(line))
 
-test('every message with advice on files, processes or members has a row in docs/advice.md', (t) => {
+test('every message with advice on files, processes or members has a row in docs/internals/advice.md', (t) => {
   const unlisted = lines.filter(
     ({ line }) => ADVICE.test(line) && !quotes.some((quote) => line.includes(quote)),
   )

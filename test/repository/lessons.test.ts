@@ -24,14 +24,18 @@ function rowsOf(page: string): Row[] {
 }
 
 test('every lesson names a test that exists', (t) => {
-  const [page = ''] = readFileSync(join(root, 'docs/lessons.md'), 'utf8').split(WITHOUT_TESTS)
+  const [page = ''] = readFileSync(join(root, 'docs/internals/lessons.md'), 'utf8').split(
+    WITHOUT_TESTS,
+  )
   const rows = rowsOf(page)
   t.true(rows.length > 50)
   for (const row of rows) t.deepEqual(faultsOf(row.tests, textOf), [], row.lesson)
 })
 
 test('every lesson without a test gives a reason', (t) => {
-  const [, page = ''] = readFileSync(join(root, 'docs/lessons.md'), 'utf8').split(WITHOUT_TESTS)
+  const [, page = ''] = readFileSync(join(root, 'docs/internals/lessons.md'), 'utf8').split(
+    WITHOUT_TESTS,
+  )
   const rows = rowsOf(page)
   t.true(rows.length > 0)
   for (const { lesson, tests } of rows) t.regex(tests, /^no /, lesson)

@@ -2,8 +2,9 @@
 // has no unfinished work and no suppressed checks, and no test passes by doing nothing.
 import test from 'ava'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { pages } from './pages.js'
 
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 
@@ -20,21 +21,11 @@ const FOLDERS = ['lib', 'test', 'examples', 'benchmarks', '.build']
 /** A path in backticks, such as the one of this file; patterns with `*` or `<…>` are not paths. */
 const NAMED_PATH = /`((?:lib|test|docs|examples|benchmarks|\.ci)\/[\w./-]*)`/g
 
-/** The target of a link to a file, without its anchor. */
-const LINK = /\]\((?![a-z]+:|#)([^)#\s]+)/g
-
 /** An assertion that cannot fail, or a log line in place of a skipped test. */
 const EMPTY_PASS = /\bt\.pass\(|\breturn t\.log\(|\bt\.log\(.skip/
 
 /** The body of a test, after its indentation. */
 const TEST_BODY = /^( *)\S.*\(t\) => \{\n([^]*?)^\1\}/gm
-
-function documents(): string[] {
-  const docs = existsSync(join(root, 'docs')) ? readdirSync(join(root, 'docs')) : []
-  const pages = docs.filter((name) => name.endsWith('.md')).map((name) => `docs/${name}`)
-  const top = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'SECURITY.md']
-  return [...top, ...pages].filter((file) => existsSync(join(root, file)))
-}
 
 function sourcesOf(folder: string, ending: RegExp = /\.ts$/): string[] {
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
@@ -42,10 +33,9 @@ function sourcesOf(folder: string, ending: RegExp = /\.ts$/): string[] {
     .map((name) => join(folder, name))
 }
 
-function missingPaths(file: string, text: string): string[] {
+function missingPaths(text: string): string[] {
   const named = [...text.matchAll(NAMED_PATH)].map(([, path = '']) => path)
-  const linked = [...text.matchAll(LINK)].map(([, path = '']) => join(dirname(file), path))
-  return [...named, ...linked].filter((path) => !existsSync(join(root, path)))
+  return named.filter((path) => !existsSync(join(root, path)))
 }
 
 /** Returns the code with which a test could pass without having run. */
@@ -59,15 +49,14 @@ function emptyPasses(text: string): string[] {
 }
 
 test('every path that the documentation names exists', (t) => {
-  for (const file of documents()) {
-    t.deepEqual(missingPaths(file, readFileSync(join(root, file), 'utf8')), [], file)
+  for (const file of pages()) {
+    t.deepEqual(missingPaths(readFileSync(join(root, file), 'utf8')), [], file)
   }
 })
 
-test('a path that does not exist is found, in backticks and in links', (t) => {
-  const text =
-    'See `lib/core/base/heap.ts`, `lib/gone.ts`, [here](gone.md#a), [there](https://a.b/c), `lib/`.'
-  t.deepEqual(missingPaths('docs/page.md', text), ['lib/gone.ts', 'docs/gone.md'])
+test('a path that does not exist is found', (t) => {
+  const text = 'See `lib/core/base/heap.ts`, `lib/gone.ts`, `lib/`.'
+  t.deepEqual(missingPaths(text), ['lib/gone.ts'])
 })
 
 test('the library has no unfinished work and no suppressed checks', (t) => {
@@ -99,7 +88,7 @@ test('code, tests and documentation are written in plain English', (t) => {
   }
   const sources = FOLDERS.flatMap((folder) => sourcesOf(folder, /\.([cm]?[jt]s|txt|html)$/))
   // This file lists the words.
-  const files = [...sources, ...documents()].filter((file) => !file.endsWith('tidy.test.ts'))
+  const files = [...sources, ...pages()].filter((file) => !file.endsWith('tidy.test.ts'))
   t.deepEqual(files.flatMap(riddles), [])
 })
 

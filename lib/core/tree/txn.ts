@@ -101,7 +101,7 @@ export interface CloseSessionTxn {
 /**
  * Records a start (incarnation) of a replica, and ends the sessions of its previous start on the same database, except
  * remote ones. If `vote` is set, only this database holds the vote of that replica id from now on (the amnesia rule in
- * docs/architecture.md).
+ * docs/internals/architecture.md).
  */
 export interface RegisterTxn {
   readonly kind: 'register'

@@ -3,7 +3,7 @@
  * voters. The core looks at nothing else inside a txn.
  *
  * Each member derives from its own log, committed or not, which databases may vote. So a stale leader cannot count a
- * database that the log has replaced (the amnesia rule in docs/architecture.md).
+ * database that the log has replaced (the amnesia rule in docs/internals/architecture.md).
  */
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 

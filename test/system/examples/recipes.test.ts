@@ -28,7 +28,9 @@ for (const [name, line] of Object.entries(STORIES)) {
 }
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const manual = readFileSync(join(root, 'docs/recipes.md'), 'utf8')
+const manual = ['recipes', 'recipes/jobs', 'recipes/queue', 'recipes/counting']
+  .map((name) => readFileSync(join(root, `docs/${name}.md`), 'utf8'))
+  .join('')
 const PROGRAMS = [...manual.matchAll(/```js\n(import [^]*?)```/g)].map(([, code = '']) => code)
 
 /** The last line that each program of the manual must print, in their order. */

@@ -1,5 +1,5 @@
 /**
- * Decides whether the voters may change now. docs/architecture.md has the rules and their reasons ("Changes of
+ * Decides whether the voters may change now. docs/internals/architecture.md has the rules and their reasons ("Changes of
  * members").
  *
  * The checks run in the same order as in ZooKeeper. The first request to add a voter is refused, but grants the new
