@@ -2,7 +2,8 @@
  * The lint rule that lets imports go only downwards. docs/internals/architecture.md says what each folder does.
  *
  * A folder may import the folders below it in `LAYERS`, and the packages that it names. Its subfolders belong to it.
- * `only` narrows the folders further, and `onlyTypes` names folders of which it must not load any code.
+ * `only` narrows the folders further, and `onlyTypes` names folders of which it must not load any code. `never` names
+ * files that it must not import.
  */
 import { dirname, posix, relative, resolve, sep } from 'node:path'
 
@@ -13,6 +14,8 @@ const API = ['app/session', 'app/api', ...COMMON]
 const REPLICA = ['core/replica', 'core/zab']
 /** A user may lack these packages. */
 const PEERS = ['express-session', 'socket.io', 'socket.io-adapter']
+/** Recipes work with every kind of session, so they know none but `Coordinator`. */
+const REPLICA_SESSION = ['app/session/session.js']
 const NODE = 'node:*'
 
 export const LAYERS = {
@@ -20,7 +23,12 @@ export const LAYERS = {
     packages: [NODE, 'debug'],
     only: ['admin', 'gateway', 'recipes', 'app', 'shell/tls', 'shell/jute', ...COMMON],
   },
-  adapters: { packages: [NODE, ...PEERS], onlyTypes: PEERS, only: ['recipes', ...API] },
+  adapters: {
+    packages: [NODE, ...PEERS],
+    onlyTypes: PEERS,
+    only: ['recipes', ...API],
+    never: REPLICA_SESSION,
+  },
   admin: {
     packages: [NODE],
     only: ['recipes', 'app', 'shell/directory', 'shell/time', ...COMMON],
@@ -34,7 +42,7 @@ export const LAYERS = {
     packages: [NODE, 'debug'],
     only: ['app', 'shell/tls', 'shell/jute', 'shell/time', ...COMMON],
   },
-  recipes: { packages: ['croner', 'node:module'], only: API },
+  recipes: { packages: ['croner', 'node:module'], only: API, never: REPLICA_SESSION },
   testing: { packages: [NODE] },
 
   'app/join': { packages: [NODE], onlyTypes: REPLICA },
@@ -79,7 +87,7 @@ const folderOf = (path) => FOLDERS.find((folder) => isIn(path, [folder]))
 function objectionTo(file, specifier, isType) {
   const own = folderOf(file)
   if (own === undefined) return `The folder of lib/${file} needs a place in .build/layers.js.`
-  const { packages = [], only, onlyTypes = [] } = LAYERS[own]
+  const { packages = [], only, onlyTypes = [], never = [] } = LAYERS[own]
   if (!specifier.startsWith('.')) {
     if (!isType && onlyTypes.includes(specifier))
       return `lib/${own} may import only types from ${specifier}.`
@@ -91,7 +99,9 @@ function objectionTo(file, specifier, isType) {
         : `only these packages: ${packages.join(', ')}`
     return `lib/${own} may import ${allowed}.`
   }
-  const other = folderOf(posix.join(dirname(file), specifier))
+  const imported = posix.join(dirname(file), specifier)
+  if (never.includes(imported)) return `lib/${own} must not import lib/${imported}.`
+  const other = folderOf(imported)
   if (other === own) return undefined
   if (FOLDERS.indexOf(other) < FOLDERS.indexOf(own))
     return `lib/${own} may import only the folders below it in .build/layers.js.`

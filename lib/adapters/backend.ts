@@ -4,7 +4,7 @@ import { TTL_MS_MAX } from '../core/protocol/retention.js'
 import { Store } from '../recipes/sharing/store.js'
 import { checkDuration, checkInteger } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
-import type { Session } from '../app/session/session.js'
+import type { Coordinator } from '../app/session/coordinator.js'
 import { warn } from '../app/api/warning.js'
 import { checkPlace, isPending } from './place.js'
 import type { SessionSource } from './place.js'
@@ -17,7 +17,7 @@ export interface BackendOptions {
 }
 
 export interface Opened<T> {
-  readonly session: Session
+  readonly session: Coordinator
   readonly store: Store<T>
 }
 
@@ -47,7 +47,7 @@ export class Backend<T> {
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
     this.#path = path
     this.#timeoutMs = timeout
-    const open = (session: Session): Opened<T> => {
+    const open = (session: Coordinator): Opened<T> => {
       return { session, store: new Store<T>(session, path, { maxKeys, evict }) }
     }
     this.#opening = handled(
@@ -85,7 +85,7 @@ export class Backend<T> {
   }
 
   /** A `sync` costs a write, so calls share one. But a call cannot use one that was sent before it. */
-  #sync(session: Session): Promise<void> {
+  #sync(session: Coordinator): Promise<void> {
     this.#next ??= this.#sent.then(() => {
       this.#next = undefined
       const synced = session.patient.sync()

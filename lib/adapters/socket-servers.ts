@@ -8,7 +8,7 @@ import { GroupMembership } from '../recipes/groups/group-membership.js'
 import type { Member } from '../recipes/groups/group-membership.js'
 import type { Membership } from '../recipes/groups/membership.js'
 import { Topic } from '../recipes/sharing/topic.js'
-import type { Session } from '../app/session/session.js'
+import type { Coordinator } from '../app/session/coordinator.js'
 import { fromText } from './packet-text.js'
 
 /** What all messages of socket.io have in common. */
@@ -28,16 +28,16 @@ export interface Receiver extends Envelope {
 }
 
 export class SocketServers {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #topic: Topic<string>
-  readonly #group: GroupMembership
+  readonly #group: GroupMembership<Coordinator>
   readonly #onError: (error: unknown) => void
   readonly #closing = new AbortController()
   readonly #receivers = new Map<string, Receiver>()
   /** The ids of the adapters of all servers, by namespace. */
   readonly #present = new Map<unknown, Set<string>>()
 
-  constructor(session: Session, path: string, onError: (error: unknown) => void) {
+  constructor(session: Coordinator, path: string, onError: (error: unknown) => void) {
     this.#session = session
     this.#onError = onError
     this.#topic = new Topic(session, joinPath(path, 'packets'))
@@ -53,7 +53,7 @@ export class SocketServers {
     const { uid, nsp } = receiver
     this.#receivers.set(nsp, receiver)
     for (const other of this.#present.get(nsp) ?? []) receiver.onServer(other, true)
-    const joining: Promise<Membership | void> = this.#group
+    const joining: Promise<Membership<Coordinator> | void> = this.#group
       .join(nsp, { name: uid })
       .catch((error: unknown) => this.report(error))
     return async () => {
@@ -77,7 +77,7 @@ export class SocketServers {
     this.#group.close()
   }
 
-  #onMember({ name, metadata: nsp }: Member, isPresent: boolean): void {
+  #onMember({ name, metadata: nsp }: Member<Coordinator>, isPresent: boolean): void {
     const uids = this.#present.get(nsp) ?? new Set()
     if (isPresent) this.#present.set(nsp, uids.add(name))
     else if (uids.delete(name) && uids.size === 0) this.#present.delete(nsp)

@@ -10,7 +10,7 @@ import type {
   OutcomeResult,
   RequestBody,
 } from '../../core/protocol/request.js'
-import type { Stat } from '../../core/protocol/stat.js'
+import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import { refusingLimitOf } from '../../core/protocol/state-refusal.js'
 import { addressRefusalOf } from '../../core/protocol/voter-list.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -118,9 +118,14 @@ interface Names {
   toClientPath(path: string): string
 }
 
-export interface Created {
+export interface Created<Id extends AnySessionId = number> {
   path: string
-  stat: Stat
+  stat: Stat<Id>
+}
+
+/** The stats in an outcome have the ids of the session that gets them. */
+function frozen<Id extends AnySessionId>(stat: Stat<AnySessionId>): Stat<Id> {
+  return Object.freeze(stat) as Stat<Id>
 }
 
 export function nothing(): void {}
@@ -129,27 +134,31 @@ export function created(names: Names): (result: OutcomeResult) => string {
   return (result) => createdWithStat(names)(result).path
 }
 
-export function createdWithStat(names: Names): (result: OutcomeResult) => Created {
+export function createdWithStat<Id extends AnySessionId = number>(
+  names: Names,
+): (result: OutcomeResult) => Created<Id> {
   return (result) => {
     if (result.kind === 'create')
-      return { path: names.toClientPath(result.path), stat: Object.freeze(result.stat) }
+      return { path: names.toClientPath(result.path), stat: frozen(result.stat) }
     throw new InvariantError('the outcome of a create must have a path')
   }
 }
 
-export function statFrom(result: OutcomeResult): Stat {
-  if (result.kind === 'setData' || result.kind === 'setAcl') return Object.freeze(result.stat)
+export function statFrom<Id extends AnySessionId = number>(result: OutcomeResult): Stat<Id> {
+  if (result.kind === 'setData' || result.kind === 'setAcl') return frozen(result.stat)
   throw new InvariantError('the outcome of a setData or setACL must have a stat')
 }
 
 /** Copies the results, so that the application cannot change the originals in the replicated session table. */
-export function resultsFrom(names: Names): (result: OutcomeResult) => OperationResult[] {
+export function resultsFrom<Id extends AnySessionId = number>(
+  names: Names,
+): (result: OutcomeResult) => OperationResult<Id>[] {
   return (result) => {
     if (result.kind !== 'multi')
       throw new InvariantError('the outcome of a multi must have results')
     return result.results.map((part) => {
       if ('stat' in part) Object.freeze(part.stat)
       return part.kind === 'create' ? { ...part, path: names.toClientPath(part.path) } : { ...part }
-    })
+    }) as OperationResult<Id>[]
   }
 }

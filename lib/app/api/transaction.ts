@@ -1,5 +1,6 @@
 /** Builds a multi step by step. The methods only collect operations; `commit` checks, copies and sends them. */
 import type { OperationResult } from '../../core/protocol/request.js'
+import type { AnySessionId } from '../../core/protocol/stat.js'
 import { badArguments } from './arguments.js'
 import { op } from './op.js'
 import type { CreateOpOptions, Op } from './op.js'
@@ -8,15 +9,18 @@ interface CommitOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-type Commit = (ops: readonly Op[], options?: CommitOptions) => Promise<OperationResult[]>
+type Commit<Id extends AnySessionId> = (
+  ops: readonly Op[],
+  options?: CommitOptions,
+) => Promise<OperationResult<Id>[]>
 
 /** The result of `Session.transaction`. */
-export class Transaction {
-  readonly #commit: Commit
+export class Transaction<Id extends AnySessionId = number> {
+  readonly #commit: Commit<Id>
   readonly #ops: Op[] = []
   #committed = false
 
-  constructor(commit: Commit) {
+  constructor(commit: Commit<Id>) {
     this.#commit = commit
   }
 
@@ -44,7 +48,7 @@ export class Transaction {
    *
    * @throws TypeError (`BAD_ARGUMENTS`) the second time.
    */
-  commit(options?: CommitOptions): Promise<OperationResult[]> {
+  commit(options?: CommitOptions): Promise<OperationResult<Id>[]> {
     if (this.#committed)
       return Promise.reject(badArguments('a transaction can be committed only once'))
     this.#committed = true

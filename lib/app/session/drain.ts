@@ -2,7 +2,7 @@
 import { checkDuration, checkOptions } from '../api/arguments.js'
 import type { Jobs } from './jobs.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
-import type { Session } from './session.js'
+import type { Coordinator } from './coordinator.js'
 import { warn } from '../api/warning.js'
 
 /** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
@@ -28,7 +28,7 @@ export function drainTimeoutMs(options: DrainOptions | undefined): number {
  * @returns false if a job was still running when the session ended.
  */
 export function drain(
-  session: Session,
+  session: Coordinator,
   timeoutMs: number,
   jobs: Jobs,
   hasUnsettled: () => boolean,
@@ -39,7 +39,7 @@ export function drain(
 }
 
 async function closeAfterJobs(
-  session: Session,
+  session: Coordinator,
   timeoutMs: number,
   jobs: Jobs,
   hasUnsettled: () => boolean,
@@ -72,7 +72,11 @@ async function closeAfterJobs(
 }
 
 /** Waits for the jobs and for their last requests. The answer to a request may begin another job, such as a further write. */
-async function finished(session: Session, jobs: Jobs, hasUnsettled: () => boolean): Promise<void> {
+async function finished(
+  session: Coordinator,
+  jobs: Jobs,
+  hasUnsettled: () => boolean,
+): Promise<void> {
   do {
     await jobs.idle()
     if (hasUnsettled()) await session.patient.sync().catch(() => undefined)

@@ -6,7 +6,7 @@ import { OPEN_ACL } from '../../core/protocol/acl.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
-import type { Stat } from '../../core/protocol/stat.js'
+import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { quotaStatsData } from '../../core/tree/quotas.js'
 import type { Tree } from '../../core/tree/tree.js'
@@ -36,15 +36,15 @@ export interface ReadOptions {
 }
 
 /** The result of one read of a multiRead. */
-export type ReadResult<R extends ReadOp = ReadOp> =
+export type ReadResult<R extends ReadOp = ReadOp, Id extends AnySessionId = number> =
   | (R extends GetDataOp<infer E>
-      ? { readonly kind: 'getData'; readonly data: Decoded[E]; readonly stat: Stat }
-      : { readonly kind: 'getChildren'; readonly children: string[]; readonly stat: Stat })
+      ? { readonly kind: 'getData'; readonly data: Decoded[E]; readonly stat: Stat<Id> }
+      : { readonly kind: 'getChildren'; readonly children: string[]; readonly stat: Stat<Id> })
   | { readonly kind: 'error'; readonly code: ErrorCode; readonly errno: number }
 
 /** One result per read, in the same order. */
-export type ReadResults<Reads extends readonly ReadOp[]> = {
-  -readonly [Index in keyof Reads]: ReadResult<Reads[Index]>
+export type ReadResults<Reads extends readonly ReadOp[], Id extends AnySessionId = number> = {
+  -readonly [Index in keyof Reads]: ReadResult<Reads[Index], Id>
 }
 
 /** The target of a read. `at`: full path in the tree. `shown`: path for errors. `auth`: the reader's identities. */

@@ -9,7 +9,7 @@ import type { Session } from './session.js'
 export type SessionState = 'connected' | 'suspended' | 'expired' | 'closed' | 'failed'
 
 // This is a type and not an interface, because only a type has the implicit index signature that `Listeners` requires.
-export type SessionEvents = {
+export type SessionEvents<S = Session> = {
   state: (state: SessionState, error?: ZooKeeperError) => void
   /**
    * `alive` has turned `false`, because the lease has lapsed, or the session is closing or has ended. Fires before the
@@ -21,7 +21,7 @@ export type SessionEvents = {
    * Only with the option `resume`: the session has expired, and the next one is open. The ephemerals of the expired
    * session are gone. The listener gets the new value of `current`.
    */
-  resume: (session: Session) => void
+  resume: (session: S) => void
   watch: (event: WatchEvent) => void
 }
 

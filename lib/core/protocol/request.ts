@@ -7,7 +7,7 @@
 import type { Acl, Identity } from './acl.js'
 import type { TxnErrorCode } from './error-code.js'
 import type { Retention } from './retention.js'
-import type { Stat } from './stat.js'
+import type { AnySessionId, Stat } from './stat.js'
 import type { ListedServer } from './voter-list.js'
 import type { Zxid } from './zxid.js'
 
@@ -161,10 +161,10 @@ export interface Attachment {
 export type Request = SessionRequest | CreateSessionRequest
 
 /** The result of one operation of a multi, as the public API shows it. */
-export type OperationResult =
-  | { readonly kind: 'create'; readonly path: string; readonly stat: Stat }
+export type OperationResult<Id extends AnySessionId = SessionId> =
+  | { readonly kind: 'create'; readonly path: string; readonly stat: Stat<Id> }
   | { readonly kind: 'delete' }
-  | { readonly kind: 'setData'; readonly stat: Stat }
+  | { readonly kind: 'setData'; readonly stat: Stat<Id> }
   | { readonly kind: 'check' }
   | { readonly kind: 'error'; readonly code: TxnErrorCode | 'OK'; readonly errno: number }
 

@@ -2,11 +2,17 @@
 import type { Zxid } from './zxid.js'
 
 /**
+ * The id of a session of any ensemble. Apache ZooKeeper uses all 64 bits. An id is a number if it is a safe integer, and
+ * otherwise a bigint, so `===` compares ids exactly.
+ */
+export type AnySessionId = number | bigint
+
+/**
  * State of one znode. Frozen; one object per state of the znode, shared by all its readers.
  *
  * Times are the leader's wall clock in ms since 1970, the same on every replica but not monotone.
  */
-export interface Stat {
+export interface Stat<Id extends AnySessionId = number> {
   /** zxid of the txn that created the znode. */
   readonly czxid: Zxid
   /** zxid of the txn that last set its data (or created it). */
@@ -22,7 +28,7 @@ export interface Stat {
   /** Number of times the ACL was set. */
   readonly aversion: number
   /** Session that owns an ephemeral; 0 for any other znode. */
-  readonly ephemeralOwner: number
+  readonly ephemeralOwner: Id
   /** Bytes of data. */
   readonly dataLength: number
   readonly numChildren: number

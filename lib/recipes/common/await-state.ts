@@ -4,15 +4,14 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
-import { endOf } from './session-life.js'
 import { observe } from './persistent-watch.js'
 import type { WatchCallbacks } from './persistent-watch.js'
 
 /** The path to watch for changes. */
 export interface WatchedPath {
-  readonly session: Session
+  readonly session: Coordinator
   readonly path: string
   /** Default: 'persistent'. */
   readonly mode?: WatchMode | undefined
@@ -49,12 +48,12 @@ export function awaitState<T>(
         if (seen !== undefined) settle(() => resolve(seen))
       } catch (error) {
         if (codeOf(error) === 'CONNECTION_LOSS') return
-        settle(() => reject(endOf(session) ?? error))
+        settle(() => reject(session.endReason ?? error))
       }
     }
     check()
     if (finish === undefined) return
-    const end = endOf(session)
+    const end = session.endReason
     if (end !== undefined) throw end
     const onEnd = (error: Error): void => settle(() => reject(error))
     const callbacks = { onEvent: check, onState: check, onEnd }

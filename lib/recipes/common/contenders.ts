@@ -4,7 +4,7 @@
  * deletes the znodes.
  */
 import { joinPath } from '../../core/protocol/path.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** A sequential create appends at least 10 digits, and more in a parent that had many children. */
 const NUMBERED = /^(.*?)(\d{10,})$/
@@ -40,12 +40,12 @@ export function isLabelled({ label }: Contender, labels: readonly string[]): boo
  * @throws The error that ended the session, if it has ended.
  */
 export function contendersOf(
-  session: Session,
+  session: Coordinator,
   parent: string,
   labels: readonly string[],
 ): Contender[] {
   const contenders: Contender[] = []
-  for (const name of session.getChildrenSync(parent).children) {
+  for (const name of session.local.getChildrenSync(parent).children) {
     const contender = parseContender(parent, name)
     if (contender !== undefined && isLabelled(contender, labels)) contenders.push(contender)
   }

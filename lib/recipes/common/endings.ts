@@ -5,9 +5,9 @@ import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkSignal, describe } from '../../app/api/arguments.js'
 import { handled } from '../../app/api/deferred.js'
 import { refusalError } from '../../app/api/refusal.js'
-import { Session } from '../../app/session/session.js'
+import { isCoordinator } from '../../app/session/coordinator.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { endOf } from './session-life.js'
 import { abortable } from './requests.js'
 
 const ENDS: readonly (string | undefined)[] = [
@@ -20,7 +20,7 @@ const DRAINED = { code: 'SESSION_CLOSED', message: 'the session is closed by dra
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if the value is not a session. */
 export function checkSession(session: unknown): void {
-  if (session instanceof Session) return
+  if (isCoordinator(session)) return
   throw badArguments(`the first argument of a recipe must be a session, not ${describe(session)}`)
 }
 
@@ -32,7 +32,7 @@ export function checkSession(session: unknown): void {
  *   decides.
  */
 export function quiet<T>(
-  session: Session | undefined,
+  session: Coordinator | undefined,
   signal: AbortSignal | undefined,
   promise: Promise<T>,
 ): Promise<T> {
@@ -45,7 +45,7 @@ export function quiet<T>(
 
 /** Like `quiet`, for a call that writes in several steps. A drain waits for it. */
 export function writing<T>(
-  session: Session,
+  session: Coordinator,
   path: string,
   signal: AbortSignal | undefined,
   promise: Promise<T>,
@@ -56,12 +56,12 @@ export function writing<T>(
 
 /** True if the caller has aborted the call that rejects with `error`, or its session or object has ended. */
 export function isExpected(
-  session: Session | undefined,
+  session: Coordinator | undefined,
   signal: AbortSignal | undefined,
   error: unknown,
 ): boolean {
   if (signal?.aborted === true || ENDS.includes(codeOf(error))) return true
-  return session instanceof Session && endOf(session) !== undefined
+  return isCoordinator(session) && session.endReason !== undefined
 }
 
 /**
@@ -74,7 +74,7 @@ export function isExpected(
  * @param run `stop` is aborted by `signal` and by a drain. `run` must then finish its work and throw `stop.reason`.
  */
 export async function untilDrain<T>(
-  session: Session,
+  session: Coordinator,
   name: string,
   signal: AbortSignal | undefined,
   run: (stop: AbortSignal) => Promise<T>,
@@ -105,7 +105,7 @@ export async function untilDrain<T>(
  * session has expired or failed, and nobody listens to its promise, a warning says so.
  */
 export function endless<T>(
-  session: Session,
+  session: Coordinator,
   name: string,
   signal: AbortSignal | undefined,
   run: (stop: AbortSignal) => Promise<T>,

@@ -9,12 +9,11 @@
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import type { Created } from '../../app/api/outcome.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { withParent } from './parents.js'
 import { abortable } from './requests.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
-import { endOf } from './session-life.js'
 
 export interface Entry extends Contender {
   /** The czxid of the znode. It differs from that of any later znode with the same name. */
@@ -23,7 +22,7 @@ export interface Entry extends Contender {
 
 /** The queue to enter, and the znode to create in it. */
 export interface EntryOptions {
-  readonly session: Session
+  readonly session: Coordinator
   /**
    * Parent of the contenders. If missing, it is created as a container, which the ensemble deletes when the queue is
    * empty.
@@ -59,7 +58,8 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
   const stem = joinPath(path, label)
   const flags = { ephemeral: true, sequential: true, stat: true } as const
   try {
-    const request = (): Promise<Created> => session.patient.create(stem, data, flags)
+    const request = (): Promise<Created<Coordinator['id']>> =>
+      session.patient.create(stem, data, flags)
     const made = await withParent(session, path, request, {
       signal,
       container: { data: queueData },
@@ -70,7 +70,7 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
     if (queueData !== undefined) await initQueueData(session, path, queueData)
     return { ...contender, czxid: made.stat.czxid }
   } catch (error) {
-    throw endOf(session) ?? error
+    throw session.endReason ?? error
   }
 }
 
@@ -78,9 +78,9 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
  * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
  * data stays; `TurnRules.check` (waiting.ts) validates it.
  */
-async function initQueueData(session: Session, path: string, data: Data): Promise<void> {
+async function initQueueData(session: Coordinator, path: string, data: Data): Promise<void> {
   try {
-    const stat = session.existsSync(path)
+    const stat = session.local.existsSync(path)
     if (stat === null || stat.dataLength > 0) return
     await session.patient.setData(path, data, stat.version)
   } catch {
@@ -94,10 +94,10 @@ async function initQueueData(session: Session, path: string, data: Data): Promis
  *
  * @throws ZooKeeperError `NO_AUTH` if the ACL forbids the delete.
  */
-export async function leave(session: Session, path: string): Promise<void> {
+export async function leave(session: Coordinator, path: string): Promise<void> {
   try {
     await session.patient.delete(path)
   } catch (error) {
-    if (codeOf(error) !== 'NO_NODE' && endOf(session) === undefined) throw error
+    if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
   }
 }

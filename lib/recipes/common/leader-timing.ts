@@ -2,12 +2,12 @@
 import type { Stat } from '../../core/protocol/stat.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Clock } from '../../app/session/port.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** A time that is wrong by more than this shows that a clock was set. */
 export const STEP_MS = 1000
 
-const timings = new WeakMap<Session['replica'], LeaderTiming>()
+const timings = new WeakMap<object, LeaderTiming>()
 
 export class LeaderTiming {
   /** The time that the latest answer took. */
@@ -25,14 +25,14 @@ export class LeaderTiming {
   }
 
   /** Returns the one object of the session's process. */
-  static of({ replica, clock }: Session): LeaderTiming {
-    const timing = timings.get(replica) ?? new LeaderTiming(clock)
-    timings.set(replica, timing)
+  static of({ origin: { identity }, clock }: Coordinator): LeaderTiming {
+    const timing = timings.get(identity) ?? new LeaderTiming(clock)
+    timings.set(identity, timing)
     return timing
   }
 
   /** @param sentAt The time at which this process sent the write, by its monotonic clock. */
-  onAnswer({ mzxid, mtime }: Stat, sentAt: number): void {
+  onAnswer({ mzxid, mtime }: Pick<Stat, 'mzxid' | 'mtime'>, sentAt: number): void {
     this.answerMs = this.#clock.mono() - sentAt
     const leastMs = mtime - this.#clock.wall()
     // A slow answer says little. So the earlier estimate stays if it fits this answer.

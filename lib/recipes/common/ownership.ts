@@ -3,15 +3,15 @@
  * session is alive.
  */
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from './entry.js'
 import type { Entry } from './entry.js'
-import { endOf, onAliveChange } from './session-life.js'
+import { onAliveChange } from './session-life.js'
 import type { LockHandle } from '../locks/lock-handle.js'
 import { isThere } from './requests.js'
 
-export class Ownership implements LockHandle {
-  readonly #session: Session
+export class Ownership implements LockHandle<Coordinator> {
+  readonly #session: Coordinator
   readonly #path: string
   readonly #czxid: number
   readonly token: number
@@ -28,7 +28,7 @@ export class Ownership implements LockHandle {
    * @param token Default: the znode's czxid.
    */
   constructor(
-    session: Session,
+    session: Coordinator,
     { path, czxid }: Pick<Entry, 'path' | 'czxid'>,
     onEnd?: () => void,
     token: number = czxid,
@@ -45,7 +45,7 @@ export class Ownership implements LockHandle {
     return this.#path
   }
 
-  get session(): Session {
+  get session(): Coordinator {
     return this.#session
   }
 
@@ -90,7 +90,7 @@ export class Ownership implements LockHandle {
 
   #watch(): void {
     try {
-      this.#session.existsSync(this.#path, { watch: this.check })
+      this.#session.local.existsSync(this.#path, { watch: this.check })
     } catch {
       // Reads fail while the replica has diverged. The session's next `state` event calls `check` again.
     }
@@ -111,7 +111,7 @@ export class Ownership implements LockHandle {
 
   /** Returns why `held` is false: the session has ended, its lease has lapsed, or the znode was deleted. */
   whyNotHeld(): Error {
-    const end = endOf(this.#session)
+    const end = this.#session.endReason
     if (end !== undefined) return end
     return this.#isThere
       ? refusalError({

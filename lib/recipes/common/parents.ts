@@ -9,7 +9,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { handled } from '../../app/api/deferred.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { PerPath } from './per-path.js'
 
 export interface ParentOptions {
@@ -29,7 +29,7 @@ const creating = new PerPath<Promise<void>>()
  * @param request Creates a znode in `parent`. It must have no other reason for `NO_NODE`.
  */
 export async function withParent<T>(
-  session: Session,
+  session: Coordinator,
   parent: string,
   request: () => Promise<T>,
   { signal, container }: ParentOptions = {},
@@ -48,7 +48,7 @@ export async function withParent<T>(
 
 /** Sends the creates of `parent` and of its ancestors if they are missing. The promises may be dropped. */
 export function createScaffolds(
-  session: Session,
+  session: Coordinator,
   parent: string,
   container?: ParentOptions['container'],
 ): Promise<void>[] {
@@ -58,10 +58,10 @@ export function createScaffolds(
 }
 
 /** Returns `path` and its ancestors as far as the local state lacks them, from the top down. */
-function missing(session: Session, path: string): string[] {
+function missing(session: Coordinator, path: string): string[] {
   const paths: string[] = []
   try {
-    for (let at = path; at !== paths[0] && session.existsSync(at) === null; at = parentOf(at))
+    for (let at = path; at !== paths[0] && session.local.existsSync(at) === null; at = parentOf(at))
       paths.unshift(at)
   } catch {
     // The znode exists but may not be read, or the session refuses reads. The request reports what matters.
@@ -70,7 +70,7 @@ function missing(session: Session, path: string): string[] {
 }
 
 function create(
-  session: Session,
+  session: Coordinator,
   path: string,
   container: ParentOptions['container'],
 ): Promise<void> {

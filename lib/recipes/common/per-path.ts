@@ -2,7 +2,7 @@
  * State that all recipe objects of one session and path share. Services make a new object for each request, so state in
  * the objects would not keep thousands of concurrent calls from disturbing each other.
  */
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { abortable } from './requests.js'
 
 /** A Map whose keys are a session and a path. Namespaces of one session share their entries. */
@@ -10,12 +10,12 @@ export class PerPath<T> {
   readonly #sessions = new WeakMap<object, Map<string, T>>()
 
   /** @param kind Distinguishes several entries of one path. */
-  get({ scope }: Session, path: string, kind = ''): T | undefined {
+  get({ scope }: Coordinator, path: string, kind = ''): T | undefined {
     return this.#sessions.get(scope.target)?.get(kind + scope.toTreePath(path))
   }
 
   /** @returns The function that removes the entry, unless it was replaced. */
-  set({ scope }: Session, path: string, value: T, kind = ''): () => void {
+  set({ scope }: Coordinator, path: string, value: T, kind = ''): () => void {
     const entries = this.#sessions.get(scope.target) ?? new Map<string, T>()
     const key = kind + scope.toTreePath(path)
     this.#sessions.set(scope.target, entries.set(key, value))
@@ -35,7 +35,7 @@ const lastCalls = new PerPath<Promise<unknown>>()
  * @throws `signal.reason` if the signal is aborted before the call's turn.
  */
 export function inTurn<T>(
-  session: Session,
+  session: Coordinator,
   path: string,
   signal: AbortSignal | undefined,
   run: () => Promise<T>,

@@ -2,17 +2,17 @@
  * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its session. If the
  * application removes all watches of a path, this watch registers itself again.
  */
+import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
 import { addWatch } from '../../app/session/watch-calls.js'
-import { endOf } from './session-life.js'
 
 /** The event that a watch delivers. */
 export type WatchEvent = Parameters<WatchListener>[0]
 
-/** The stat of a znode. */
-export type Stat = NonNullable<ReturnType<Session['existsSync']>>
+/** The stat of a znode, from any kind of session. */
+export type Stat<Id extends AnySessionId = AnySessionId> = StatOf<Id>
 
 export interface WatchCallbacks {
   /**
@@ -35,7 +35,7 @@ export interface WatchCallbacks {
  * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
  */
 export function observe(
-  session: Session,
+  session: Coordinator,
   path: string,
   mode: WatchMode | readonly WatchMode[],
   { onEvent, onState, onEnd }: WatchCallbacks,
@@ -51,14 +51,14 @@ export function observe(
       for (const each of [mode].flat()) addWatch(session.scope, path, each, listener)
     } catch (error) {
       // `stateListener` reports the end of the session.
-      if (endOf(session) === undefined) throw error
+      if (session.endReason === undefined) throw error
     }
   }
-  const stateListener = (state: Session['state'], error?: Error): void => {
+  const stateListener = (state: Coordinator['state'], error?: Error): void => {
     if (!isOpen) return
     if (state === 'connected' || state === 'suspended') return onState?.()
     stop()
-    onEnd(error ?? endOf(session) ?? new Error('the session has ended'))
+    onEnd(error ?? session.endReason ?? new Error('the session has ended'))
   }
   const stop = (): void => {
     if (!isOpen) return

@@ -4,7 +4,7 @@ import { isError } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 /**
  * Makes a promise abortable. On an abort, the result rejects at once. If the request succeeds later, `undo` is called
@@ -43,7 +43,7 @@ export function abortable<T>(
 
 /** Creates the missing ancestors of a znode. They stay, like the znode, which has data of the application. */
 export async function createParents(
-  session: Session,
+  session: Coordinator,
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
@@ -68,18 +68,18 @@ export function toJson(value: unknown): string {
 }
 
 /** True if the znode still exists. Also true if the read fails, as during the repair of a diverged replica. */
-export function isThere(session: Session, path: string, czxid: number): boolean {
+export function isThere(session: Coordinator, path: string, czxid: number): boolean {
   try {
-    return session.existsSync(path)?.czxid === czxid
+    return session.local.existsSync(path)?.czxid === czxid
   } catch {
     return true
   }
 }
 
 /** Returns the names of the children; none if the znode does not exist. */
-export function childrenOf(session: Session, path: string): readonly string[] {
+export function childrenOf(session: Coordinator, path: string): readonly string[] {
   try {
-    return session.getChildrenSync(path).children
+    return session.local.getChildrenSync(path).children
   } catch (error) {
     if (codeOf(error) === 'NO_NODE') return []
     throw error

@@ -4,9 +4,8 @@
  * Some programs open the next session themselves when one has expired, and create the same objects with it. The old
  * object must end then. Otherwise the process would be in a group twice, or the program would get each change twice.
  */
-import type { ReplicaHandle } from '../../app/session/handle.js'
-import type { LocalState } from '../../app/session/local-state.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Origin } from '../../app/session/origin.js'
 
 /** Identifies a recipe object. After an expiry, a new object can replace an old one with the same kind and path. */
 export interface RecipeIdentity {
@@ -18,16 +17,15 @@ export interface RecipeIdentity {
   readonly text?: string
 }
 
-/** The objects of each replica, by `keyOf` their place. */
-const resumable = new WeakMap<ReplicaHandle, Map<string, Set<ResumableObject>>>()
+/** The objects of each origin, by `keyOf` their place. */
+const resumable = new WeakMap<object, Map<string, Set<ResumableObject>>>()
 
 export class ResumableObject {
   readonly #place: RecipeIdentity
-  readonly #replica: ReplicaHandle
-  readonly #state: LocalState
+  readonly #origin: Origin
   /**
-   * Two zxids: when this object lost its session, and when it resumed. A new recipe object replaces this object if its
-   * session was opened in between. (A session's id is the zxid of its creation.)
+   * Two positions of the origin: when this object lost its session, and when it resumed. A new recipe object replaces this object if its
+   * session was opened in between.
    */
   #after: number
   #before = Infinity
@@ -40,15 +38,17 @@ export class ResumableObject {
   readonly end: () => void | Promise<void>
 
   /** Call this right after the recipe object's session has ended or its lease has lapsed. */
-  constructor({ replica, scope }: Session, place: RecipeIdentity, end: () => void | Promise<void>) {
-    this.#replica = replica
+  constructor({ origin }: Coordinator, place: RecipeIdentity, end: () => void | Promise<void>) {
+    this.#origin = origin
     this.#place = place
-    this.#state = scope.core.localState
-    this.#after = this.#state.tree.lastZxid
+    this.#after = this.#origin.position()
     this.end = end
-    const known = resumable.get(replica) ?? new Map<string, Set<ResumableObject>>()
+    const known = resumable.get(origin.identity) ?? new Map<string, Set<ResumableObject>>()
     const key = keyOf(place)
-    resumable.set(replica, known.set(key, (known.get(key) ?? new Set<ResumableObject>()).add(this)))
+    resumable.set(
+      origin.identity,
+      known.set(key, (known.get(key) ?? new Set<ResumableObject>()).add(this)),
+    )
   }
 
   /**
@@ -59,18 +59,19 @@ export class ResumableObject {
    */
   static replacedBy(
     wanted: RecipeIdentity,
-    session: Session,
+    session: Coordinator,
     hasEndListener = false,
   ): ResumableObject[] {
     const { text } = wanted
-    const { replica } = session
     // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
-    const id = session.resumes ? 1 : session.id
-    return [...(resumable.get(replica)?.get(keyOf(wanted)) ?? [])].filter((object) => {
-      const isSame = text !== undefined && text === object.#place.text
-      const isInTime = id < object.#before || (hasEndListener && object.isEndReported) || isSame
-      return object.#after < id && isInTime
-    })
+    const id = session.resumes ? 1 : session.scope.core.id
+    return [...(resumable.get(session.origin.identity)?.get(keyOf(wanted)) ?? [])].filter(
+      (object) => {
+        const isSame = text !== undefined && text === object.#place.text
+        const isInTime = id < object.#before || (hasEndListener && object.isEndReported) || isSame
+        return object.#after < id && isInTime
+      },
+    )
   }
 
   /**
@@ -78,7 +79,7 @@ export class ResumableObject {
    * as its replacement.
    */
   markResumed(): void {
-    this.#before = this.#state.tree.lastZxid
+    this.#before = this.#origin.position()
   }
 
   /**
@@ -90,7 +91,7 @@ export class ResumableObject {
   }
 
   forget(): void {
-    const known = resumable.get(this.#replica)
+    const known = resumable.get(this.#origin.identity)
     const key = keyOf(this.#place)
     known?.get(key)?.delete(this)
     if (known?.get(key)?.size === 0) known.delete(key)
@@ -101,9 +102,9 @@ function keyOf({ kind, path, root }: RecipeIdentity): string {
   return JSON.stringify([kind, path, root])
 }
 
-export function placeOf(session: Session, kind: string, path: string): RecipeIdentity {
+export function placeOf(session: Coordinator, kind: string, path: string): RecipeIdentity {
   try {
-    return { kind, path, root: session.existsSync('/')?.czxid }
+    return { kind, path, root: session.local.existsSync('/')?.czxid }
   } catch {
     return { kind, path, root: undefined }
   }

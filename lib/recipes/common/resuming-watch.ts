@@ -3,7 +3,7 @@
  * another session, the watch is set again in the next one.
  */
 import { codeOf } from '../../core/base/kind.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
 import { inSessions } from './session-life.js'
 import { observe } from './persistent-watch.js'
@@ -21,13 +21,13 @@ export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
    */
   readonly onEnd: (error: Error) => boolean
   /** Called after an expiry, with the session to use from now on. That is the first one if it resumes. */
-  readonly onResume: (session: Session) => void
+  readonly onResume: (session: Coordinator) => void
   /** Closes the recipe object that owns this watch. Called when the application has created a replacement. */
   readonly close: () => void
 }
 
 export class ResumingWatch {
-  readonly #first: Session
+  readonly #first: Coordinator
   readonly #path: string
   readonly #mode: WatchMode
   readonly #options: ResumingWatchOptions
@@ -36,7 +36,7 @@ export class ResumingWatch {
   #stop: (() => void) | undefined
 
   /** Registers the watch before it returns. */
-  constructor(session: Session, path: string, mode: WatchMode, options: ResumingWatchOptions) {
+  constructor(session: Coordinator, path: string, mode: WatchMode, options: ResumingWatchOptions) {
     this.#first = session
     this.#path = path
     this.#mode = mode
@@ -63,7 +63,7 @@ export class ResumingWatch {
       void object.end()
   }
 
-  #watch(session: Session): void {
+  #watch(session: Coordinator): void {
     const onEnd = (error: Error): void => {
       const isReported = this.#options.onEnd(error)
       if (codeOf(error) === 'SESSION_EXPIRED') void this.#resume(session, isReported)
@@ -78,7 +78,7 @@ export class ResumingWatch {
   }
 
   /** Continues in the next session. Never rejects. */
-  async #resume(expired: Session, isReported: boolean): Promise<void> {
+  async #resume(expired: Coordinator, isReported: boolean): Promise<void> {
     if (this.#stop === undefined) return
     this.#object?.forget()
     this.#object = new ResumableObject(expired, this.#place, this.#options.close)

@@ -1,15 +1,15 @@
 /** The life of a session as recipes see it: whether it is alive, why it has ended, and which session comes next. */
-import { codeOf, isError } from '../../core/base/kind.js'
+import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 /**
  * Calls `callback` each time when `session.alive` may have changed.
  *
  * @returns A function that removes the listeners.
  */
-export function onAliveChange(session: Session, callback: () => void): () => void {
+export function onAliveChange(session: Coordinator, callback: () => void): () => void {
   // `lapse` fires when `alive` turns false, also if the state does not change. `state` fires when `alive` may be true
   // again, and when the session ends.
   session.on('lapse', callback)
@@ -25,10 +25,10 @@ export function onAliveChange(session: Session, callback: () => void): () => voi
  *
  * @throws `signal.reason`, or the error that ended the session.
  */
-export function whenAlive(session: Session, signal: AbortSignal): Promise<void> {
+export function whenAlive(session: Coordinator, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const check = (): void => {
-      const end: unknown = signal.aborted ? signal.reason : endOf(session)
+      const end: unknown = signal.aborted ? signal.reason : session.endReason
       if (end === undefined && !session.alive) return
       for (const stop of stops) stop()
       if (end === undefined) resolve()
@@ -57,10 +57,10 @@ const EXPIRED = {
  * @param attempt Must reject when its session ends. What it has written must be gone then, or be safe to write again.
  * @throws The rejection of `attempt`, unless it runs again.
  */
-export async function inSessions<T>(
-  given: Session,
+export async function inSessions<T, S extends Coordinator>(
+  given: S,
   { signal, resume }: SessionsOptions,
-  attempt: (session: Session) => Promise<T>,
+  attempt: (session: S) => Promise<T>,
 ): Promise<T> {
   const continues = given.resumes || resume === true
   for (let session = given.current; ; session = await session.nextSession({ signal })) {
@@ -74,16 +74,6 @@ export async function inSessions<T>(
   }
 }
 
-function isExpired({ state }: Session): boolean {
+function isExpired({ state }: Coordinator): boolean {
   return state === 'expired'
-}
-
-/** Returns the error with which the session refuses every call; `undefined` while it is open. */
-export function endOf(session: Session): Error | undefined {
-  try {
-    session.existsSync('/')
-    return undefined
-  } catch (error) {
-    return isError(error) && codeOf(error) !== 'CONNECTION_LOSS' ? error : undefined
-  }
 }

@@ -1,6 +1,6 @@
 /** Times and sleeping, by the clock of a session. */
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** Converts a time to a `Date`. Does not read the machine's clock, because a session can have virtual time. */
 export function dateOf(time: number | string): Date {
@@ -13,7 +13,7 @@ export function dateOf(time: number | string): Date {
  * @throws `signal.reason` as soon as the signal is aborted.
  */
 export function sleep(
-  session: Session,
+  session: Coordinator,
   ms: number,
   signal: AbortSignal | undefined,
 ): Promise<void> {

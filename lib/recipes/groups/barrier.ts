@@ -8,7 +8,7 @@ import { parentOf } from '../../core/protocol/path.js'
 import { checkOptions, checkPath } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
 import { quiet, writing } from '../common/endings.js'
@@ -27,10 +27,10 @@ export interface BarrierCloseOptions extends RequestOptions {
  */
 export class Barrier {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
-  constructor(session: Session, path: string) {
+  constructor(session: Coordinator, path: string) {
     checkPath(path)
     this.path = path
     this.#session = session
@@ -95,7 +95,7 @@ export class Barrier {
     ephemeral: boolean | undefined,
     signal: AbortSignal | undefined,
   ): Promise<boolean> {
-    const stat = this.#session.existsSync(this.path)
+    const stat = this.#session.local.existsSync(this.path)
     if (stat === null) return false
     if (ephemeral === true || stat.ephemeralOwner === 0) return true
     try {
@@ -108,6 +108,6 @@ export class Barrier {
   }
 
   #isOpen(): boolean {
-    return this.#session.existsSync(this.path) === null
+    return this.#session.local.existsSync(this.path) === null
   }
 }

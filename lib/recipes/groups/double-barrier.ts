@@ -22,13 +22,13 @@ import {
 import { op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { abortable } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import { enter, leave } from '../common/entry.js'
 import type { Entry } from '../common/entry.js'
 import { quiet } from '../common/endings.js'
-import { endOf, inSessions } from '../common/session-life.js'
+import { inSessions } from '../common/session-life.js'
 import { Lobby, READY, roundOf } from './lobby.js'
 import type { Round } from './lobby.js'
 import type { WatchCallbacks } from '../common/persistent-watch.js'
@@ -71,7 +71,7 @@ type Step =
 export class DoubleBarrier {
   readonly path: string
   readonly size: number
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #ready: string
   readonly #isTemporary: boolean
   #entry: Entry | undefined
@@ -80,7 +80,7 @@ export class DoubleBarrier {
   #isEnteringOrInside = false
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
-  constructor(session: Session, path: string, size: number, options?: DoubleBarrierOptions) {
+  constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
     checkPath(path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
@@ -122,7 +122,7 @@ export class DoubleBarrier {
       this.#deleteEntry().catch(() => undefined)
       // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
       // error instead of the NO_NODE that it caused.
-      throw endOf(this.#session) ?? error
+      throw this.#session.endReason ?? error
     }
   }
 
@@ -159,7 +159,7 @@ export class DoubleBarrier {
    * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that this member is not
    * counted twice.
    */
-  async #createEntry(session: Session, signal: AbortSignal | undefined): Promise<Entry> {
+  async #createEntry(session: Coordinator, signal: AbortSignal | undefined): Promise<Entry> {
     await abortable(this.#lastCreate, signal, () => undefined)
     // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
     const label = this.#isTemporary ? `${(entries += 1)}-${LABEL.member}` : LABEL.member
@@ -192,7 +192,7 @@ export class DoubleBarrier {
     const session = this.#session
     const round = roundOf(this.#session, this.path)
     if (round.members.includes(entry.name)) return { kind: 'in' }
-    if (session.existsSync(entry.path)?.czxid !== entry.czxid) throw deleted(entry)
+    if (session.local.existsSync(entry.path)?.czxid !== entry.czxid) throw deleted(entry)
     // Only the member that arrived last begins the round. If that member dies, a watch event wakes the remaining
     // members, and the last of them begins the round.
     const members = this.#lobby.nextRound()
@@ -230,7 +230,8 @@ export class DoubleBarrier {
     for (;;) {
       signal?.throwIfAborted()
       // Usually only `ready` is left in the end. Then no member need be looked up.
-      if (this.#session.existsSync(this.path)?.numChildren === 1 && this.#isThere(READY)) return
+      if (this.#session.local.existsSync(this.path)?.numChildren === 1 && this.#isThere(READY))
+        return
       while (from <= to && hasLeft(from)) from += 1
       if (from > to) return
       const first = members[from]
@@ -242,7 +243,8 @@ export class DoubleBarrier {
         await abortable(leave(this.#session, own.path), signal, () => undefined)
       }
       const path = this.#at((isFirst ? members[to] : first) ?? '')
-      const isGone = (): true | undefined => this.#session.existsSync(path) === null || undefined
+      const isGone = (): true | undefined =>
+        this.#session.local.existsSync(path) === null || undefined
       await awaitState({ session: this.#session, path }, isGone, signal)
     }
   }
@@ -252,7 +254,7 @@ export class DoubleBarrier {
   }
 
   #isThere(name: string): boolean {
-    return this.#session.existsSync(this.#at(name)) !== null
+    return this.#session.local.existsSync(this.#at(name)) !== null
   }
 
   /** Deletes the znode of this member. The object can then enter another round. */
@@ -267,7 +269,7 @@ export class DoubleBarrier {
 
   async #removeIfUnused(): Promise<void> {
     try {
-      if (this.#session.existsSync(this.path)?.numChildren !== 1) return
+      if (this.#session.local.existsSync(this.path)?.numChildren !== 1) return
       if (!roundOf(this.#session, this.path).members.every((name) => TEMPORARY.test(name))) return
       await this.#session.patient.multi([op.delete(this.#ready), op.delete(this.path, 0)])
     } catch {

@@ -10,7 +10,7 @@ import { op } from '../../app/api/op.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Created } from '../../app/api/outcome.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { withParent } from '../common/parents.js'
@@ -27,7 +27,7 @@ import type { RecipeIdentity } from '../common/resumable-object.js'
 import { LABEL } from '../common/znode-names.js'
 
 /** A member of the group. The object is frozen; after a change there is a new one. */
-export interface Member {
+export interface Member<S extends Coordinator = DefaultSession> {
   readonly name: string
   /** The member's metadata as parsed JSON; `undefined` if it is not JSON. */
   readonly metadata: unknown
@@ -36,7 +36,7 @@ export interface Member {
   /** The czxid of the member's znode. Later members have greater tokens. */
   readonly token: number
   /** The id of the member's session. */
-  readonly session: number
+  readonly session: S['id']
 }
 
 export interface GroupOptions {
@@ -55,18 +55,18 @@ export interface JoinGroupOptions extends RequestOptions {
   readonly name?: string | undefined
 }
 
-export type GroupEvents = {
-  join: (member: Member) => void
-  leave: (member: Member) => void
+export type GroupEvents<S extends Coordinator = DefaultSession> = {
+  join: (member: Member<S>) => void
+  leave: (member: Member<S>) => void
   /** A member has changed its metadata. */
-  update: (member: Member, before: Member) => void
+  update: (member: Member<S>, before: Member<S>) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
   /**
    * Fires after a session expiry, with the new session that watches the group. Also fires, with `membership`, when this
    * process has joined again after it lost its membership.
    */
-  resume: (session: Session, membership?: Membership) => void
+  resume: (session: S, membership?: Membership<S>) => void
 }
 
 /**
@@ -78,19 +78,19 @@ export type GroupEvents = {
  * Not guaranteed: that a listed member is alive now, because its session may be about to expire, or that all processes
  * see a change at the same instant. Membership is not a lock: use `token`s or a Lock to exclude others.
  */
-export class GroupMembership {
+export class GroupMembership<S extends Coordinator = DefaultSession> {
   readonly path: string
   /** The session that the program has given to the constructor. */
-  readonly #first: Session
+  readonly #first: Coordinator
   readonly #place: RecipeIdentity
   readonly #isTemporary: boolean
-  #session: Session
-  readonly #cache: Cache<'json'>
-  readonly #listeners = new Listeners<GroupEvents>(['join', 'leave', 'update', 'end', 'resume'])
+  #session: Coordinator
+  readonly #cache: Cache<'json', S>
+  readonly #listeners = new Listeners<GroupEvents<S>>(['join', 'leave', 'update', 'end', 'resume'])
   /** The memberships of this process: one for each `join`, until it leaves. */
   readonly #persistent = new Set<PersistentMembership>()
   /** The Member object that was made for each cache entry. */
-  readonly #members = new WeakMap<CacheEntry<unknown>, Member>()
+  readonly #members = new WeakMap<CacheEntry<unknown, S>, Member<S>>()
 
   /**
    * Starts to watch.
@@ -98,7 +98,7 @@ export class GroupMembership {
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    * @throws The error that ended the session, if it has ended.
    */
-  constructor(session: Session, path: string, options?: GroupOptions) {
+  constructor(session: S, path: string, options?: GroupOptions) {
     checkPath(path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
@@ -116,7 +116,7 @@ export class GroupMembership {
   }
 
   /** The members by name, in the order in which they joined. The Map is a copy and does not change any more. */
-  get members(): Map<string, Member> {
+  get members(): Map<string, Member<S>> {
     const members = [...this.#cache].flatMap(([path, entry]) => this.#memberOf(path, entry) ?? [])
     members.sort((left, right) => left.token - right.token)
     return new Map(members.map((member) => [member.name, member]))
@@ -146,11 +146,11 @@ export class GroupMembership {
    *
    * @param metadata Any value that JSON can express.
    */
-  join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
+  join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership<S>> {
     return quiet(this.#session, options?.signal, this.#join(metadata, options))
   }
 
-  async #join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership> {
+  async #join(metadata: unknown, options?: JoinGroupOptions): Promise<Membership<S>> {
     checkOptions(options, ['name', 'signal'])
     const { name, signal } = options ?? {}
     if (name !== undefined) checkName("option 'name'", name)
@@ -161,12 +161,12 @@ export class GroupMembership {
     return inSessions(this.#session, { signal }, async (session) => {
       const undo = ({ path }: OwnZnode): void => void leave(session, path).catch(() => undefined)
       const own = await abortable(this.#enter(session, place, name, data), signal, undo)
-      return this.#keepMember(place, name, data).adopt(session, own)
+      return this.#keepMember(place, name, data).adopt(session, own) as Membership<S>
     })
   }
 
   /** Adds a listener. If a listener throws, the others are not affected. */
-  on<Name extends keyof GroupEvents>(name: Name, listener: GroupEvents[Name]): this {
+  on<Name extends keyof GroupEvents<S>>(name: Name, listener: GroupEvents<S>[Name]): this {
     // The cache must see `end` listeners. If an expired group object and a new one both have such a listener, the new
     // object counts as a replacement, and the old one is closed (resumable-object.ts).
     if (name === 'end') this.#cache.on('end', listener as GroupEvents['end'])
@@ -174,7 +174,7 @@ export class GroupMembership {
     return this
   }
 
-  off<Name extends keyof GroupEvents>(name: Name, listener: GroupEvents[Name]): this {
+  off<Name extends keyof GroupEvents<S>>(name: Name, listener: GroupEvents<S>[Name]): this {
     if (name === 'end') this.#cache.off('end', listener as GroupEvents['end'])
     else this.#listeners.remove(name, listener)
     return this
@@ -196,7 +196,7 @@ export class GroupMembership {
 
   /** Creates the member's znode. First ends the lost membership that this one replaces, if there is one. */
   async #enter(
-    session: Session,
+    session: Coordinator,
     place: RecipeIdentity,
     name: string | undefined,
     data: string,
@@ -209,7 +209,8 @@ export class GroupMembership {
     const persistent: PersistentMembership = new PersistentMembership(data, {
       place,
       create: (session, said, before, signal) => this.#renew(session, name, said, before, signal),
-      onRenewal: (membership, session) => this.#listeners.emit('resume', session, membership),
+      onRenewal: (membership, session) =>
+        this.#listeners.emit('resume', session as S, membership as Membership<S>),
       onEnd: () => this.#persistent.delete(persistent),
     })
     this.#persistent.add(persistent)
@@ -221,7 +222,7 @@ export class GroupMembership {
    * until the name is free if the application chose it (`chosen`). A generated name is replaced by a new one.
    */
   async #renew(
-    session: Session,
+    session: Coordinator,
     chosen: string | undefined,
     data: string,
     { path }: OwnZnode,
@@ -234,15 +235,16 @@ export class GroupMembership {
         if (codeOf(error) !== 'NODE_EXISTS') throw error
       }
       if (chosen === undefined) return this.#create(session, undefined, data)
-      const isFree = (): true | undefined => session.existsSync(path) === null || undefined
+      const isFree = (): true | undefined => session.local.existsSync(path) === null || undefined
       await awaitState({ session, path }, isFree, signal)
     }
   }
 
-  async #create(session: Session, name: string | undefined, data: string): Promise<OwnZnode> {
+  async #create(session: Coordinator, name: string | undefined, data: string): Promise<OwnZnode> {
     const path = joinPath(this.path, name ?? LABEL.member)
     const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
-    const create = (): Promise<Created> => session.patient.create(path, data, options)
+    const create = (): Promise<Created<Coordinator['id']>> =>
+      session.patient.create(path, data, options)
     for (;;) {
       try {
         const made = await (this.#isTemporary ? withParent(session, this.path, create) : create())
@@ -261,14 +263,14 @@ export class GroupMembership {
    * Advances the group's sequence number. It starts again when the group's znode is created again, so a member that has
    * returned with its old name may have the next one.
    */
-  async #skipNumber(session: Session): Promise<void> {
+  async #skipNumber(session: Coordinator): Promise<void> {
     const path = joinPath(this.path, `skip-${session.id}`)
     await session.patient.multi([op.create(path), op.delete(path)]).catch((error: unknown) => {
       if (codeOf(error) !== 'NO_NODE') throw error
     })
   }
 
-  #onChange({ path, before, after }: CacheChange<unknown>): void {
+  #onChange({ path, before, after }: CacheChange<unknown, S>): void {
     const was = before && this.#memberOf(path, before)
     const is = after && this.#memberOf(path, after)
     if (was !== undefined && is !== undefined) this.#listeners.emit('update', is, was)
@@ -277,7 +279,7 @@ export class GroupMembership {
   }
 
   /** @returns `undefined` for the group's own znode and for znodes that are not members. */
-  #memberOf(path: string, entry: CacheEntry<unknown>): Member | undefined {
+  #memberOf(path: string, entry: CacheEntry<unknown, S>): Member<S> | undefined {
     const { data, stat } = entry
     if (stat.ephemeralOwner === 0 || path.lastIndexOf('/') !== this.#slashIndex) return undefined
     const known = this.#members.get(entry)

@@ -5,7 +5,7 @@
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { contendersOf } from '../common/contenders.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchCallbacks, WatchEvent } from '../common/persistent-watch.js'
@@ -24,11 +24,11 @@ export interface Round {
   readonly version: number | undefined
 }
 
-export function roundOf(session: Session, path: string): Round {
+export function roundOf(session: Coordinator, path: string): Round {
   const ready = joinPath(path, READY)
-  const stat = session.existsSync(ready)
+  const stat = session.local.existsSync(ready)
   if (stat === null) return { members: [], version: undefined }
-  const { data } = session.getDataSync(ready, { encoding: 'json' })
+  const { data } = session.local.getDataSync(ready, { encoding: 'json' })
   if (Array.isArray(data) && data.every((name) => typeof name === 'string'))
     return { members: data, version: stat.version }
   throw refusalError({
@@ -40,7 +40,7 @@ export function roundOf(session: Session, path: string): Round {
 const lobbies = new PerPath<Lobby>()
 
 export class Lobby {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #path: string
   readonly #size: number
   readonly #followers = new Map<string, WatchCallbacks>()
@@ -49,21 +49,21 @@ export class Lobby {
   #seen: readonly (Stat | null)[] = []
   #next: readonly string[] | undefined
 
-  private constructor(session: Session, path: string, size: number) {
+  private constructor(session: Coordinator, path: string, size: number) {
     this.#session = session
     this.#path = path
     this.#size = size
   }
 
   /** Later calls return the same lobby while a member follows it. */
-  static of(session: Session, path: string, size: number): Lobby {
+  static of(session: Coordinator, path: string, size: number): Lobby {
     return lobbies.get(session, path, String(size)) ?? new Lobby(session, path, size)
   }
 
   /** Returns the members with which a round can begin now, in the order of their arrival. */
   nextRound(): readonly string[] | undefined {
     const stats = [this.#path, joinPath(this.#path, READY)].map((path) =>
-      this.#session.existsSync(path),
+      this.#session.local.existsSync(path),
     )
     if (stats.some((stat, index) => stat !== this.#seen[index])) this.#next = this.#plan()
     this.#seen = stats
@@ -110,9 +110,9 @@ export class Lobby {
   #plan(): string[] | undefined {
     const session = this.#session
     // Usually too few members are waiting. Then the list of children need not be read.
-    if ((session.existsSync(this.#path)?.numChildren ?? 0) < this.#size) return undefined
+    if ((session.local.existsSync(this.#path)?.numChildren ?? 0) < this.#size) return undefined
     const isThere = (name: string): boolean =>
-      session.existsSync(joinPath(this.#path, name)) !== null
+      session.local.existsSync(joinPath(this.#path, name)) !== null
     if (roundOf(session, this.#path).members.some(isThere)) return undefined
     const waiting = contendersOf(session, this.#path, [LABEL.member]).map(({ name }) => name)
     if (waiting.length < this.#size) return undefined

@@ -1,14 +1,14 @@
 /** This process's own membership of a group. */
 import { nameOf } from '../../core/protocol/path.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { quiet } from '../common/endings.js'
 import { toJson } from '../common/requests.js'
 import type { Ownership } from '../common/ownership.js'
 import type { PersistentMembership } from './persistent-membership.js'
 
 /** The result of `GroupMembership.join`. */
-export class Membership {
+export class Membership<S extends Coordinator = DefaultSession> {
   readonly name: string
   readonly path: string
   readonly #ownership: Ownership
@@ -24,8 +24,8 @@ export class Membership {
   }
 
   /** The session that owns the member's znode. It does not resume. */
-  get session(): Session {
-    return this.#ownership.session
+  get session(): S {
+    return this.#ownership.session as S
   }
 
   /** The czxid of the member's znode. Later members have greater tokens. */

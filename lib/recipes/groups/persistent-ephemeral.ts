@@ -7,27 +7,29 @@ import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
-import type { ReplicaHandle, SessionOptions } from '../../app/session/handle.js'
+import type { SessionOptions } from '../../app/session/handle.js'
+import type { SessionOpener } from '../../app/session/origin.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Data, Session } from '../../app/session/session.js'
+import { isCoordinator } from '../../app/session/coordinator.js'
+import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
 import { quiet } from '../common/endings.js'
-import { endOf, inSessions } from '../common/session-life.js'
+import { inSessions } from '../common/session-life.js'
 
 export interface PersistentEphemeralOptions {
   /** Timeout in ms of the sessions that this object opens. Default: 10,000. */
   readonly sessionTimeout?: SessionOptions['timeout']
 }
 
-export type PersistentEphemeralEvents = {
+export type PersistentEphemeralEvents<S extends Coordinator = DefaultSession> = {
   /** Fires when `session` has created the znode. `token` is the znode's czxid. */
-  created: (token: number, session: Session) => void
+  created: (token: number, session: S) => void
   /** Fires after `created` if a new session has created the znode again after an expiry. */
-  resume: (session: Session) => void
+  resume: (session: S) => void
   /** This error has stopped the object: it will not create the znode again. Does not fire after `close`. */
   failed: (error: unknown) => void
 }
@@ -44,29 +46,30 @@ export type PersistentEphemeralEvents = {
  *
  * Not guaranteed: that the znode exists all the time. `token` identifies the present one.
  */
-export class PersistentEphemeral {
+export class PersistentEphemeral<S extends Coordinator = DefaultSession> {
   readonly path: string
-  readonly #replica: ReplicaHandle
+  readonly #opener: SessionOpener<S>
   readonly #timeout: number | undefined
   readonly #closing = new AbortController()
-  readonly #listeners = new Listeners<PersistentEphemeralEvents>(['created', 'resume', 'failed'])
+  readonly #listeners = new Listeners<PersistentEphemeralEvents<S>>(['created', 'resume', 'failed'])
   readonly #running: Promise<void>
   readonly #waiting = new Set<{ resolve: (token: number) => void; reject: (e: unknown) => void }>()
   #data: Uint8Array
-  #session: Session | undefined
+  #session: S | undefined
   /** The latest session that has created the znode. */
-  #creator: Session | undefined
+  #creator: S | undefined
   #czxid: number | undefined
   #failure: { readonly reason: unknown } | undefined
 
   /**
    * Starts to create the znode at once.
    *
+   * S extends Coordinator = DefaultSessionparam source The handle of a replica, or any session. The object opens its own sessions at the same ensemble.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is unknown.
    * @throws TypeError (`DATA_TOO_LARGE`) if the data exceeds the size limit of a znode.
    */
   constructor(
-    replica: ReplicaHandle,
+    source: S | SessionOpener<S>,
     path: string,
     data: Data,
     options?: PersistentEphemeralOptions,
@@ -74,14 +77,14 @@ export class PersistentEphemeral {
     checkOptions(options, ['sessionTimeout'])
     checkPath(path)
     this.path = path
-    this.#replica = replica
+    this.#opener = (isCoordinator(source) ? source.origin : source) as SessionOpener<S>
     this.#timeout = options?.sessionTimeout
     this.#data = copyData(data)
     this.#running = this.#run()
   }
 
   /** The latest session of this object, which may have ended; `undefined` until the first one is open. */
-  get session(): Session | undefined {
+  get session(): S | undefined {
     return this.#session
   }
 
@@ -139,26 +142,26 @@ export class PersistentEphemeral {
     if (session !== undefined && this.#czxid !== undefined) await this.#write(session)
   }
 
-  async #write(session: Session): Promise<void> {
+  async #write(session: S): Promise<void> {
     try {
       await session.patient.setData(this.path, this.#data)
     } catch (error) {
       // After NO_NODE or the end of the session, the znode is created again with the new data.
-      if (codeOf(error) !== 'NO_NODE' && endOf(session) === undefined) throw error
+      if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
     }
   }
 
-  on<Name extends keyof PersistentEphemeralEvents>(
+  on<Name extends keyof PersistentEphemeralEvents<S>>(
     name: Name,
-    listener: PersistentEphemeralEvents[Name],
+    listener: PersistentEphemeralEvents<S>[Name],
   ): this {
     this.#listeners.add(name, listener, false)
     return this
   }
 
-  off<Name extends keyof PersistentEphemeralEvents>(
+  off<Name extends keyof PersistentEphemeralEvents<S>>(
     name: Name,
-    listener: PersistentEphemeralEvents[Name],
+    listener: PersistentEphemeralEvents<S>[Name],
   ): this {
     this.#listeners.remove(name, listener)
     return this
@@ -184,7 +187,7 @@ export class PersistentEphemeral {
     const { signal } = this.#closing
     try {
       const timeout = this.#timeout
-      this.#session = await this.#replica.openSession({ timeout, signal })
+      this.#session = await this.#opener.openSession({ timeout, signal })
       await inSessions(this.#session, { signal, resume: true }, (session) => this.#live(session))
     } catch (error) {
       this.#failure = { reason: error }
@@ -198,7 +201,7 @@ export class PersistentEphemeral {
   }
 
   /** Keeps the znode in existence until the session ends. */
-  async #live(session: Session): Promise<never> {
+  async #live(session: S): Promise<never> {
     this.#session = session
     const { signal } = this.#closing
     try {
@@ -219,7 +222,7 @@ export class PersistentEphemeral {
       }
     } catch (error) {
       this.#czxid = undefined
-      throw endOf(session) ?? error
+      throw session.endReason ?? error
     }
   }
 
@@ -230,7 +233,7 @@ export class PersistentEphemeral {
     for (const waiter of this.#waiting) waiter.resolve(token)
   }
 
-  #notify(token: number, session: Session): void {
+  #notify(token: number, session: S): void {
     this.#resolveWaiters()
     this.#listeners.emit('created', token, session)
     if ((this.#creator ?? session) !== session) this.#listeners.emit('resume', session)
@@ -238,7 +241,7 @@ export class PersistentEphemeral {
   }
 
   /** @returns The czxid of the znode. */
-  async #create(session: Session, data: Uint8Array): Promise<number> {
+  async #create(session: S, data: Uint8Array): Promise<number> {
     const { signal } = this.#closing
     for (;;) {
       signal.throwIfAborted()
@@ -255,9 +258,9 @@ export class PersistentEphemeral {
     }
   }
 
-  async #vacancy(session: Session, error: unknown, signal: AbortSignal): Promise<void> {
+  async #vacancy(session: S, error: unknown, signal: AbortSignal): Promise<void> {
     const isVacant = (): true | undefined => {
-      const stat = session.existsSync(this.path)
+      const stat = session.local.existsSync(this.path)
       // A persistent znode occupies the path. No session end will delete it, so do not wait.
       if (stat?.ephemeralOwner === 0) throw error
       return stat === null || undefined
@@ -265,8 +268,8 @@ export class PersistentEphemeral {
     await awaitState({ session, path: this.path }, isVacant, signal)
   }
 
-  #isThere(session: Session): boolean {
-    const stat = session.existsSync(this.path)
+  #isThere(session: S): boolean {
+    const stat = session.local.existsSync(this.path)
     return stat !== null && stat.czxid === this.#czxid
   }
 }

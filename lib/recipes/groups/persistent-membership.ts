@@ -4,7 +4,7 @@
  * lost.
  */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
 import { leave } from '../common/entry.js'
@@ -24,13 +24,13 @@ export interface PersistentMembershipOptions {
   readonly place: RecipeIdentity
   /** Creates the member's znode again. `before` is the znode of the lost membership. */
   readonly create: (
-    session: Session,
+    session: Coordinator,
     data: string,
     before: OwnZnode,
     signal: AbortSignal,
   ) => Promise<OwnZnode>
   /** The process is a member again after a loss. */
-  readonly onRenewal: (membership: Membership, session: Session) => void
+  readonly onRenewal: (membership: Membership<Coordinator>, session: Coordinator) => void
   /** Called when the automatic rejoining has stopped for good. */
   readonly onEnd: () => void
 }
@@ -51,10 +51,10 @@ export class PersistentMembership {
   }
 
   /** Makes a `Membership` for a znode that was created, and renews it after a loss. */
-  adopt(session: Session, own: OwnZnode): Membership {
+  adopt(session: Coordinator, own: OwnZnode): Membership<Coordinator> {
     const ownership = new Ownership(session, own)
     this.#ownership = ownership
-    const membership = new Membership(ownership, this)
+    const membership = new Membership<Coordinator>(ownership, this)
     ownership.lost.addEventListener('abort', () => this.#onLost(session, own), { once: true })
     ownership.check()
     return membership
@@ -89,7 +89,7 @@ export class PersistentMembership {
     this.#options.onEnd()
   }
 
-  #onLost(session: Session, own: OwnZnode): void {
+  #onLost(session: Coordinator, own: OwnZnode): void {
     if (this.#ending.signal.aborted) return
     // The session is alive, so another client has deleted the znode. The process does not join again.
     if (session.alive) return this.#endRenewal()
@@ -100,7 +100,7 @@ export class PersistentMembership {
   }
 
   /** Joins the group again after the membership was lost. Never rejects. */
-  async #renew(lost: Session, before: OwnZnode): Promise<void> {
+  async #renew(lost: Coordinator, before: OwnZnode): Promise<void> {
     const { signal } = this.#ending
     try {
       await inSessions(lost, { signal, resume: true }, async (session) => {

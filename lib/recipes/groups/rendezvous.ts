@@ -8,7 +8,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { badArguments, checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
 import { quiet, writing } from '../common/endings.js'
@@ -43,10 +43,10 @@ export interface OfferOptions extends RequestOptions {
  */
 export class Rendezvous {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
-  constructor(session: Session, path: string) {
+  constructor(session: Coordinator, path: string) {
     checkPath(path)
     this.path = path
     this.#session = session
@@ -104,7 +104,7 @@ export class Rendezvous {
     } catch (error) {
       if (codeOf(error) !== 'NODE_EXISTS') throw error
     }
-    const there = session.existsSync(this.path)
+    const there = session.local.existsSync(this.path)
     if (there === null || there.dataLength > 0) return undefined
     try {
       return (await session.patient.setData(this.path, data, there.version, { signal })).mzxid
@@ -115,8 +115,8 @@ export class Rendezvous {
   }
 
   #accepted(): Meeting | undefined {
-    if ((this.#session.existsSync(this.path)?.dataLength ?? 0) === 0) return undefined
-    const { data, stat } = this.#session.getDataSync(this.path)
+    if ((this.#session.local.existsSync(this.path)?.dataLength ?? 0) === 0) return undefined
+    const { data, stat } = this.#session.local.getDataSync(this.path)
     return { data, token: stat.mzxid }
   }
 }

@@ -10,8 +10,8 @@ import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
-import type { Stat } from '../../core/protocol/stat.js'
-import type { Session } from '../../app/session/session.js'
+import type { Stat } from '../common/persistent-watch.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Cron } from './cron.js'
 import { stepOf } from './due-time.js'
 import { endless } from '../common/endings.js'
@@ -35,7 +35,7 @@ const REPAIR_MS = 100
 
 export type MissedRuns = 'once' | 'skip'
 
-export interface ScheduleOptions {
+export interface ScheduleOptions<S extends Coordinator = DefaultSession> {
   /** Ends the schedule in this process. `schedule` rejects with `signal.reason` once no job runs any more. */
   readonly signal?: AbortSignal | undefined
   /** The IANA name of the time zone of the expression, such as `Europe/Berlin`. Default: `UTC`. */
@@ -50,16 +50,19 @@ export interface ScheduleOptions {
    */
   readonly missed?: MissedRuns | undefined
   /** Called with the error if a run throws. The schedule continues. Default: `process.emitWarning`. */
-  readonly onError?: ((error: unknown, run: ScheduledRun) => void) | undefined
+  readonly onError?: ((error: unknown, run: ScheduledRun<S>) => void) | undefined
 }
 
-export interface ScheduledRun extends SingletonRun {
+export interface ScheduledRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
   /** The time for which this run was scheduled. No two runs have the same `time`. */
   readonly time: Date
 }
 
 /** @param signal Aborted when this process loses the right to run the job, before another process can start a run. */
-export type ScheduledJob = (signal: AbortSignal, run: ScheduledRun) => unknown
+export type ScheduledJob<S extends Coordinator = DefaultSession> = (
+  signal: AbortSignal,
+  run: ScheduledRun<S>,
+) => unknown
 
 /**
  * Runs `job` at each time of the cron expression, in exactly one of the processes that call this with the same name. If
@@ -73,24 +76,31 @@ export type ScheduledJob = (signal: AbortSignal, run: ScheduledRun) => unknown
  * @throws `signal.reason` if the signal is aborted.
  * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
-export function schedule(
-  session: Session,
+export function schedule<S extends Coordinator = DefaultSession>(
+  session: S,
   name: string,
   expression: string,
-  job: ScheduledJob,
-  options?: ScheduleOptions,
+  job: ScheduledJob<S>,
+  options?: ScheduleOptions<S>,
 ): Promise<never> {
   return endless(session, `the schedule ${describe(name)}`, options?.signal, (stop) =>
-    start(session, name, expression, job, options, stop),
+    start(
+      session,
+      name,
+      expression,
+      job as ScheduledJob<Coordinator>,
+      options as ScheduleOptions<Coordinator> | undefined,
+      stop,
+    ),
   )
 }
 
 async function start(
-  session: Session,
+  session: Coordinator,
   name: string,
   expression: string,
-  job: ScheduledJob,
-  options: ScheduleOptions | undefined,
+  job: ScheduledJob<Coordinator>,
+  options: ScheduleOptions<Coordinator> | undefined,
   stop: AbortSignal,
 ): Promise<never> {
   checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
@@ -114,9 +124,9 @@ async function start(
 interface Plan {
   readonly path: string
   readonly cron: Cron
-  readonly job: ScheduledJob
+  readonly job: ScheduledJob<Coordinator>
   readonly missed: MissedRuns
-  readonly onError: (error: unknown, run: ScheduledRun) => void
+  readonly onError: (error: unknown, run: ScheduledRun<Coordinator>) => void
   /** The caller's signal. */
   readonly signal: AbortSignal | undefined
 }
@@ -189,7 +199,7 @@ async function run(
   }
 }
 
-function warn(error: unknown, { time }: ScheduledRun): void {
+function warn(error: unknown, { time }: ScheduledRun<Coordinator>): void {
   const message = `the scheduled run of ${time.toISOString()} has failed: ${explain(error)}`
   process.emitWarning(message, { type: 'VivariumWarning' })
 }
@@ -211,7 +221,7 @@ function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string 
  *
  * @returns `undefined` while a diverged replica is being repaired.
  */
-function read(session: Session, { path, cron }: Plan): State | undefined {
+function read(session: Coordinator, { path, cron }: Plan): State | undefined {
   const found = tryRead(session, path)
   if (found === undefined) return undefined
   const { data, stat } = found
@@ -238,9 +248,9 @@ function fieldsIn(data: string): Partial<Record<string, unknown>> {
   }
 }
 
-function tryRead(session: Session, path: string): { data: string; stat: Stat } | undefined {
+function tryRead(session: Coordinator, path: string): { data: string; stat: Stat } | undefined {
   try {
-    return session.getDataSync(path, { encoding: 'utf8' })
+    return session.local.getDataSync(path, { encoding: 'utf8' })
   } catch (error) {
     if (codeOf(error) === 'CONNECTION_LOSS') return undefined
     throw error
@@ -249,7 +259,7 @@ function tryRead(session: Session, path: string): { data: string; stat: Stat } |
 
 /** Writes the schedule's state. Returns the zxid of the write; `undefined` if another process wrote first. */
 async function settle(
-  session: Session,
+  session: Coordinator,
   path: string,
   state: string,
   version: number,

@@ -10,11 +10,11 @@ import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Cache } from '../state/cache.js'
 import { GroupMembership } from '../groups/group-membership.js'
 import { endless } from '../common/endings.js'
-import { endOf, inSessions } from '../common/session-life.js'
+import { inSessions } from '../common/session-life.js'
 import type { Membership } from '../groups/membership.js'
 import { Ownership } from '../common/ownership.js'
 import { withParent } from '../common/parents.js'
@@ -28,7 +28,7 @@ export interface ShardsOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export interface ShardRun extends SingletonRun {
+export interface ShardRun<S extends Coordinator = DefaultSession> extends SingletonRun<S> {
   /** The number of the shard, from 0 to `count` − 1. */
   readonly shard: number
 }
@@ -37,7 +37,10 @@ export interface ShardRun extends SingletonRun {
  * @param signal Aborted when the shard must go to another process, or is lost. In the first case the other process gets
  *   the shard when the job has ended.
  */
-export type ShardJob = (signal: AbortSignal, run: ShardRun) => unknown
+export type ShardJob<S extends Coordinator = DefaultSession> = (
+  signal: AbortSignal,
+  run: ShardRun<S>,
+) => unknown
 
 /**
  * Runs `job` for each of `count` shards, each in exactly one of the processes that call this with the same name.
@@ -52,23 +55,23 @@ export type ShardJob = (signal: AbortSignal, run: ShardRun) => unknown
  * @throws `signal.reason` if the signal is aborted.
  * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
-export function shards(
-  session: Session,
+export function shards<S extends Coordinator = DefaultSession>(
+  session: S,
   name: string,
   count: number,
-  job: ShardJob,
+  job: ShardJob<S>,
   options?: ShardsOptions,
 ): Promise<never> {
   return endless(session, `the shards ${describe(name)}`, options?.signal, (stop) =>
-    start(session, name, count, job, options, stop),
+    start(session, name, count, job as ShardJob<Coordinator>, options, stop),
   )
 }
 
 async function start(
-  given: Session,
+  given: Coordinator,
   name: string,
   count: number,
-  job: ShardJob,
+  job: ShardJob<Coordinator>,
   options: ShardsOptions | undefined,
   signal: AbortSignal,
 ): Promise<never> {
@@ -95,20 +98,20 @@ async function start(
 }
 
 interface Parts {
-  readonly session: Session
-  readonly group: GroupMembership
-  readonly membership: Membership
+  readonly session: Coordinator
+  readonly group: GroupMembership<Coordinator>
+  readonly membership: Membership<Coordinator>
   /** The parent of the ephemeral znodes that mark the owner of each shard. */
   readonly owners: string
   readonly count: number
-  readonly job: ShardJob
+  readonly job: ShardJob<Coordinator>
 }
 
 /** The part of the shards that this process owns. */
 class Share {
   readonly #parts: Parts
-  readonly #owners: Cache
-  #membership: Membership
+  readonly #owners: Cache<'buffer', Coordinator>
+  #membership: Membership<Coordinator>
   /** The shards that this process owns or is about to take. */
   readonly #own = new Set<number>()
   /** Those of them that it has not begun to give up. Aborting the controller ends the shard's job. */
@@ -228,7 +231,7 @@ class Share {
    *
    * @throws The job's error, unless the signal had been aborted.
    */
-  async #ownOne(session: Session, shard: number, ending: AbortController): Promise<void> {
+  async #ownOne(session: Coordinator, shard: number, ending: AbortController): Promise<void> {
     const ownership = await this.#tryOwn(session, shard)
     if (ownership === undefined) return
     const stop = onAbort(ownership.lost, () => ending.abort(ownership.lost.reason))
@@ -253,7 +256,7 @@ class Share {
   }
 
   /** @returns `undefined` if another process has the shard, or the session has ended. */
-  async #tryOwn(session: Session, shard: number): Promise<Ownership | undefined> {
+  async #tryOwn(session: Coordinator, shard: number): Promise<Ownership | undefined> {
     const { owners } = this.#parts
     const path = `${owners}/${shard}`
     try {
@@ -262,7 +265,7 @@ class Share {
       )
       return new Ownership(session, { path, czxid: stat.czxid })
     } catch (error) {
-      if (codeOf(error) === 'NODE_EXISTS' || endOf(session) !== undefined) return undefined
+      if (codeOf(error) === 'NODE_EXISTS' || session.endReason !== undefined) return undefined
       throw error
     }
   }

@@ -7,7 +7,7 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { LeaderElection } from '../locks/leader-election.js'
 import type { Leadership } from '../locks/leader-election.js'
 import { endless } from '../common/endings.js'
@@ -25,7 +25,7 @@ export interface SingletonOptions {
   readonly resume?: boolean | undefined
 }
 
-export interface SingletonRun {
+export interface SingletonRun<S extends Coordinator = DefaultSession> {
   /** Fencing token. It is greater than that of any earlier run in any process. */
   readonly token: number
   /**
@@ -34,14 +34,17 @@ export interface SingletonRun {
    */
   readonly held: boolean
   /** The session of this run. It does not resume, so a write through it never takes effect after its expiry. */
-  readonly session: Session
+  readonly session: S
 }
 
 /**
  * @param signal Aborted when this process loses its turn, before another process can start the job. The job should then
  *   end.
  */
-export type SingletonJob<T> = (signal: AbortSignal, run: SingletonRun) => T | Promise<T>
+export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
+  signal: AbortSignal,
+  run: SingletonRun<S>,
+) => T | Promise<T>
 
 /**
  * Runs `job` in exactly one of the processes that call this with the same name. The others wait. One of them takes over
@@ -59,17 +62,20 @@ export type SingletonJob<T> = (signal: AbortSignal, run: SingletonRun) => T | Pr
  *
  * @param name One component of a path: the queue is `/singletons/<name>`.
  */
-export function singleton<T>(
-  session: Session,
+export function singleton<T, S extends Coordinator = DefaultSession>(
+  session: S | Coordinator,
   name: string,
-  job: SingletonJob<T>,
+  job: SingletonJob<T, S>,
   options?: SingletonOptions,
 ): Promise<T> {
   return endless(session, `the singleton ${describe(name)}`, options?.signal, async (stop) => {
     checkOptions(options, ['signal', 'resume'])
     checkBoolean('resume', options?.resume)
     checkJob("a singleton's name", name, job)
-    return runInTurn(session, `/singletons/${name}`, job, { stop, resume: options?.resume })
+    return runInTurn(session, `/singletons/${name}`, job as SingletonJob<T, Coordinator>, {
+      stop,
+      resume: options?.resume,
+    })
   })
 }
 
@@ -80,7 +86,7 @@ export function checkJob(what: string, name: unknown, job: unknown): void {
     throw badArguments(`a job must be a function, not ${describe(job)}`)
 }
 
-export interface Turn extends SingletonRun {
+export interface Turn extends SingletonRun<Coordinator> {
   /** Aborted when the turn is lost, but not by `stop`. */
   readonly lost: AbortSignal
 }
@@ -95,7 +101,7 @@ interface TurnOptions {
 
 /** @param path The path of the queue in which the processes wait for their turn. */
 export async function runInTurn<T>(
-  session: Session,
+  session: Coordinator,
   path: string,
   job: TurnJob<T>,
   { stop, resume }: TurnOptions,
@@ -121,7 +127,7 @@ interface Outcome<T> {
 }
 
 async function run<T>(
-  leadership: Leadership,
+  leadership: Leadership<Coordinator>,
   job: TurnJob<T>,
   signal: AbortSignal,
 ): Promise<Outcome<T>> {

@@ -1,10 +1,10 @@
 /** The calls of one process that want a permit of one rate limiter. They get permits in their order. */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { quiet } from '../common/endings.js'
 import { LeaderTiming } from '../common/leader-timing.js'
-import { endOf, inSessions, onAliveChange } from '../common/session-life.js'
+import { inSessions, onAliveChange } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import { PermitStock } from './permit-stock.js'
 import type { Look } from './permit-stock.js'
@@ -30,9 +30,9 @@ export class PermitQueue {
   onIdle: (() => void) | undefined
   readonly #rate: Rate
   readonly #stock: PermitStock
-  readonly #given: Session
+  readonly #given: Coordinator
   /** The session of the latest attempt. It does not resume. */
-  #session: Session
+  #session: Coordinator
   readonly #calls = new Set<Call>()
   /** Those of the calls that do not wait when no permit is free. */
   readonly #tries = new Set<Call>()
@@ -49,7 +49,7 @@ export class PermitQueue {
   /** The number of batches for which this process still expects rivals. */
   #rivalry = 0
 
-  constructor(session: Session, rate: Rate) {
+  constructor(session: Coordinator, rate: Rate) {
     this.#given = session
     this.#session = session
     this.#rate = rate
@@ -151,12 +151,12 @@ export class PermitQueue {
     this.#holding = pause(this.#session, this.#stock.restMs)
     await this.#holding.ended
     this.#holding = undefined
-    if (endOf(this.#session) !== undefined) this.#stock.abandon()
+    if (this.#session.endReason !== undefined) this.#stock.abandon()
     await this.#serve()
   }
 
   /** Makes one attempt to replace the batch of this process, or waits until an attempt makes sense. */
-  async #step(session: Session): Promise<void> {
+  async #step(session: Coordinator): Promise<void> {
     const look = this.#look(session)
     if (look === undefined) return pause(session, REPAIR_MS).ended
     if (this.#stock.unused === 0) {
@@ -173,7 +173,7 @@ export class PermitQueue {
     }
   }
 
-  async #take(session: Session, look: Look | undefined): Promise<void> {
+  async #take(session: Coordinator, look: Look | undefined): Promise<void> {
     const [stock, calls] = [this.#stock, this.#calls.size]
     if (look === undefined || (stock.unused === 0 && (calls === 0 || this.#isFull(look)))) return
     if (!(await stock.take(session, look, calls))) return
@@ -184,7 +184,7 @@ export class PermitQueue {
     if (stock.hasPermit) this.#pause(session)
   }
 
-  #look(session: Session): Look | undefined {
+  #look(session: Coordinator): Look | undefined {
     try {
       const look = this.#stock.look(session)
       const zxid = look.stored.stat?.mzxid
@@ -202,7 +202,7 @@ export class PermitQueue {
   }
 
   /** Waits until permits stop counting, or until another process writes. That one may have given permits back. */
-  async #awaitRoom(session: Session, { freeAt }: Look): Promise<void> {
+  async #awaitRoom(session: Coordinator, { freeAt }: Look): Promise<void> {
     for (const call of this.#tries) call.resolve(false)
     if (this.#calls.size === 0) return
     const full = pause(session, freeAt - session.clock.mono())
@@ -223,7 +223,7 @@ export class PermitQueue {
    * Lets other processes go first. Otherwise the process with the lowest latency to the leader would get most of the
    * permits. The more often this process has lost, the shorter is its pause.
    */
-  #pause(session: Session): void {
+  #pause(session: Coordinator): void {
     const { intervalMs } = this.#rate
     const aloneMs = Math.min(PAUSE_MS, intervalMs / 20)
     const forRivalsMs = Math.min(4 * LeaderTiming.of(session).answerMs, intervalMs / 4, 1000)
@@ -238,11 +238,11 @@ interface Pause {
 }
 
 /** Sleeps, but not longer than the session lives. The next read then reports why the session has ended. */
-function pause(session: Session, ms: number): Pause {
+function pause(session: Coordinator, ms: number): Pause {
   let end = (): void => undefined
   const ended = new Promise<void>((resolve) => {
     const check = (): void => {
-      if (endOf(session) !== undefined) end()
+      if (session.endReason !== undefined) end()
     }
     const timer = session.clock.setTimer(Math.ceil(ms), () => end())
     const stop = onAliveChange(session, check)

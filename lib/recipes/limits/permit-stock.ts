@@ -5,9 +5,9 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import type { Stat } from '../../core/protocol/stat.js'
+import type { Stat } from '../common/persistent-watch.js'
 import type { Clock } from '../../app/session/port.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderTiming } from '../common/leader-timing.js'
 import { createScaffolds } from '../common/parents.js'
 import { PermitWindow } from './permit-window.js'
@@ -19,7 +19,6 @@ import {
   opsToTake,
   pathsOf,
   readPermits,
-  wholeTreeOf,
 } from './permit-znodes.js'
 import type { Batch, Paths, Rate, Stored, Taking } from './permit-znodes.js'
 
@@ -57,7 +56,7 @@ export class PermitStock {
   #streak = 0
   #usedAt = -Infinity
 
-  constructor(session: Session, rate: Rate) {
+  constructor(session: Coordinator, rate: Rate) {
     this.#rate = rate
     this.#paths = pathsOf(session, rate)
     this.#clock = session.clock
@@ -108,7 +107,7 @@ export class PermitStock {
   }
 
   /** Reads the znodes. The result does not count the unused permits of this process. */
-  look(session: Session): Look {
+  look(session: Coordinator): Look {
     const stored = readPermits(session, this.#rate, this.#paths)
     const counted = this.#window.look(stored)
     const own = counted.batches.find((batch) => this.#contains(batch))
@@ -124,7 +123,7 @@ export class PermitStock {
    * @param calls The number of calls that wait.
    * @returns false if the znodes have changed since the look.
    */
-  async take(session: Session, look: Look, calls: number): Promise<boolean> {
+  async take(session: Coordinator, look: Look, calls: number): Promise<boolean> {
     const free = Math.max(this.#rate.limit - look.taken, 0)
     const wanted = calls === 0 ? 0 : Math.max(calls, this.#streak)
     const count = Math.min(wanted, free, batchSizeMax(this.#rate))
@@ -144,9 +143,9 @@ export class PermitStock {
   }
 
   /** Returns the stat of the log; `undefined` after a conflict. */
-  async #write(session: Session, stored: Stored, taking: Taking): Promise<Stat | undefined> {
+  async #write(session: Coordinator, stored: Stored, taking: Taking): Promise<Stat | undefined> {
     const ops = opsToTake(this.#rate, this.#paths, stored, taking, this.#clock.wall())
-    const whole = wholeTreeOf(session)
+    const whole = session.whole
     const parents = [
       ...(stored.stat ? [] : createScaffolds(session, parentOf(this.#rate.path))),
       ...createScaffolds(whole, LOGS),

@@ -7,12 +7,11 @@
  * The log lists the batches of permits that still count. It is not a child or a sibling of the own znode, because
  * programs list their limiters, and reset one by deleting or emptying its znode. A reset voids the batches of the log.
  */
-import type { Stat } from '../../core/protocol/stat.js'
-import { Namespace } from '../../app/session/namespace.js'
+import type { Stat } from '../common/persistent-watch.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
-import { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 /** The parent of all logs, as a path in the whole tree. */
 export const LOGS = '/zookeeper/permits'
@@ -92,16 +91,7 @@ export interface Taking {
   readonly unused: number
 }
 
-const wholeTrees = new WeakMap<object, Session>()
-
-/** Returns the session without its namespace. Its calls wait for room. */
-export function wholeTreeOf({ scope: { target }, replica }: Session): Session {
-  const whole = wholeTrees.get(target) ?? new Session(new Namespace(target, '', true), replica)
-  wholeTrees.set(target, whole)
-  return whole
-}
-
-export function pathsOf({ scope }: Session, { path }: Rate): Paths {
+export function pathsOf({ scope }: Coordinator, { path }: Rate): Paths {
   const own = scope.toTreePath(path)
   const name = own.replaceAll('%', '%25').replaceAll('/', '%2F')
   return { own, log: `${LOGS}/${name}` }
@@ -116,11 +106,11 @@ export function batchSizeMax({ limit }: Rate): number {
  *
  * @throws ZooKeeperError `BAD_DATA` if a znode has other data.
  */
-export function readPermits(session: Session, rate: Rate, paths: Paths): Stored {
+export function readPermits(session: Coordinator, rate: Rate, paths: Paths): Stored {
   const own = readText(session, rate.path)
   const stat = own?.stat
   const interval = parseInterval(rate.path, own?.data ?? '')
-  const found = readText(wholeTreeOf(session), paths.log)
+  const found = readText(session.whole, paths.log)
   if (found === undefined) {
     return { stat, interval, log: undefined, batches: unlogged(rate, stat, interval, 0) }
   }
@@ -234,10 +224,10 @@ function fieldsOf({ firstZxid, zxid, at, holdMs, count }: Batch): BatchFields {
   return [firstZxid, zxid, at, holdMs, count]
 }
 
-function readText(session: Session, path: string): { data: string; stat: Stat } | undefined {
+function readText(session: Coordinator, path: string): { data: string; stat: Stat } | undefined {
   // An error costs much more than this check, and most limiters for a key begin without znodes.
-  if (session.existsSync(path) === null) return undefined
-  return session.getDataSync(path, { encoding: 'utf8' })
+  if (session.local.existsSync(path) === null) return undefined
+  return session.local.getDataSync(path, { encoding: 'utf8' })
 }
 
 function parseInterval(path: string, data: string): Interval {

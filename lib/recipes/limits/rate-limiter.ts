@@ -14,7 +14,7 @@ import {
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt, handled } from '../../app/api/deferred.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkSession } from '../common/endings.js'
 import { judge } from '../sharing/key-points.js'
 import type { Consumption } from '../sharing/key-points.js'
@@ -48,7 +48,7 @@ export interface RateLimiterOptions {
  */
 export class RateLimiter {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #rate: Rate
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
@@ -59,7 +59,7 @@ export class RateLimiter {
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    */
-  constructor(session: Session, path: string, options: RateLimiterOptions) {
+  constructor(session: Coordinator, path: string, options: RateLimiterOptions) {
     checkSession(session)
     checkPath(path)
     checkOptions(options, ['limit', 'interval'])

@@ -3,7 +3,7 @@
  * other's answers beyond the hold of their permits, and all of them would have to be repeated.
  */
 import { Fifo } from '../../core/base/fifo.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 const WRITES_MAX = 128
 
@@ -13,7 +13,7 @@ export class WriteTurns {
   #free = WRITES_MAX
   readonly #waiting = new Fifo<() => void>()
 
-  static of({ scope: { target } }: Session): WriteTurns {
+  static of({ scope: { target } }: Coordinator): WriteTurns {
     const known = turns.get(target) ?? new WriteTurns()
     turns.set(target, known)
     return known

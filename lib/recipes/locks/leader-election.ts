@@ -1,7 +1,7 @@
 /** Elects one leader at a time: the first candidate in a queue. */
 import { joinPath } from '../../core/protocol/path.js'
 import { checkBoolean, checkOptions, checkSignal } from '../../app/api/arguments.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { quiet, untilDrain } from '../common/endings.js'
 import type { Entry } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
@@ -32,18 +32,18 @@ export interface ObserveOptions {
 }
 
 /** The elected leader, according to this process's copy of the tree. */
-export interface Leader {
+export interface Leader<S extends Coordinator = DefaultSession> {
   readonly data: Buffer
   /** The czxid of the leader's znode. It grows from leader to leader. */
   readonly term: number
   /** The id of the leader's session. */
-  readonly session: number
+  readonly session: S['id']
   /** The path of the leader's znode. */
   readonly path: string
 }
 
 /** The result of `campaign`. A leadership that was lost never returns: call `campaign` again. */
-export interface Leadership extends AsyncDisposable {
+export interface Leadership<S extends Coordinator = DefaultSession> extends AsyncDisposable {
   /** Fencing token; grows from leader to leader. */
   readonly term: number
   /** True while no other process can be leader. Each read checks the lease again, like `held` of a lock. */
@@ -52,7 +52,7 @@ export interface Leadership extends AsyncDisposable {
    * The session in which this candidate was elected. It does not resume, so a write through it never takes effect after
    * the expiry that has ended the leadership.
    */
-  readonly session: Session
+  readonly session: S
   /**
    * Aborted on `resign`, when the session's lease lapses, and when the session ends. This happens before another
    * process can lead. There is one exception: if another client deletes the leader's znode, the abort comes afterwards.
@@ -76,12 +76,12 @@ export interface Leadership extends AsyncDisposable {
  *
  * @see Curator: LeaderLatch, LeaderSelector
  */
-export class LeaderElection {
+export class LeaderElection<S extends Coordinator = DefaultSession> {
   readonly path: string
-  readonly #session: Session
+  readonly #session: S
 
   /** Sends no request. */
-  constructor(session: Session, path: string) {
+  constructor(session: S, path: string) {
     checkPlace(session, path)
     this.path = path
     this.#session = session
@@ -93,7 +93,7 @@ export class LeaderElection {
    * @throws `signal.reason` as soon as the signal is aborted. The candidate's znode is then deleted.
    * @throws The error that ended the session, if it ends first. With `resume`, an expiry does not end the campaign.
    */
-  campaign(options?: CampaignOptions): Promise<Leadership> {
+  campaign(options?: CampaignOptions): Promise<Leadership<S>> {
     const name = `the campaign at ${this.path}`
     const signal = options?.signal
     const campaigning = untilDrain(this.#session, name, signal, (stop) =>
@@ -102,7 +102,10 @@ export class LeaderElection {
     return quiet(this.#session, signal, campaigning)
   }
 
-  async #campaign(options: CampaignOptions | undefined, signal: AbortSignal): Promise<Leadership> {
+  async #campaign(
+    options: CampaignOptions | undefined,
+    signal: AbortSignal,
+  ): Promise<Leadership<S>> {
     checkOptions(options, ['signal', 'data', 'resume'])
     checkBoolean('resume', options?.resume)
     const { data, resume } = options ?? {}
@@ -119,14 +122,14 @@ export class LeaderElection {
    * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
    * @throws The error that ended the session, if it has ended.
    */
-  leader(): Leader | undefined {
+  leader(): Leader<S> | undefined {
     const session = this.#session
     const line = this.#line()
     try {
       const name = line.first()
       if (name === undefined) return undefined
       const path = joinPath(this.path, name)
-      const { data, stat } = session.getDataSync(path)
+      const { data, stat } = session.local.getDataSync(path)
       return { data, term: stat.czxid, session: stat.ephemeralOwner, path }
     } finally {
       line.release()
@@ -138,10 +141,10 @@ export class LeaderElection {
    * gets only the newest. Leaving the loop ends the watch. The iterator throws `signal.reason` after an abort, and the
    * session's error when the session ends.
    */
-  observe(options?: ObserveOptions): AsyncIterableIterator<Leader | undefined, undefined> {
+  observe(options?: ObserveOptions): AsyncIterableIterator<Leader<S> | undefined, undefined> {
     checkOptions(options, ['signal'])
     checkSignal(options?.signal)
-    const read = (watch: Watch): Leader | undefined => this.#readAndWatch(watch)
+    const read = (watch: Watch): Leader<S> | undefined => this.#readAndWatch(watch)
     // While the line is in use, a change of the leader does not read all candidates again.
     const line = this.#line()
     return new Observation(this.#session, read, isSame, options?.signal, () => line.release())
@@ -151,16 +154,16 @@ export class LeaderElection {
     return Line.use(this.#session, this.path, RULE)
   }
 
-  #readAndWatch(watch: Watch): Leader | undefined {
+  #readAndWatch(watch: Watch): Leader<S> | undefined {
     const leader = this.leader()
     if (leader !== undefined) watch(leader.path, 'data')
-    else if (this.#session.existsSync(this.path) === null) watch(this.path, 'data')
+    else if (this.#session.local.existsSync(this.path) === null) watch(this.path, 'data')
     else watch(this.path, 'child')
     return leader
   }
 }
 
-function leadership(session: Session, entry: Entry): Leadership {
+function leadership<S extends Coordinator>(session: S, entry: Entry): Leadership<S> {
   const ending = new AbortController()
   let isResigning = false
   const ownership = new Ownership(session, entry, () => {
@@ -185,7 +188,10 @@ function leadership(session: Session, entry: Entry): Leadership {
   }
 }
 
-function isSame(left: Leader | undefined, right: Leader | undefined): boolean {
+function isSame(
+  left: Leader<Coordinator> | undefined,
+  right: Leader<Coordinator> | undefined,
+): boolean {
   if (left === undefined || right === undefined) return left === right
   return left.term === right.term && left.data.equals(right.data)
 }

@@ -4,7 +4,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { onAliveChange } from '../common/session-life.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -17,7 +17,7 @@ interface Waiting<T> {
 }
 
 export class Observation<T> implements AsyncIterableIterator<T, undefined> {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #read: (watch: Watch) => T
   readonly #isSame: (left: T, right: T) => boolean
   readonly #waiting: Waiting<T>[] = []
@@ -34,7 +34,7 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
    * @param onEnd Called once when the iterator ends.
    */
   constructor(
-    session: Session,
+    session: Coordinator,
     read: (watch: Watch) => T,
     isSame: (left: T, right: T) => boolean,
     signal: AbortSignal | undefined,
@@ -93,8 +93,8 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
 
   readonly #watch: Watch = (path, kind) => {
     this.#watched.add(path)
-    if (kind === 'data') this.#session.existsSync(path, { watch: this.#refresh })
-    else this.#session.getChildrenSync(path, { watch: this.#refresh })
+    if (kind === 'data') this.#session.local.existsSync(path, { watch: this.#refresh })
+    else this.#session.local.getChildrenSync(path, { watch: this.#refresh })
   }
 
   #deliver(): void {

@@ -7,7 +7,7 @@
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { contendersOf, isLabelled, parseContender } from '../common/contenders.js'
 import type { Contender } from '../common/contenders.js'
 import { observe } from '../common/persistent-watch.js'
@@ -32,7 +32,7 @@ type News = Pick<WatchEvent, 'type' | 'path'>
 const lines = new PerPath<Line>()
 
 export class Line {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #path: string
   readonly #rule: Rule
   readonly #stops: (() => void)[]
@@ -48,7 +48,7 @@ export class Line {
   #sequenceMax = -1
   readonly #wakers = new Map<string, () => void>()
 
-  private constructor(session: Session, path: string, rule: Rule) {
+  private constructor(session: Coordinator, path: string, rule: Rule) {
     this.#session = session
     this.#path = path
     this.#rule = rule
@@ -67,7 +67,7 @@ export class Line {
   }
 
   /** Returns the session's line of that queue. Call `release` when it is not needed any more. */
-  static use(session: Session, path: string, rule: Rule): Line {
+  static use(session: Coordinator, path: string, rule: Rule): Line {
     const line = lines.get(session, path, rule.name) ?? new Line(session, path, rule)
     line.#users += 1
     return line
@@ -119,7 +119,7 @@ export class Line {
 
   /** `cversion` counts the creations and deletions of children. So it shows whether the event is the only news. */
   #update(event: WatchEvent | undefined): void {
-    const stat = this.#session.existsSync(this.#path)
+    const stat = this.#session.local.existsSync(this.#path)
     const seen = this.#seen
     const isSameQueue = seen !== undefined && seen?.czxid === stat?.czxid
     const changes = isSameQueue ? (stat?.cversion ?? 0) - (seen?.cversion ?? 0) : Infinity

@@ -12,7 +12,7 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import { attempt, handled } from '../../app/api/deferred.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { checkSession, isExpected, quiet } from '../common/endings.js'
 import type { Entry } from '../common/entry.js'
@@ -24,14 +24,14 @@ import type { TurnRules } from './waiting.js'
 
 /** An acquired znode, and the session that owns it. */
 export interface Own extends Pick<Entry, 'path' | 'czxid'> {
-  readonly session: Session
+  readonly session: Coordinator
 }
 
 /** A lock's algorithm. Its methods acquire the lock, and call `take` when the session certainly owns it. */
 export interface Contest {
-  contend<T>(session: Session, signal: AbortSignal, take: (own: Own) => T): Promise<T>
+  contend<T>(session: Coordinator, signal: AbortSignal, take: (own: Own) => T): Promise<T>
   contendNow<T>(
-    session: Session,
+    session: Coordinator,
     signal: AbortSignal,
     take: (own: Own) => T,
   ): Promise<T | undefined>
@@ -46,18 +46,18 @@ export type Adopt = (own: Own, token?: number) => Ownership
 /** Makes the handle that `acquire` returns. */
 type Shape<Handle> = (ownership: Ownership, adopt: Adopt) => Handle
 
-type Acquiring<T> = (session: Session, signal: AbortSignal) => Promise<T>
+type Acquiring<T> = (session: Coordinator, signal: AbortSignal) => Promise<T>
 
-export class LockBase<Handle extends LockHandle = LockHandle> implements Lockable<Handle> {
+export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockable<Handle> {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #contest: Contest
   readonly #shape: Shape<Handle>
   /** The ownerships that were acquired through this object and not released yet. */
   readonly #held = new Set<Ownership>()
   readonly #disposal = new AbortController()
 
-  constructor(session: Session, path: string, contest: Contest, shape: Shape<Handle>) {
+  constructor(session: Coordinator, path: string, contest: Contest, shape: Shape<Handle>) {
     this.#session = session
     this.path = path
     this.#contest = contest
@@ -176,6 +176,7 @@ export function queued(queue: Omit<TurnRules, 'session'>): Contest {
   }
 }
 
-export function plainHandle(ownership: Ownership): LockHandle {
-  return ownership
+export function plainHandle<S extends Coordinator>(ownership: Ownership): LockHandle<S> {
+  // All sessions of a chain have the same class.
+  return ownership as LockHandle<Coordinator> as LockHandle<S>
 }

@@ -1,7 +1,7 @@
 /** The handle of a lock, or of a permit of a semaphore, that was acquired. */
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 
-export interface LockHandle extends AsyncDisposable {
+export interface LockHandle<S extends Coordinator = DefaultSession> extends AsyncDisposable {
   /**
    * True while no other process can hold the lock (promise P8 in docs/promises.md). Each read checks the session's
    * lease again by the clock of this process. So if the thread was blocked for too long, `held` is false as soon as the
@@ -20,7 +20,7 @@ export interface LockHandle extends AsyncDisposable {
    * The session in which the lock was acquired. It does not resume, so a write through it never takes effect after the
    * expiry that has ended the lock.
    */
-  readonly session: Session
+  readonly session: S
   /** Aborted with a `ZooKeeperError` as soon as the lock is known to be lost. A release does not abort it. */
   readonly lost: AbortSignal
   /**
@@ -35,7 +35,9 @@ export interface LockHandle extends AsyncDisposable {
 /**
  * The interface of everything that can be acquired: `Lock`, `SimpleLock`, both sides of a `ReadWriteLock`, `Semaphore`.
  */
-export interface Lockable<Handle extends LockHandle = LockHandle> extends AsyncDisposable {
+export interface Lockable<
+  Handle extends LockHandle<Coordinator> = LockHandle,
+> extends AsyncDisposable {
   /**
    * Waits for the lock without limit. The lock is not re-entrant: a holder that acquires it again waits for itself.
    *

@@ -1,7 +1,8 @@
 /** The lock without the herd effect: a release wakes only the next contender. */
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { oneAtATime } from './line.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
+import type { LockHandle } from './lock-handle.js'
 import { LABEL } from '../common/znode-names.js'
 
 const RULE = oneAtATime(LABEL.lock)
@@ -22,9 +23,9 @@ const RULE = oneAtATime(LABEL.lock)
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator: InterProcessSemaphoreMutex
  */
-export class Lock extends LockBase {
+export class Lock<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
   /** Sends no request. */
-  constructor(session: Session, path: string) {
+  constructor(session: S, path: string) {
     checkPlace(session, path)
     super(session, path, queued({ path, label: LABEL.lock, rule: RULE }), plainHandle)
   }

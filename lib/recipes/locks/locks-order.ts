@@ -5,7 +5,7 @@
  * stand in the queue although it fails. An aborted request deletes its znode only after it has rejected.
  */
 import { Fifo } from '../../core/base/fifo.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { PerPath } from '../common/per-path.js'
 
 /** The undecided requests with `ifAvailable` for one name, and the calls behind them. */
@@ -18,20 +18,20 @@ interface Gate {
 const orders = new PerPath<LocksOrder>()
 
 export class LocksOrder {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #forget: () => void
   readonly #gates = new Map<string, Gate>()
   /** Resolves when the znodes of all aborted requests are gone. */
   #withdrawal: Promise<void> | undefined
 
-  private constructor(session: Session, path: string) {
+  private constructor(session: Coordinator, path: string) {
     this.#session = session
     this.#forget = orders.set(session, path, this)
   }
 
   /** Calls `acquire` at once, or when the earlier requests with `ifAvailable` for that name are decided. */
   static request<T>(
-    session: Session,
+    session: Coordinator,
     path: string,
     name: string,
     acquire: () => Promise<T>,
@@ -46,7 +46,7 @@ export class LocksOrder {
 
   /** Like `request`, for one with `ifAvailable`. Consecutive ones of one mode cannot change each other's result. */
   static tryRequest<T>(
-    session: Session,
+    session: Coordinator,
     path: string,
     { name, mode }: { readonly name: string; readonly mode: string },
     acquire: () => Promise<T>,
@@ -70,7 +70,7 @@ export class LocksOrder {
   }
 
   /** Call this when a request is aborted. */
-  static onAbort(session: Session, path: string): void {
+  static onAbort(session: Coordinator, path: string): void {
     const order = orders.get(session, path) ?? new LocksOrder(session, path)
     // After the first sync the create is answered, and after the second one the delete.
     const sync = (): Promise<void> => order.#session.patient.sync().catch(() => undefined)
@@ -84,7 +84,7 @@ export class LocksOrder {
   }
 
   /** Resolves when all earlier requests are sent or withdrawn. `undefined` if they are already. */
-  static sent(session: Session, path: string): Promise<unknown> | undefined {
+  static sent(session: Coordinator, path: string): Promise<unknown> | undefined {
     const order = orders.get(session, path)
     if (order === undefined) return undefined
     const passed = [...order.#gates.values()].map(

@@ -6,7 +6,7 @@ import { checkRequestOptions } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt, Deferred } from '../../app/api/deferred.js'
 import { decodeName, encodeName } from '../../app/api/names.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { contendersOf } from '../common/contenders.js'
 import { isExpected, quiet } from '../common/endings.js'
 import { checkPlace } from './lock-base.js'
@@ -18,7 +18,10 @@ import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
 import { abortable, childrenOf } from '../common/requests.js'
 
 /** The standard's `Lock`, with the fields of a `LockHandle`. */
-export interface GrantedLock extends Pick<LockHandle, 'token' | 'held' | 'lost' | 'session'> {
+export interface GrantedLock<S extends Coordinator = DefaultSession> extends Pick<
+  LockHandle<S>,
+  'token' | 'held' | 'lost' | 'session'
+> {
   readonly name: string
   readonly mode: LockMode
 }
@@ -37,12 +40,12 @@ export interface LocksSnapshot {
 }
 
 /** @see https://w3c.github.io/web-locks/ */
-export class Locks {
+export class Locks<S extends Coordinator = DefaultSession> {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
 
   /** Sends no request. */
-  constructor(session: Session, path: string) {
+  constructor(session: S, path: string) {
     checkPlace(session, path)
     this.path = path
     this.#session = session
@@ -55,16 +58,16 @@ export class Locks {
    * @returns The result of `run`, after the release.
    * @throws `lock.lost.reason` as soon as the lock is lost, even if `run` goes on.
    */
-  request<T>(name: string, run: (lock: GrantedLock) => T): Promise<Awaited<T>>
+  request<T>(name: string, run: (lock: GrantedLock<S>) => T): Promise<Awaited<T>>
   request<T>(
     name: string,
     options: LockRequestOptions & { readonly ifAvailable?: false | undefined },
-    run: (lock: GrantedLock) => T,
+    run: (lock: GrantedLock<S>) => T,
   ): Promise<Awaited<T>>
   request<T>(
     name: string,
     options: LockRequestOptions,
-    run: (lock: GrantedLock | null) => T,
+    run: (lock: GrantedLock<S> | null) => T,
   ): Promise<Awaited<T>>
   request(name: string, ...rest: readonly unknown[]): Promise<unknown> {
     return attempt(() => {
@@ -99,7 +102,7 @@ export class Locks {
     endJob()
   }
 
-  async #acquire(request: LockRequest): Promise<LockHandle | undefined> {
+  async #acquire(request: LockRequest): Promise<LockHandle<Coordinator> | undefined> {
     const { name, mode, ifAvailable, signal } = request
     signal?.throwIfAborted()
     const [session, path] = [this.#session, this.path]
@@ -146,7 +149,7 @@ export class Locks {
       for (const [index, contender] of line.entries()) {
         const before = line[index - 1]
         isHeld &&= before === undefined || READ_WRITE_RULE.admits(contender, index, before)
-        const { czxid = 0, ephemeralOwner = 0 } = session.existsSync(contender.path) ?? {}
+        const { czxid = 0, ephemeralOwner = 0 } = session.local.existsSync(contender.path) ?? {}
         const mode = isReader(contender) ? 'shared' : 'exclusive'
         found.push({ info: { name, mode, clientId: String(ephemeralOwner) }, czxid, isHeld })
       }
@@ -164,7 +167,7 @@ export class Locks {
 
 /** Runs the function and releases the lock. Rejects with the error of the function or of the release. */
 async function runWith(
-  handle: LockHandle | undefined,
+  handle: LockHandle<Coordinator> | undefined,
   { name, mode, run }: LockRequest,
   answer: Deferred<unknown>,
 ): Promise<void> {
@@ -174,7 +177,7 @@ async function runWith(
     if (codeOf(lost.reason) === 'SESSION_CLOSED') answer.rejectQuietly(lost.reason)
     else answer.reject(lost.reason)
   })
-  const lock: GrantedLock = {
+  const lock: GrantedLock<Coordinator> = {
     name,
     mode,
     token,

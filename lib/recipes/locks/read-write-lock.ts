@@ -1,10 +1,9 @@
 /** A lock that several readers hold together, or one writer alone. */
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import type { Contender } from '../common/contenders.js'
 import { leave } from '../common/entry.js'
-import { endOf } from '../common/session-life.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { Adopt } from './lock-base.js'
 import type { Rule } from './line.js'
@@ -19,7 +18,7 @@ export const READ_WRITE_RULE: Rule = {
 }
 
 /** The handle of a writer. */
-export interface WriteHandle extends LockHandle {
+export interface WriteHandle<S extends Coordinator = DefaultSession> extends LockHandle<S> {
   /**
    * Turns this writer into a reader in one step. No other writer gets the lock in between, and waiting readers proceed.
    * `held` of this handle is false from the call on.
@@ -29,7 +28,7 @@ export interface WriteHandle extends LockHandle {
    *
    * @throws ZooKeeperError if the lock is not held any more or the session has ended. The lock is then released.
    */
-  downgrade(): Promise<LockHandle>
+  downgrade(): Promise<LockHandle<S>>
 }
 
 /**
@@ -47,20 +46,20 @@ export interface WriteHandle extends LockHandle {
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Read/Write Locks" · Curator: InterProcessReadWriteLock (CURATOR-621)
  */
-export class ReadWriteLock implements AsyncDisposable {
+export class ReadWriteLock<S extends Coordinator = DefaultSession> implements AsyncDisposable {
   readonly path: string
-  readonly read: Lockable
-  readonly write: Lockable<WriteHandle>
+  readonly read: Lockable<LockHandle<S>>
+  readonly write: Lockable<WriteHandle<S>>
 
   /** Sends no request. */
-  constructor(session: Session, path: string) {
+  constructor(session: S, path: string) {
     checkPlace(session, path)
     this.path = path
     const reading = queued({ path, label: LABEL.reader, rule: READ_WRITE_RULE })
     const writing = queued({ path, label: LABEL.writer, rule: READ_WRITE_RULE })
-    this.read = new LockBase(session, path, reading, plainHandle)
+    this.read = new LockBase(session, path, reading, plainHandle<S>)
     this.write = new LockBase(session, path, writing, (ownership, adopt) =>
-      writeHandle(ownership, () => downgrade(path, ownership, adopt)),
+      writeHandle(plainHandle<S>(ownership), () => downgrade<S>(path, ownership, adopt)),
     )
   }
 
@@ -74,7 +73,10 @@ export function isReader({ label }: Contender): boolean {
   return label.endsWith(LABEL.reader)
 }
 
-function writeHandle(ownership: Ownership, onDowngrade: () => Promise<LockHandle>): WriteHandle {
+function writeHandle<S extends Coordinator>(
+  ownership: LockHandle<S>,
+  onDowngrade: () => Promise<LockHandle<S>>,
+): WriteHandle<S> {
   return {
     get held() {
       return ownership.held
@@ -92,9 +94,13 @@ function writeHandle(ownership: Ownership, onDowngrade: () => Promise<LockHandle
  * Replaces the writer's znode by a reader's in one multi. The new znode gets the writer's sequence number, and so its
  * place in the queue. Therefore it is not created as sequential.
  */
-async function downgrade(path: string, writer: Ownership, adopt: Adopt): Promise<LockHandle> {
+async function downgrade<S extends Coordinator>(
+  path: string,
+  writer: Ownership,
+  adopt: Adopt,
+): Promise<LockHandle<S>> {
   const { session } = writer
-  if (!writer.held) throw endOf(session) ?? writer.whyNotHeld()
+  if (!writer.held) throw session.endReason ?? writer.whyNotHeld()
   writer.surrender()
   const name = writer.path.slice(path === '/' ? 1 : path.length + 1)
   const reader = joinPath(path, name.replace(LABEL.writer, LABEL.reader))
@@ -104,9 +110,9 @@ async function downgrade(path: string, writer: Ownership, adopt: Adopt): Promise
     const [, created] = results
     if (created?.kind !== 'create')
       throw new Error('the second result of the multi in downgrade() must be a create')
-    return adopt({ session, path: reader, czxid: created.stat.czxid }, writer.token)
+    return plainHandle(adopt({ session, path: reader, czxid: created.stat.czxid }, writer.token))
   } catch (error) {
     leave(session, writer.path).catch(() => undefined)
-    throw endOf(session) ?? error
+    throw session.endReason ?? error
   }
 }

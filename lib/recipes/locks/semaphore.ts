@@ -1,8 +1,9 @@
 /** A limited number of permits. Callers get them in the order of the calls. */
 import { badArguments, describe } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import type { Rule } from './line.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
+import type { LockHandle } from './lock-handle.js'
 import { LABEL } from '../common/znode-names.js'
 
 /**
@@ -19,11 +20,11 @@ import { LABEL } from '../common/znode-names.js'
  *
  * @see Curator: InterProcessSemaphoreV2
  */
-export class Semaphore extends LockBase {
+export class Semaphore<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
   readonly permits: number
 
   /** Sends no request. */
-  constructor(session: Session, path: string, permits: number) {
+  constructor(session: S, path: string, permits: number) {
     checkPlace(session, path)
     if (!Number.isSafeInteger(permits) || permits < 1) {
       throw badArguments(`permits must be a positive integer, not ${describe(permits)}`)
@@ -34,7 +35,7 @@ export class Semaphore extends LockBase {
       labels: [LABEL.permit],
       admits: (_next, count) => count < permits,
     }
-    const check = (current: Session): void => checkPermits(current, path, data)
+    const check = (current: Coordinator): void => checkPermits(current, path, data)
     super(
       session,
       path,
@@ -45,8 +46,8 @@ export class Semaphore extends LockBase {
   }
 }
 
-function checkPermits(session: Session, path: string, expected: string): void {
-  const { data } = session.getDataSync(path, { encoding: 'utf8' })
+function checkPermits(session: Coordinator, path: string, expected: string): void {
+  const { data } = session.local.getDataSync(path, { encoding: 'utf8' })
   if (data === expected) return
   throw badArguments(
     `the semaphore ${path} has ${describe(data)} permits, not ${expected}: all processes must use the same number`,

@@ -2,12 +2,13 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { abortable, isThere } from '../common/requests.js'
 import { leave } from '../common/entry.js'
-import { endOf, onAliveChange } from '../common/session-life.js'
+import { onAliveChange } from '../common/session-life.js'
 import { plainHandle, checkPlace, LockBase } from './lock-base.js'
 import type { Contest, Own } from './lock-base.js'
+import type { LockHandle } from './lock-handle.js'
 import { withParent } from '../common/parents.js'
 import { inTurn } from '../common/per-path.js'
 
@@ -24,9 +25,9 @@ import { inTurn } from '../common/per-path.js'
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks"
  */
-export class SimpleLock extends LockBase {
+export class SimpleLock<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
   /** Sends no request. `path` is the znode itself. Missing ancestors are created later. */
-  constructor(session: Session, path: string) {
+  constructor(session: S, path: string) {
     checkPlace(session, path)
     super(session, path, contest(path), plainHandle)
   }
@@ -47,7 +48,7 @@ function contest(path: string): Contest {
 }
 
 async function wait<T>(
-  session: Session,
+  session: Coordinator,
   path: string,
   signal: AbortSignal,
   take: (own: Own) => T,
@@ -62,7 +63,7 @@ async function wait<T>(
 
 /** @returns `undefined` if another contender holds the lock. */
 async function tryTake<T>(
-  session: Session,
+  session: Coordinator,
   path: string,
   signal: AbortSignal,
   take: (own: Own) => T,
@@ -83,7 +84,7 @@ async function tryTake<T>(
  * afterwards, it is deleted.
  */
 async function tryCreate(
-  session: Session,
+  session: Coordinator,
   path: string,
   signal: AbortSignal,
 ): Promise<Own | undefined> {
@@ -92,7 +93,7 @@ async function tryCreate(
   })
 }
 
-async function createOwn(session: Session, path: string): Promise<Own | undefined> {
+async function createOwn(session: Coordinator, path: string): Promise<Own | undefined> {
   try {
     const { stat } = await withParent(session, parentOf(path), () =>
       session.patient.create(path, undefined, { ephemeral: true, stat: true }),
@@ -100,7 +101,7 @@ async function createOwn(session: Session, path: string): Promise<Own | undefine
     return { session, path, czxid: stat.czxid }
   } catch (error) {
     if (codeOf(error) === 'NODE_EXISTS') return undefined
-    throw endOf(session) ?? error
+    throw session.endReason ?? error
   }
 }
 
@@ -108,14 +109,14 @@ async function createOwn(session: Session, path: string): Promise<Own | undefine
  * Resolves when the znode is deleted. All waiting processes wake at the same time: this is the herd effect. Rejects if
  * the signal is aborted or the session ends.
  */
-function goneOrAborted(session: Session, path: string, signal: AbortSignal): Promise<void> {
+function goneOrAborted(session: Coordinator, path: string, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     let isOver = false
     const check = (): void => {
       // Ignore calls after the wait has ended: removing the watch calls this listener once more.
       if (isOver) return
       try {
-        if (session.existsSync(path, { watch: check }) === null) finish(resolve)
+        if (session.local.existsSync(path, { watch: check }) === null) finish(resolve)
       } catch (error) {
         if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(error))
       }

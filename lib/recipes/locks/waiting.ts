@@ -4,11 +4,11 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { abortable } from '../common/requests.js'
 import { enter, leave } from '../common/entry.js'
 import type { EntryOptions, Entry } from '../common/entry.js'
-import { endOf, onAliveChange } from '../common/session-life.js'
+import { onAliveChange } from '../common/session-life.js'
 import { Line } from './line.js'
 import type { Rule } from './line.js'
 
@@ -16,7 +16,7 @@ import type { Rule } from './line.js'
 export interface TurnRules extends EntryOptions {
   readonly rule: Rule
   /** Throws if this contender must not enter the queue. */
-  readonly check?: ((session: Session) => void) | undefined
+  readonly check?: ((session: Coordinator) => void) | undefined
 }
 
 /** `gone`: the contender's own znode was deleted by another client. */
@@ -100,7 +100,7 @@ class Outlook {
 
   turnOf({ path, name, czxid }: Entry): TurnState {
     const { session, check } = this.queue
-    if (session.existsSync(path)?.czxid !== czxid) return 'gone'
+    if (session.local.existsSync(path)?.czxid !== czxid) return 'gone'
     check?.(session)
     return this.#children === 1 || this.line.hasTurn(name) ? 'turn' : 'wait'
   }
@@ -123,7 +123,7 @@ class Outlook {
   }
 
   get #children(): number {
-    return this.queue.session.existsSync(this.queue.path)?.numChildren ?? 0
+    return this.queue.session.local.existsSync(this.queue.path)?.numChildren ?? 0
   }
 }
 
@@ -154,7 +154,7 @@ function awaitTurn<T>(
           finish(() => resolve({ kind: 'taken', value: take(entry) }))
       } catch (error) {
         // CONNECTION_LOSS: the replica has diverged. The session's next state event calls this function again.
-        if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(endOf(session) ?? error))
+        if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(session.endReason ?? error))
       }
     }
     check()

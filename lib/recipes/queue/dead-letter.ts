@@ -7,7 +7,7 @@ import { explain } from '../../core/base/explanation.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { itemCreation, multiInFolders } from './queue-folders.js'
 import { childrenOf } from '../common/requests.js'
 import { dateOf } from '../common/time.js'
@@ -23,12 +23,12 @@ export class DeadLetter {
   /** The time of the last attempt. */
   readonly time: Date
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #queue: string
 
   /** Called only by `Queue`. */
-  constructor(session: Session, path: string, queue: string) {
-    const { data, stat } = session.getDataSync(path)
+  constructor(session: Coordinator, path: string, queue: string) {
+    const { data, stat } = session.local.getDataSync(path)
     const { error, attempts } = failureAt(session, path)
     this.data = data
     this.error = error
@@ -49,7 +49,7 @@ export class DeadLetter {
     // The name of a dead letter is that of its item, a hyphen and the item's token.
     const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
     assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
-    const { data, stat } = this.#session.getDataSync(this.path)
+    const { data, stat } = this.#session.local.getDataSync(this.path)
     const anew = itemCreation(this.#queue, item, data, stat.czxid)
     await multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
   }
@@ -70,14 +70,14 @@ export function deadLetterOps(path: string, data: Buffer, error: unknown, attemp
   return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
 }
 
-export function deadLettersOf(session: Session, queue: string): DeadLetter[] {
+export function deadLettersOf(session: Coordinator, queue: string): DeadLetter[] {
   const path = joinPath(queue, DEAD_LETTERS)
   const names = childrenOf(session, path)
   const letters = names.map((name) => new DeadLetter(session, `${path}/${name}`, queue))
   return letters.toSorted((left, right) => left.time.getTime() - right.time.getTime())
 }
 
-function failureAt(session: Session, path: string): { error: string; attempts: number } {
-  const { data } = session.getDataSync(`${path}/failure`, { encoding: 'utf8' })
+function failureAt(session: Coordinator, path: string): { error: string; attempts: number } {
+  const { data } = session.local.getDataSync(`${path}/failure`, { encoding: 'utf8' })
   return JSON.parse(data) as { error: string; attempts: number }
 }

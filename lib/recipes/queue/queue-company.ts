@@ -2,7 +2,7 @@
  * Decides which items of a queue one session may process at the same time, in all its `consume` calls. Any number may run
  * together, but an item can ask to run alone. If the process then dies, no other item was the cause.
  */
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { PerQueue } from './per-queue.js'
 import { abortable } from '../common/requests.js'
 
@@ -21,7 +21,7 @@ export class Company {
   }
 
   /** Registers a `consume` call. It must call `leave` at its end. */
-  static join(session: Session, queue: string): Company {
+  static join(session: Coordinator, queue: string): Company {
     const company = all.get(session, queue, (forget) => new Company(forget))
     company.#consumers += 1
     return company

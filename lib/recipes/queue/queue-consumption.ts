@@ -1,7 +1,7 @@
 /** One `consume` call in one session. It claims items while it has room, locks each, and gives it to the consumer. */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Company } from './queue-company.js'
 import { claimItem } from './queue-index.js'
 import type { Claim } from './queue-index.js'
@@ -11,7 +11,10 @@ import { Retries } from './retries.js'
 import type { RetryRules } from './retries.js'
 
 /** Processes an item. The item is removed when the returned promise has resolved. */
-export type Consumer = (data: Buffer, item: QueueItem) => Promise<void> | void
+export type Consumer<S extends Coordinator = DefaultSession> = (
+  data: Buffer,
+  item: QueueItem<S>,
+) => Promise<void> | void
 
 /** Counts the running items of one `consume` call, in all its sessions. Only one caller may wait at a time. */
 export class RunningItems {
@@ -35,7 +38,7 @@ export class RunningItems {
 /** The checked arguments of `consume`. */
 export interface ConsumePlan {
   readonly queue: string
-  readonly consumer: Consumer
+  readonly consumer: Consumer<Coordinator>
   readonly concurrency: number
   readonly timeoutMs: number | undefined
   readonly rules: RetryRules | undefined
@@ -46,7 +49,7 @@ export interface ConsumePlan {
 }
 
 export class Consumption {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #plan: ConsumePlan
   readonly #running: RunningItems
   readonly #retries: Retries | undefined
@@ -55,7 +58,7 @@ export class Consumption {
   #failure: { readonly error: unknown } | undefined
 
   /** @param session A session that does not resume. */
-  constructor(session: Session, plan: ConsumePlan, running: RunningItems) {
+  constructor(session: Coordinator, plan: ConsumePlan, running: RunningItems) {
     this.#session = session
     this.#plan = plan
     this.#running = running
@@ -125,7 +128,7 @@ export class Consumption {
   }
 
   /** After the timeout it rejects without waiting for the consumer, because that may never end. */
-  #callConsumer(item: QueueItem): Promise<void> | void {
+  #callConsumer(item: QueueItem<Coordinator>): Promise<void> | void {
     const { consumer, timeoutMs } = this.#plan
     if (timeoutMs === undefined) return consumer(item.data, item)
     const { clock } = this.#session

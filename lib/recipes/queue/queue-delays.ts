@@ -10,9 +10,8 @@ import { codeOf } from '../../core/base/kind.js'
 import { SortedSet } from '../../core/base/sorted-set.js'
 import { op } from '../../app/api/op.js'
 import type { TimerHandle } from '../../app/session/port.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { endOf } from '../common/session-life.js'
 import { PerQueue } from './per-queue.js'
 import { itemCreation, pathIn } from './queue-folders.js'
 import { isThere } from '../common/requests.js'
@@ -36,11 +35,11 @@ interface Delayed {
 const all = new PerQueue<Delays>()
 
 /** Ends the item's delay when it is due. Does nothing if the item does not exist or the session cannot read. */
-export function awaitDelay(session: Session, queue: string, item: ItemName): void {
+export function awaitDelay(session: Coordinator, queue: string, item: ItemName): void {
   const path = pathIn(queue, folderOf(item), item.name)
   let stat
   try {
-    stat = session.existsSync(path)
+    stat = session.local.existsSync(path)
   } catch {
     return
   }
@@ -50,12 +49,12 @@ export function awaitDelay(session: Session, queue: string, item: ItemName): voi
 }
 
 /** Call it when a delayed item was deleted. */
-export function forgetDelay(session: Session, queue: string, name: string): void {
+export function forgetDelay(session: Coordinator, queue: string, name: string): void {
   all.find(session, queue)?.delete(name)
 }
 
 class Delays {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #queue: string
   readonly #forget: () => void
   readonly #byName = new Map<string, Delayed>()
@@ -70,7 +69,7 @@ class Delays {
   #hasWarned = false
   #isOver = false
 
-  constructor(session: Session, queue: string, forget: () => void) {
+  constructor(session: Coordinator, queue: string, forget: () => void) {
     this.#session = session
     this.#queue = queue
     this.#forget = forget
@@ -99,7 +98,7 @@ class Delays {
   }
 
   readonly #onState = (): void => {
-    if (endOf(this.#session) !== undefined) this.#end()
+    if (this.#session.endReason !== undefined) this.#end()
   }
 
   #schedule(): void {
@@ -125,7 +124,7 @@ class Delays {
       const now = await this.#leaderTime()
       if (now !== undefined) await this.#replaceUntil(now)
     } catch (error) {
-      if (endOf(this.#session) !== undefined) return this.#end()
+      if (this.#session.endReason !== undefined) return this.#end()
       this.#setTimer(RETRY_MS)
       if (this.#hasWarned || codeOf(error) === 'CONNECTION_LOSS') return
       this.#hasWarned = true
@@ -193,8 +192,8 @@ class Delays {
 
   /** @returns `undefined` if the item is gone. */
   #read({ path, czxid }: Delayed): Buffer | undefined {
-    if (this.#session.existsSync(path)?.czxid !== czxid) return undefined
-    return this.#session.getDataSync(path).data
+    if (this.#session.local.existsSync(path)?.czxid !== czxid) return undefined
+    return this.#session.local.getDataSync(path).data
   }
 
   #end(): void {

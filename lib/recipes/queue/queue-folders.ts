@@ -11,7 +11,7 @@ import type { OperationResult } from '../../core/protocol/request.js'
 import { handled } from '../../app/api/deferred.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { createScaffolds } from '../common/parents.js'
 import { PerQueue } from './per-queue.js'
 import { ITEMS, folderOf, itemLabel } from '../common/znode-names.js'
@@ -37,10 +37,10 @@ export function itemCreation(queue: string, item: ItemName, data: Data, zxid: nu
 
 /** Sends a multi. The creates of the missing folders go in front of it, in the same round trip. */
 export async function multiInFolders(
-  session: Session,
+  session: Coordinator,
   ops: readonly Op[],
   isTemporary: boolean,
-): Promise<OperationResult[]> {
+): Promise<OperationResult<Coordinator['id']>[]> {
   const create = isTemporary ? createScaffolds : createLasting
   for (;;) {
     const folders = foldersOf(ops).flatMap((path) => create(session, path))
@@ -54,9 +54,9 @@ export async function multiInFolders(
 }
 
 /** Sends the create of a folder that stays, unless the folder exists. Concurrent calls share it. */
-function createLasting(session: Session, path: string): Promise<unknown>[] {
+function createLasting(session: Coordinator, path: string): Promise<unknown>[] {
   try {
-    if (session.existsSync(path) !== null) return []
+    if (session.local.existsSync(path) !== null) return []
   } catch {
     // The session refuses reads. The create tells whether the folder exists.
   }

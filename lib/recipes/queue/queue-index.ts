@@ -9,9 +9,8 @@ import { SortedSet } from '../../core/base/sorted-set.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { TimerHandle } from '../../app/session/port.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
-import { endOf } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 import { PerQueue } from './per-queue.js'
@@ -40,7 +39,7 @@ export interface Item extends ItemName {
 
 /** An item that no other call of this session gets. */
 export interface Claim {
-  readonly session: Session
+  readonly session: Coordinator
   /** The path of the queue. */
   readonly queue: string
   readonly item: Item
@@ -65,24 +64,24 @@ const all = new PerQueue<QueueIndex>()
  * @throws The error that ended the session.
  */
 export function claimItem(
-  session: Session,
+  session: Coordinator,
   queue: string,
   signals: readonly (AbortSignal | undefined)[],
 ): Promise<Claim> {
   const given = signals.filter((signal) => signal !== undefined)
   for (const signal of given) signal.throwIfAborted()
-  const end = endOf(session)
+  const end = session.endReason
   if (end !== undefined) throw end
   return all.get(session, queue, (forget) => new QueueIndex(session, queue, forget)).claim(given)
 }
 
 /** Closes the index as soon as it has no claims, unless a new one is made before. */
-export function releaseIndex(session: Session, queue: string): void {
+export function releaseIndex(session: Coordinator, queue: string): void {
   all.find(session, queue)?.release()
 }
 
 class QueueIndex {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #queue: string
   readonly #forget: () => void
   /** The items that exist, by name. */
@@ -101,7 +100,7 @@ class QueueIndex {
   #isReleased = false
   #isClosed = false
 
-  constructor(session: Session, queue: string, forget: () => void) {
+  constructor(session: Coordinator, queue: string, forget: () => void) {
     this.#session = session
     this.#queue = queue
     this.#forget = forget
@@ -191,8 +190,9 @@ class QueueIndex {
       for (const names of this.#marks.values()) for (const name of names) this.#update(MARKS, name)
       for (const folder of [LOCKS, ITEMS, TEMPORARY_ITEMS, MARKS]) {
         const path = joinPath(this.#queue, folder)
-        if (this.#session.existsSync(path) === null) continue
-        for (const name of this.#session.getChildrenSync(path).children) this.#update(folder, name)
+        if (this.#session.local.existsSync(path) === null) continue
+        for (const name of this.#session.local.getChildrenSync(path).children)
+          this.#update(folder, name)
       }
       this.#serve()
     } catch {
@@ -203,7 +203,7 @@ class QueueIndex {
   /** Reads whether the znode of that name exists in that folder, and records it. */
   #update(folder: string, name: string): void {
     const path = pathIn(this.#queue, folder, name)
-    const czxid = this.#session.existsSync(path)?.czxid
+    const czxid = this.#session.local.existsSync(path)?.czxid
     if (folder === LOCKS) this.#setLocked(name, czxid !== undefined)
     else if (folder === MARKS) this.#setMarked(name, czxid !== undefined)
     else if (folder !== ITEMS && folder !== TEMPORARY_ITEMS) return
@@ -242,7 +242,10 @@ class QueueIndex {
     else names.delete(name)
     if (names.size > 0) this.#marks.set(item.name, names)
     else this.#marks.delete(item.name)
-    if (isThere && !this.#session.existsSync(pathIn(this.#queue, folderOf(item), item.name))) {
+    if (
+      isThere &&
+      !this.#session.local.existsSync(pathIn(this.#queue, folderOf(item), item.name))
+    ) {
       this.#sweep(pathIn(this.#queue, MARKS, name))
     }
   }
@@ -253,7 +256,8 @@ class QueueIndex {
 
   /** Deletes a mark whose item is gone. The taker of the item removes only its own mark. */
   #sweep(mark: string): void {
-    if (this.#session.existsSync(mark) !== null) leave(this.#session, mark).catch(() => undefined)
+    if (this.#session.local.existsSync(mark) !== null)
+      leave(this.#session, mark).catch(() => undefined)
   }
 
   /** Adds the item to the free ones, or takes it out of them. */

@@ -2,7 +2,7 @@
 import { onAbort } from '../../app/api/abort.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { deadLetterOps } from './dead-letter.js'
 import { leave } from '../common/entry.js'
 import { Ownership } from '../common/ownership.js'
@@ -29,7 +29,7 @@ export interface RequeueOptions {
   readonly atEnd?: boolean | undefined
 }
 
-export class QueueItem {
+export class QueueItem<S extends Coordinator = DefaultSession> {
   readonly data: Buffer
   /** Used only by `Queue`. */
   readonly place: LockedPlace
@@ -55,8 +55,8 @@ export class QueueItem {
   }
 
   /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
-  get session(): Session {
-    return this.place.claim.session
+  get session(): S {
+    return this.place.claim.session as S
   }
 
   /** Fencing token. If another process locks the item later, its token is greater. */
@@ -128,7 +128,7 @@ export class QueueItem {
     const { session, queue, item } = this.place.claim
     if (!this.held) throw this.#ownership.whyNotHeld()
     // The data is read again, because the consumer may have changed its copy.
-    const { data } = session.getDataSync(item.path)
+    const { data } = session.local.getDataSync(item.path)
     const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
     await this.#settle(deadLetterOps(path, data, error, this.attempt))
   }

@@ -7,7 +7,7 @@
  */
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { pathIn } from './queue-folders.js'
 import { MARKS } from '../common/znode-names.js'
@@ -17,10 +17,10 @@ const ALONE = 'alone'
 
 export class Mark {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   #isSet = false
 
-  constructor(session: Session, queue: string, item: string) {
+  constructor(session: Coordinator, queue: string, item: string) {
     this.path = pathIn(queue, MARKS, `${item}@${session.id}`)
     this.#session = session
   }
@@ -73,9 +73,9 @@ export function markedItem(name: string): string {
 }
 
 /** True if the mark's session processed no other item of the queue. False if the mark cannot be read. */
-export function wasAlone(session: Session, mark: string): boolean {
+export function wasAlone(session: Coordinator, mark: string): boolean {
   try {
-    return String(session.getDataSync(mark).data) === ALONE
+    return String(session.local.getDataSync(mark).data) === ALONE
   } catch {
     return false
   }

@@ -9,7 +9,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { op } from '../../app/api/op.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { PerQueue } from './per-queue.js'
 import { multiInFolders } from './queue-folders.js'
@@ -32,7 +32,7 @@ interface Put {
 const all = new PerQueue<Puts>()
 
 /** @returns The path of the item. */
-export function putItem(session: Session, queue: string, item: NewItem): Promise<string> {
+export function putItem(session: Coordinator, queue: string, item: NewItem): Promise<string> {
   item.signal?.throwIfAborted()
   const folder = joinPath(queue, folderOf(item))
   const make = (forget: () => void): Puts => new Puts(session, folder, item.isTemporary, forget)
@@ -40,7 +40,7 @@ export function putItem(session: Session, queue: string, item: NewItem): Promise
 }
 
 class Puts {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #folder: string
   readonly #isTemporary: boolean
   readonly #forget: () => void
@@ -51,7 +51,7 @@ class Puts {
   /** The puts that wait for the folder, each with the function that stops listening to its signal. */
   #waiting: Map<Put, (() => void) | undefined> | undefined
 
-  constructor(session: Session, folder: string, isTemporary: boolean, forget: () => void) {
+  constructor(session: Coordinator, folder: string, isTemporary: boolean, forget: () => void) {
     this.#session = session.patient
     this.#folder = folder
     this.#isTemporary = isTemporary
@@ -71,7 +71,7 @@ class Puts {
   #hasFolder(): boolean {
     if (this.#isTemporary) return this.#anchor !== undefined
     try {
-      return this.#session.existsSync(this.#folder) !== null
+      return this.#session.local.existsSync(this.#folder) !== null
     } catch {
       // The replica has diverged, or the session has ended. The answer to the put will tell.
       return true

@@ -1,9 +1,9 @@
 /** The two ways to take a claimed item: to delete it, and to lock it. Both end the claim when it is not needed any more. */
 import { codeOf } from '../../core/base/kind.js'
-import type { Stat } from '../../core/protocol/stat.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Stat } from '../common/persistent-watch.js'
 import { op } from '../../app/api/op.js'
 import { leave } from '../common/entry.js'
-import { endOf } from '../common/session-life.js'
 import { failedOp, multiInFolders, pathIn } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import { QueueItem } from './queue-item.js'
@@ -36,7 +36,7 @@ export async function lockItem(
   claim: Claim,
   signal: AbortSignal | undefined,
   marking?: { readonly isAlone: boolean },
-): Promise<QueueItem | undefined> {
+): Promise<QueueItem<Coordinator> | undefined> {
   const { session, queue, item } = claim
   let isTaken = false
   try {
@@ -93,9 +93,9 @@ async function createLock(
 /** @returns `undefined` if another process has taken the item. */
 function read({ session, item }: Claim): Buffer | undefined {
   try {
-    return session.getDataSync(item.path).data
+    return session.local.getDataSync(item.path).data
   } catch (error) {
     if (codeOf(error) === 'NO_NODE') return undefined
-    throw endOf(session) ?? error
+    throw session.endReason ?? error
   }
 }

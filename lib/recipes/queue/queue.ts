@@ -19,7 +19,7 @@ import {
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Data, Session } from '../../app/session/session.js'
+import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
 import { checkSession, endless, quiet, untilDrain, writing } from '../common/endings.js'
@@ -87,16 +87,16 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
  * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
  * queue for thousands of items, not for millions.
  */
-export class Queue {
+export class Queue<S extends Coordinator = DefaultSession> {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #isTemporary: boolean
   readonly #closing = new AbortController()
   /** The latest session in which this object has waited for an item. */
-  #taker: Session | undefined
+  #taker: Coordinator | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid. */
-  constructor(session: Session, path: string, options?: QueueOptions) {
+  constructor(session: S, path: string, options?: QueueOptions) {
     checkSession(session)
     checkPath(path)
     checkOptions(options, ['temporary'])
@@ -146,8 +146,9 @@ export class Queue {
    * Returns the first unlocked item and locks it for this session. An aborted call rejects at once and leaves no lock
    * behind.
    */
-  takeLocked(options?: RequestOptions): Promise<QueueItem> {
-    return quiet(this.#session, options?.signal, this.#takeFirst(options, lockItem))
+  takeLocked(options?: RequestOptions): Promise<QueueItem<S>> {
+    const taking = this.#takeFirst(options, lockItem) as Promise<QueueItem<S>>
+    return quiet(this.#session, options?.signal, taking)
   }
 
   /** @param take Resolves with `undefined` if another process was faster. */
@@ -182,7 +183,7 @@ export class Queue {
    * @throws `signal.reason` if the signal is aborted.
    * @throws The error that ended the session, when it ends.
    */
-  consume(consumer: Consumer, options?: ConsumeOptions): Promise<never> {
+  consume(consumer: Consumer<S>, options?: ConsumeOptions): Promise<never> {
     const name = `the consumer of ${this.path}`
     return endless(this.#session, name, options?.signal, async (stop) => {
       checkOptions(options, [
@@ -202,7 +203,15 @@ export class Queue {
       const rules = retryRules(options)
       const signals = [this.#closing.signal, stop]
       const { resumes } = this.#session
-      const plan = { queue: this.path, consumer, concurrency, timeoutMs, rules, resumes, signals }
+      const plan = {
+        queue: this.path,
+        consumer: consumer as Consumer<Coordinator>,
+        concurrency,
+        timeoutMs,
+        rules,
+        resumes,
+        signals,
+      }
       const running = new RunningItems()
       try {
         return await this.#inSessions(stop, (one) => new Consumption(one, plan, running).run())
@@ -263,7 +272,7 @@ export class Queue {
     this.close()
   }
 
-  #inSessions<T>(signal: AbortSignal, attempt: (session: Session) => Promise<T>): Promise<T> {
+  #inSessions<T>(signal: AbortSignal, attempt: (session: Coordinator) => Promise<T>): Promise<T> {
     return inSessions(this.#session, { signal }, async (session) => {
       this.#taker = session
       try {

@@ -15,9 +15,8 @@ import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import type { TimerHandle } from '../../app/session/port.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
-import { endOf } from '../common/session-life.js'
 import { multiInFolders } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
@@ -79,12 +78,12 @@ export function checkCount(name: string, value: number): void {
 }
 
 export class Retries {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #rules: RetryRules
   /** The locks of the items that await a retry, each with the timer that deletes it. */
   readonly #kept = new Map<Lock, TimerHandle>()
 
-  constructor(session: Session, rules: RetryRules) {
+  constructor(session: Coordinator, rules: RetryRules) {
     this.#session = session
     this.#rules = rules
   }
@@ -104,7 +103,7 @@ export class Retries {
    *
    * @returns true if the item can be processed. It then has its mark.
    */
-  async prepare(item: QueueItem, isAlone: boolean): Promise<boolean> {
+  async prepare(item: QueueItem<Coordinator>, isAlone: boolean): Promise<boolean> {
     if (!item.held) return false
     const { place } = item
     const { claim, mark } = place
@@ -124,7 +123,7 @@ export class Retries {
   }
 
   /** Counts a failure. Does nothing if the lock is lost, because another process may have the item by now. */
-  async fail(item: QueueItem, error: unknown): Promise<void> {
+  async fail(item: QueueItem<Coordinator>, error: unknown): Promise<void> {
     if (!item.held) return
     const isLast = item.attempt >= this.#rules.attempts
     await this.#orRequeue(item, isLast ? item.bury(error) : this.#count(item))
@@ -132,7 +131,7 @@ export class Retries {
 
   /** Unlocks all items that await a retry. The next process that takes such an item waits for the rest of its delay. */
   end(): void {
-    const isOpen = endOf(this.#session) === undefined
+    const isOpen = this.#session.endReason === undefined
     for (const [lock, timer] of this.#kept) {
       this.#session.clock.clearTimer(timer)
       if (isOpen) this.#unlock(lock)
@@ -158,9 +157,9 @@ export class Retries {
     return Math.min(this.#rules.delayMs * 2 ** (failures - 1), DELAY_MS_MAX) - idleMs
   }
 
-  async #count(item: QueueItem): Promise<void> {
+  async #count(item: QueueItem<Coordinator>): Promise<void> {
     const { lock, mark } = item.place
-    const { data } = this.#session.getDataSync(item.path)
+    const { data } = this.#session.local.getDataSync(item.path)
     await mark.removeWith((unmarking) =>
       this.#session.patient.multi([op.check(lock), op.setData(item.path, data), ...unmarking]),
     )
@@ -168,7 +167,7 @@ export class Retries {
   }
 
   /** Gives the item back if the write fails. */
-  async #orRequeue(item: QueueItem, write: Promise<unknown>): Promise<void> {
+  async #orRequeue(item: QueueItem<Coordinator>, write: Promise<unknown>): Promise<void> {
     try {
       await write
     } catch (failure) {
@@ -180,7 +179,7 @@ export class Retries {
   }
 
   /** Keeps only the lock. Thousands of items may wait, and an ownership for each would make the session's end slow. */
-  #keep(item: QueueItem, ms: number): void {
+  #keep(item: QueueItem<Coordinator>, ms: number): void {
     if (!item.surrender()) return
     const lock = { path: item.place.lock, czxid: item.token }
     const timer = this.#session.clock.setTimer(ms, () => this.#unlock(lock))
@@ -204,9 +203,9 @@ function deadly(deaths: number): string {
  *
  * @param now The result is exact for the ctime of the item's new lock, because that is from the leader's clock too.
  */
-export function historyOf(session: Session, item: string, now: number): History {
+export function historyOf(session: Coordinator, item: string, now: number): History {
   try {
-    const stat = session.existsSync(item)
+    const stat = session.local.existsSync(item)
     if (stat !== null) return { failures: stat.version, idleMs: Math.max(now - stat.mtime, 0) }
   } catch {
     // The read failed: the replica has diverged, or the session has ended. Assume that the item has never failed.

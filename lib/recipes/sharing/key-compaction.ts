@@ -39,7 +39,7 @@ export async function compact(
   try {
     await replaceBatches(place, copy)
   } catch (error) {
-    if (session.existsSync(lock)?.ephemeralOwner === session.id) await session.delete(lock)
+    if (session.local.existsSync(lock)?.ephemeralOwner === session.id) await session.delete(lock)
     throw error
   }
 }

@@ -167,7 +167,7 @@ export class KeyCopy {
     })
   }
 
-  #forgetAnswers(writer: number, done: number): void {
+  #forgetAnswers(writer: Answer['session'], done: number): void {
     for (const { position, session } of this.answers.values()) {
       if (position > done) return
       if (session === writer) this.answers.delete(position)
@@ -208,7 +208,7 @@ export class KeyCopy {
       for (let index = 0; index < head.parts; index++) {
         const path = checkpointPath(this.#place, this.base, index)
         // `deleteRecursive` may have deleted the part before the head.
-        if (session.existsSync(path) === null) continue
+        if (session.local.existsSync(path) === null) continue
         readKeysZnode<Part>(session, path, (part) => this.#load(part))
       }
       this.#load(head)

@@ -10,7 +10,7 @@ import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import type { Op } from '../../app/api/op.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
 import type { KeyCopy } from './key-copy.js'
 import { judge } from './key-points.js'
@@ -200,7 +200,7 @@ export class KeyWrites {
     const now = session.clock.mono()
     // A status costs as much as many commands.
     if (now - this.#limit.at > LIMIT_MS)
-      this.#limit = { at: now, bytes: session.replica.status().bytesLimit }
+      this.#limit = { at: now, bytes: session.origin.stateLimitBytes() }
     const bytesLimit = this.#limit.bytes
     if (bytes < bytesLimit * STATE_SHARE) return undefined
     const message = `the keys of ${path} take ${bytes} bytes; their limit is a fifth of the limit on the state, which is ${bytesLimit}`
@@ -247,7 +247,7 @@ export class KeyWrites {
   }
 
   /** Creates the path if it is missing. Rejects with `NO_NODE` if a repetition would come after a later batch. */
-  async #commit(ops: readonly Op[]): ReturnType<Session['multi']> {
+  async #commit(ops: readonly Op[]): ReturnType<Coordinator['multi']> {
     const { session, path } = this.#place
     const number = ++this.#sent
     let isRepeating = false

@@ -14,7 +14,7 @@ import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { joinRuns } from './key-runs.js'
 import type { Run } from './key-runs.js'
 import type { Command, Result, Stored } from './key-table.js'
@@ -23,13 +23,16 @@ export type KeysKind = 'store' | 'limits'
 
 /** Where the znodes of one set of keys are. */
 export interface KeysPlace {
-  readonly session: Session
+  readonly session: Coordinator
   readonly path: string
   readonly kind: KeysKind
 }
 
+/** A session's id in JSON. An id that a number cannot hold is a decimal string. */
+export type StoredId = number | string
+
 export interface Batch {
-  readonly session: number
+  readonly session: StoredId
   /** The last zxid that the writer had seen. It makes versions unique, also if the positions begin anew. */
   readonly seen: number
   /** The writer has got the results of its batches up to this position. */
@@ -40,7 +43,7 @@ export interface Batch {
 /** The results of a batch. Checkpoints keep them for a writer that catches up by a snapshot. */
 export interface Answer {
   readonly position: number
-  readonly session: number
+  readonly session: StoredId
   readonly results: readonly Result[]
 }
 
@@ -88,8 +91,8 @@ export function parseKeysName(name: string): KeysName | undefined {
 
 /** Lists the znodes in the order of their positions. */
 export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
-  if (session.existsSync(path) === null) return []
-  const names = session.getChildrenSync(path).children.map(parseKeysName)
+  if (session.local.existsSync(path) === null) return []
+  const names = session.local.getChildrenSync(path).children.map(parseKeysName)
   const own = names.filter((name): name is KeysName => name?.kind === kind)
   return own.sort((left, right) => left.position - right.position)
 }
@@ -115,7 +118,8 @@ export function createBatch(
 ): Op {
   const { session, path, kind } = place
   const seen = session.scope.core.localState.tree.lastZxid
-  const batch: Batch = { session: session.id, seen, done, commands: joinRuns(commands) }
+  const id = typeof session.id === 'number' ? session.id : String(session.id)
+  const batch: Batch = { session: id, seen, done, commands: joinRuns(commands) }
   const data = JSON.stringify({ format: FORMAT, ...batch })
   return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
 }
@@ -149,12 +153,12 @@ function aclOf({ session: { scope }, path }: KeysPlace): readonly Acl[] | undefi
  * @throws ZooKeeperError `BAD_DATA` if the znode has other data, so that `use` fails.
  */
 export function readKeysZnode<T>(
-  session: Session,
+  session: Coordinator,
   path: string,
   use: (content: T, time: number, bytes: number) => void,
 ): void {
   // With an encoding, the tree would keep the decoded text as long as the znode exists.
-  const { data, stat } = session.getDataSync(path)
+  const { data, stat } = session.local.getDataSync(path)
   try {
     const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
     if (content.format !== FORMAT) throw new TypeError(`its format is not ${FORMAT}`)

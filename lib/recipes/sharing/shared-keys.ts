@@ -7,7 +7,7 @@ import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import type { TimerHandle } from '../../app/session/port.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
 import { compact } from './key-compaction.js'
@@ -15,7 +15,6 @@ import { KeyCopy } from './key-copy.js'
 import { KeyWrites } from './key-writes.js'
 import { listKeysZnodes } from './key-znodes.js'
 import type { KeysKind, KeysPlace } from './key-znodes.js'
-import { endOf } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
 import { sleep } from '../common/time.js'
@@ -66,7 +65,7 @@ export class SharedKeys {
     this.#seen = { position: -1, base: -1, baseAt: session.clock.mono() }
     this.#offsetMs = session.clock.wall() - session.clock.mono()
     // Each call reports the end of the session.
-    if (endOf(session) !== undefined) return
+    if (session.endReason !== undefined) return
     const stop = observe(session, path, 'persistentRecursive', {
       onEvent: (event) => this.copy.onEvent(event),
       onEnd: () => this.#close(),
@@ -75,7 +74,7 @@ export class SharedKeys {
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
   }
 
-  static of(session: Session, path: string, kind: KeysKind): SharedKeys {
+  static of(session: Coordinator, path: string, kind: KeysKind): SharedKeys {
     return open.get(session, path, kind) ?? new SharedKeys({ session, path, kind })
   }
 
@@ -102,7 +101,8 @@ export class SharedKeys {
     this.#seen = { position, base, baseAt: base === this.#seen.base ? this.#seen.baseAt : now }
     const { sessions } = session.scope.core.localState.tree
     for (const answer of answers.values()) {
-      if (!sessions.has(answer.session)) answers.delete(answer.position)
+      if (typeof answer.session === 'number' && !sessions.has(answer.session))
+        answers.delete(answer.position)
     }
     // An empty table has a checkpoint until every writer has said that it has got its results.
     if (table.rows.size === 0 && answers.size > 1 && writes.done !== undefined)

@@ -15,7 +15,7 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt, handled } from '../../app/api/deferred.js'
 import { Listeners } from '../../app/api/listeners.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import type { Validate } from '../state/config.js'
 import { checkSession, writing } from '../common/endings.js'
@@ -84,7 +84,7 @@ const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
  */
 export class Store<T = unknown> {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #ttlMs: number
   readonly #room: number
   readonly #validate: Validate<T> | undefined
@@ -97,7 +97,7 @@ export class Store<T = unknown> {
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    */
-  constructor(session: Session, path: string, options?: StoreOptions<T>) {
+  constructor(session: Coordinator, path: string, options?: StoreOptions<T>) {
     checkSession(session)
     checkPath(path)
     checkOptions(options, ['ttl', 'maxKeys', 'evict', 'validate'])

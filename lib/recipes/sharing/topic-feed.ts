@@ -1,7 +1,7 @@
 /** Reads each write to a topic from the local state, and finds out whether a write was missed. */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { observe } from '../common/persistent-watch.js'
 
 export interface FeedCallbacks {
@@ -12,7 +12,7 @@ export interface FeedCallbacks {
   readonly onEnd: (error: Error) => void
 }
 
-type Tree = Session['scope']['core']['localState']['tree']
+type Tree = Coordinator['scope']['core']['localState']['tree']
 
 /** The last write that was read. */
 interface Position {
@@ -28,7 +28,7 @@ const SNAPSHOT = 'its replica has caught up by a snapshot'
  * @param path The znode of the messages.
  * @returns A function that ends the reports. Idempotent.
  */
-export function feed(session: Session, path: string, callbacks: FeedCallbacks): () => void {
+export function feed(session: Coordinator, path: string, callbacks: FeedCallbacks): () => void {
   const { localState } = session.scope.core
   const at = session.scope.toTreePath(path)
   let { tree } = localState
@@ -44,7 +44,7 @@ export function feed(session: Session, path: string, callbacks: FeedCallbacks): 
     if (isGap || writes > 1 || writes < 0) callbacks.onGap(cause)
     if (last === undefined || (isSame && writes <= 0)) return
     try {
-      callbacks.onLines(session.getDataSync(path, { encoding: 'utf8' }).data.trim())
+      callbacks.onLines(session.local.getDataSync(path, { encoding: 'utf8' }).data.trim())
     } catch (error) {
       if (codeOf(error) === 'BAD_DATA') callbacks.onGap('a write was not UTF-8')
       else callbacks.onEnd(error as Error)

@@ -5,7 +5,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
 import { createScaffolds } from '../common/parents.js'
 import { PerPath } from '../common/per-path.js'
@@ -25,7 +25,7 @@ const all = new PerPath<Publisher>()
 
 /** @param path The znode of the messages. */
 export function publish(
-  session: Session,
+  session: Coordinator,
   path: string,
   line: string,
   signal: AbortSignal | undefined,
@@ -34,7 +34,7 @@ export function publish(
 }
 
 class Publisher {
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #path: string
   readonly #stops: readonly (() => void)[]
   /** The batch that still takes messages. */
@@ -45,7 +45,7 @@ class Publisher {
   /** The requests that create the znode, while they are unanswered. */
   #creating: Promise<unknown> | undefined
 
-  constructor(session: Session, path: string) {
+  constructor(session: Coordinator, path: string) {
     this.#session = session.patient
     this.#path = path
     this.#stops = [

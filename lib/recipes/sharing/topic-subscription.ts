@@ -4,9 +4,8 @@ import { parentOf } from '../../core/protocol/path.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../app/api/abort.js'
 import { Deferred } from '../../app/api/deferred.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { codeOf } from '../../core/base/kind.js'
-import { endOf } from '../common/session-life.js'
 import { feed } from './topic-feed.js'
 import { fromLine } from './topic-messages.js'
 
@@ -48,13 +47,13 @@ export class TopicSubscription<T> implements Subscription<T> {
   #error: { readonly reason: unknown } | undefined
 
   /** @param path The znode of the messages. */
-  constructor(session: Session, path: string, options: SubscribeOptions) {
+  constructor(session: Coordinator, path: string, options: SubscribeOptions) {
     const { signal, onMissed, maxBufferBytes = BUFFER_BYTES } = options
     this.#topic = parentOf(path)
     this.#onMissed = onMissed
     this.#bytesMax = maxBufferBytes
     const reason: unknown =
-      signal?.aborted === true ? signal.reason : (endOf(session) ?? refusalOf(session, path))
+      signal?.aborted === true ? signal.reason : (session.endReason ?? refusalOf(session, path))
     if (reason !== undefined) {
       this.#end({ reason })
       return
@@ -177,10 +176,10 @@ export class TopicSubscription<T> implements Subscription<T> {
 }
 
 /** Returns the error if an ACL hides the messages. A watch would just stay silent. */
-function refusalOf(session: Session, path: string): unknown {
+function refusalOf(session: Coordinator, path: string): unknown {
   for (const each of [parentOf(path), path]) {
     try {
-      session.getDataSync(each, { encoding: 'utf8' })
+      session.local.getDataSync(each, { encoding: 'utf8' })
     } catch (error) {
       if (codeOf(error) === 'NO_AUTH') return error
     }

@@ -11,7 +11,7 @@ import {
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkSession } from '../common/endings.js'
 import { toLine } from './topic-messages.js'
 import { publish } from './topic-publisher.js'
@@ -21,11 +21,11 @@ import { MESSAGES } from '../common/znode-names.js'
 
 export class Topic<T = unknown> {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #messages: string
 
   /** Sends nothing, and needs no `close`. */
-  constructor(session: Session, path: string) {
+  constructor(session: Coordinator, path: string) {
     checkSession(session)
     checkPath(path)
     this.path = path

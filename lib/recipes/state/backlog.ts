@@ -4,7 +4,7 @@
  * A watch reports each txn before the next one is applied. So the recipe can lack only the txn whose watches are firing,
  * and changes that no watch reports.
  */
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 
 export class Backlog {
   readonly #path: string
@@ -22,7 +22,7 @@ export class Backlog {
    *
    * @returns `undefined` if any znode may have changed.
    */
-  take({ scope }: Session): string[] | undefined {
+  take({ scope }: Coordinator): string[] | undefined {
     const { tree, firing, unreported } = scope.core.localState
     const basis = [tree, unreported, scope.target, scope.auth]
     const isSame = basis.every((part, index) => part === this.#basis[index])

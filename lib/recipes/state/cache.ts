@@ -18,7 +18,7 @@ import { checkEncoding } from '../../app/api/data.js'
 import type { Decoded, Encoding } from '../../app/api/data.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Backlog } from './backlog.js'
 import { quiet } from '../common/endings.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
@@ -30,29 +30,29 @@ export interface CacheOptions<E extends Encoding = Encoding> {
 }
 
 /** One cached znode. The entry and its stat are frozen; a change of the znode creates a new entry. */
-export interface CacheEntry<D> {
+export interface CacheEntry<D, S extends Coordinator = DefaultSession> {
   /** The decoded data; `undefined` if the znode's bytes are invalid in the chosen encoding. */
   readonly data: D | undefined
-  readonly stat: Stat
+  readonly stat: Stat<S['id']>
   /** The `BAD_DATA` error, if the data could not be decoded. */
   readonly error?: unknown
 }
 
 /** One change of one znode. If a znode is deleted and created again, there are two changes. */
-export interface CacheChange<D> {
+export interface CacheChange<D, S extends Coordinator = DefaultSession> {
   readonly kind: 'created' | 'changed' | 'deleted'
   readonly path: string
-  readonly before: CacheEntry<D> | undefined
-  readonly after: CacheEntry<D> | undefined
+  readonly before: CacheEntry<D, S> | undefined
+  readonly after: CacheEntry<D, S> | undefined
 }
 
 // This is a type and not an interface, because only a type has the implicit index signature that `Listeners` requires.
-export type CacheEvents<D> = {
-  change: (change: CacheChange<D>) => void
+export type CacheEvents<D, S extends Coordinator = DefaultSession> = {
+  change: (change: CacheChange<D, S>) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
   /** Fires after a session expiry, with the new session that the cache now uses. */
-  resume: (session: Session) => void
+  resume: (session: S) => void
 }
 
 /**
@@ -67,19 +67,19 @@ export type CacheEvents<D> = {
  * When the session expires, the cache continues in the next one and reports the changes made in between. While there is
  * no session, the last state stays readable and `live` is false.
  */
-export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
-  string,
-  CacheEntry<Decoded[E]>
-> {
+export class Cache<
+  E extends Encoding = 'buffer',
+  S extends Coordinator = DefaultSession,
+> implements ReadonlyMap<string, CacheEntry<Decoded[E], S>> {
   readonly path: string
-  #session: Session
+  #session: Coordinator
   readonly #encoding: E | undefined
-  readonly #entries = new Map<string, CacheEntry<Decoded[E]>>()
+  readonly #entries = new Map<string, CacheEntry<Decoded[E], S>>()
   /** The number of known children of each znode. */
   readonly #children = new Map<string, number>()
-  readonly #listeners = new Listeners<CacheEvents<Decoded[E]>>(['change', 'end', 'resume'])
+  readonly #listeners = new Listeners<CacheEvents<Decoded[E], S>>(['change', 'end', 'resume'])
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
-  readonly #pendingChanges = new Fifo<CacheChange<Decoded[E]>>()
+  readonly #pendingChanges = new Fifo<CacheChange<Decoded[E], S>>()
   readonly #watch: ResumingWatch
   readonly #backlog: Backlog
   #isLive = true
@@ -91,7 +91,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    * @throws The error that ended the session, if it has ended.
    */
-  constructor(session: Session, path: string, options?: CacheOptions<E>, kind = 'cache') {
+  constructor(session: S | Coordinator, path: string, options?: CacheOptions<E>, kind = 'cache') {
     checkOptions(options, ['encoding'])
     checkEncoding(options?.encoding)
     this.path = path
@@ -121,7 +121,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     return this.#entries.size
   }
 
-  get(path: string): CacheEntry<Decoded[E]> | undefined {
+  get(path: string): CacheEntry<Decoded[E], S> | undefined {
     if (this.#isLive && this.#covers(path)) this.#tryUpdate(path)
     return this.#entries.get(path)
   }
@@ -135,25 +135,25 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     return this.#entries.keys()
   }
 
-  values(): MapIterator<CacheEntry<Decoded[E]>> {
+  values(): MapIterator<CacheEntry<Decoded[E], S>> {
     this.#catchUp()
     return this.#entries.values()
   }
 
-  entries(): MapIterator<[string, CacheEntry<Decoded[E]>]> {
+  entries(): MapIterator<[string, CacheEntry<Decoded[E], S>]> {
     this.#catchUp()
     return this.#entries.entries()
   }
 
-  [Symbol.iterator](): MapIterator<[string, CacheEntry<Decoded[E]>]> {
+  [Symbol.iterator](): MapIterator<[string, CacheEntry<Decoded[E], S>]> {
     return this.entries()
   }
 
   forEach(
     callback: (
-      entry: CacheEntry<Decoded[E]>,
+      entry: CacheEntry<Decoded[E], S>,
       path: string,
-      map: ReadonlyMap<string, CacheEntry<Decoded[E]>>,
+      map: ReadonlyMap<string, CacheEntry<Decoded[E], S>>,
     ) => void,
     thisArgument?: unknown,
   ): void {
@@ -174,18 +174,18 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
    * `change` listeners run before the next txn is applied. No listener runs after `close`. If a listener throws, its
    * error is rethrown later and does not affect the other listeners.
    */
-  on<Name extends keyof CacheEvents<Decoded[E]>>(
+  on<Name extends keyof CacheEvents<Decoded[E], S>>(
     name: Name,
-    listener: CacheEvents<Decoded[E]>[Name],
+    listener: CacheEvents<Decoded[E], S>[Name],
   ): this {
     this.#listeners.add(name, listener, false)
     if (name === 'end') this.#watch.onEndListener()
     return this
   }
 
-  off<Name extends keyof CacheEvents<Decoded[E]>>(
+  off<Name extends keyof CacheEvents<Decoded[E], S>>(
     name: Name,
-    listener: CacheEvents<Decoded[E]>[Name],
+    listener: CacheEvents<Decoded[E], S>[Name],
   ): this {
     this.#listeners.remove(name, listener)
     return this
@@ -226,10 +226,10 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     return this.#listeners.emit('end', error)
   }
 
-  #onResume(session: Session): void {
+  #onResume(session: Coordinator): void {
     this.#session = session
     this.#isLive = true
-    this.#listeners.emit('resume', session.current)
+    this.#listeners.emit('resume', session.current as S)
     this.#onState()
   }
 
@@ -301,7 +301,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
       if (this.#statOf(path) === undefined) continue
       paths.add(path)
-      for (const name of this.#session.getChildrenSync(path).children) {
+      for (const name of this.#session.local.getChildrenSync(path).children) {
         waiting.push(joinPath(path, name))
       }
     }
@@ -324,13 +324,13 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     if (stat !== undefined) this.#add(path, this.#read(path, stat))
   }
 
-  #add(path: string, after: CacheEntry<Decoded[E]>): void {
+  #add(path: string, after: CacheEntry<Decoded[E], S>): void {
     this.#entries.set(path, after)
     this.#count(path, 1)
     this.#pendingChanges.push({ kind: 'created', path, before: undefined, after })
   }
 
-  #forget(path: string, before: CacheEntry<Decoded[E]>): void {
+  #forget(path: string, before: CacheEntry<Decoded[E], S>): void {
     this.#entries.delete(path)
     this.#count(path, -1)
     this.#pendingChanges.push({ kind: 'deleted', path, before, after: undefined })
@@ -344,9 +344,9 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
     else this.#children.set(parent, count)
   }
 
-  #read(path: string, stat: Stat): CacheEntry<Decoded[E]> {
+  #read(path: string, stat: Stat): CacheEntry<Decoded[E], S> {
     try {
-      const { data } = this.#session.getDataSync(path, { encoding: this.#encoding })
+      const { data } = this.#session.local.getDataSync(path, { encoding: this.#encoding })
       // A small Buffer is a part of a pool of 8 KiB, which it would keep in memory as long as the entry exists.
       const own =
         isBytes(data) && data.buffer.byteLength > data.length
@@ -362,7 +362,7 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   /** `undefined` if the znode does not exist or the session may not see it. */
   #statOf(path: string): Stat | undefined {
     try {
-      return this.#session.existsSync(path) ?? undefined
+      return this.#session.local.existsSync(path) ?? undefined
     } catch (error) {
       if (codeOf(error) === 'NO_AUTH') return undefined
       throw error
@@ -370,9 +370,9 @@ export class Cache<E extends Encoding = 'buffer'> implements ReadonlyMap<
   }
 }
 
-function checkReadable(session: Session, path: string): void {
+function checkReadable(session: Coordinator, path: string): void {
   try {
-    session.existsSync(path)
+    session.local.existsSync(path)
   } catch (error) {
     if (codeOf(error) !== 'NO_AUTH' && codeOf(error) !== 'CONNECTION_LOSS') throw error
   }

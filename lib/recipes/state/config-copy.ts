@@ -1,7 +1,7 @@
 /** The last complete values of a `ConfigSet`. An update reads only the znodes that have changed. */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { Backlog } from './backlog.js'
 
 /** The values by name. */
@@ -22,9 +22,9 @@ interface Entry {
   readonly mzxid: number
 }
 
-export function namesOf(session: Session, { path, reserved }: Layout): string[] {
-  if (session.existsSync(path) === null) return []
-  return session.getChildrenSync(path).children.filter((name) => !reserved.includes(name))
+export function namesOf(session: Coordinator, { path, reserved }: Layout): string[] {
+  if (session.local.existsSync(path) === null) return []
+  return session.local.getChildrenSync(path).children.filter((name) => !reserved.includes(name))
 }
 
 export class ConfigCopy {
@@ -56,7 +56,7 @@ export class ConfigCopy {
    *
    * @returns false if the values are incomplete. The copy then stays as it is, also if a read throws.
    */
-  update(session: Session): boolean {
+  update(session: Coordinator): boolean {
     const { path, reserved, ready } = this.#layout
     const paths = this.#backlog.take(session)
     if (paths === undefined) this.#stale = undefined
@@ -65,7 +65,7 @@ export class ConfigCopy {
       if (isValue && !reserved.includes(nameOf(changed))) this.#stale?.add(nameOf(changed))
     }
     // This read throws if the session refuses reads, even when nothing else must be read.
-    if (session.existsSync(ready ?? path) === null && ready !== undefined) return false
+    if (session.local.existsSync(ready ?? path) === null && ready !== undefined) return false
     const names =
       this.#stale ?? new Set([...namesOf(session, this.#layout), ...(this.#entries?.keys() ?? [])])
     this.#store(Array.from(names, (name) => [name, this.#read(session, name)]))
@@ -93,14 +93,14 @@ export class ConfigCopy {
   }
 
   /** Returns the known entry if it is still right. */
-  #read(session: Session, name: string): Entry | undefined {
+  #read(session: Coordinator, name: string): Entry | undefined {
     const path = joinPath(this.#layout.path, name)
-    const mzxid = session.existsSync(path)?.mzxid
+    const mzxid = session.local.existsSync(path)?.mzxid
     if (mzxid === undefined) return undefined
     const known = this.#entries?.get(name)
     if (known?.mzxid === mzxid) return known
     try {
-      return { value: session.getDataSync(path, { encoding: 'json' }).data, mzxid }
+      return { value: session.local.getDataSync(path, { encoding: 'json' }).data, mzxid }
     } catch (error) {
       if (codeOf(error) === 'BAD_DATA') return { value: undefined, mzxid }
       throw error

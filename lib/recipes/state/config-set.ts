@@ -22,7 +22,7 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { abortable, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
@@ -32,7 +32,7 @@ import { leave } from '../common/entry.js'
 import { Latest } from '../common/latest.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { quiet, writing } from '../common/endings.js'
-import { endOf, inSessions } from '../common/session-life.js'
+import { inSessions } from '../common/session-life.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
 /** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
@@ -51,13 +51,13 @@ export interface ConfigSetOptions {
   readonly resume?: boolean | undefined
 }
 
-export type ConfigSetEvents = {
+export type ConfigSetEvents<S extends Coordinator = DefaultSession> = {
   /** All values at one moment, and the names of those that changed. */
   change: (values: ConfigValues, names: readonly string[]) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
   /** Fires after a session expiry, with the new session that the config set now uses. */
-  resume: (session: Session) => void
+  resume: (session: S) => void
 }
 
 /**
@@ -68,11 +68,11 @@ export type ConfigSetEvents = {
  * Without `ready`, readers see each call of `change` atomically. If another program changes the values znode by znode,
  * readers see each step.
  */
-export class ConfigSet {
+export class ConfigSet<S extends Coordinator = DefaultSession> {
   readonly path: string
-  #session: Session
+  #session: Coordinator
   readonly #hasReady: boolean
-  readonly #listeners = new Listeners<ConfigSetEvents>(['change', 'end', 'resume'])
+  readonly #listeners = new Listeners<ConfigSetEvents<S>>(['change', 'end', 'resume'])
   readonly #latest: Latest<ConfigValues>
   readonly #watch: ResumingWatch
   readonly #layout: Layout
@@ -87,7 +87,7 @@ export class ConfigSet {
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    * @throws The error that ended the session, if it has ended.
    */
-  constructor(session: Session, path: string, options?: ConfigSetOptions) {
+  constructor(session: S, path: string, options?: ConfigSetOptions) {
     checkPath(path)
     checkOptions(options, ['ready', 'resume'])
     checkBoolean('ready', options?.ready)
@@ -96,7 +96,7 @@ export class ConfigSet {
     this.#session = session
     this.#hasReady = options?.ready === true
     this.#latest = new Latest(options?.resume === true)
-    const end = endOf(session)
+    const end = session.endReason
     if (end !== undefined) throw end
     this.#layout = this.#hasReady
       ? { path, reserved: [READY, WRITING], ready: this.#at(READY) }
@@ -213,7 +213,7 @@ export class ConfigSet {
   }
 
   async #replaceIn(
-    session: Session,
+    session: Coordinator,
     changes: Map<string, string | undefined>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
@@ -245,13 +245,13 @@ export class ConfigSet {
    * `change` listeners run once per txn, before the next txn is applied. If a listener throws, the others are not
    * affected.
    */
-  on<Name extends keyof ConfigSetEvents>(name: Name, listener: ConfigSetEvents[Name]): this {
+  on<Name extends keyof ConfigSetEvents<S>>(name: Name, listener: ConfigSetEvents<S>[Name]): this {
     this.#listeners.add(name, listener, false)
     if (name === 'end') this.#watch.onEndListener()
     return this
   }
 
-  off<Name extends keyof ConfigSetEvents>(name: Name, listener: ConfigSetEvents[Name]): this {
+  off<Name extends keyof ConfigSetEvents<S>>(name: Name, listener: ConfigSetEvents<S>[Name]): this {
     this.#listeners.remove(name, listener)
     return this
   }
@@ -278,7 +278,7 @@ export class ConfigSet {
 
   /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
   async #attempt(
-    session: Session,
+    session: Coordinator,
     signal: AbortSignal | undefined,
     plan: () => readonly Op[],
     waitSignal: AbortSignal | undefined = signal,
@@ -327,7 +327,7 @@ export class ConfigSet {
   #completenessChecks(): Op[] {
     const ready = this.#at(READY)
     if (this.#isThere(ready)) return [op.check(ready)]
-    const stat = this.#session.existsSync(this.path)
+    const stat = this.#session.local.existsSync(this.path)
     if (stat !== null && this.#names().length > 0) {
       throw refusalError({
         code: 'NO_NODE',
@@ -340,7 +340,7 @@ export class ConfigSet {
 
   /** Sends the writes in order, `IN_FLIGHT_MAX` at a time. */
   async #write(
-    session: Session,
+    session: Coordinator,
     changes: readonly (readonly [path: string, data: string | undefined])[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
@@ -401,7 +401,7 @@ export class ConfigSet {
   }
 
   #isThere(path: string): boolean {
-    return this.#session.existsSync(path) !== null
+    return this.#session.local.existsSync(path) !== null
   }
 
   #at(name: string): string {
@@ -414,10 +414,10 @@ export class ConfigSet {
     return this.#listeners.emit('end', error)
   }
 
-  #onResume(session: Session): void {
+  #onResume(session: Coordinator): void {
     this.#session = session
     this.#isLive = true
-    this.#listeners.emit('resume', session.current)
+    this.#listeners.emit('resume', session.current as S)
     this.#notify()
   }
 }

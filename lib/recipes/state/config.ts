@@ -16,14 +16,13 @@ import {
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { createParents, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import { Latest } from '../common/latest.js'
 import { inTurn } from '../common/per-path.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { quiet, writing } from '../common/endings.js'
-import { endOf } from '../common/session-life.js'
 import type { Stat } from '../common/persistent-watch.js'
 
 /** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
@@ -42,14 +41,14 @@ export interface SetOptions extends RequestOptions {
   readonly version?: number | undefined
 }
 
-export type ConfigEvents<T> = {
+export type ConfigEvents<T, S extends Coordinator = DefaultSession> = {
   change: (value: T, version: number) => void
   /** The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason. */
   invalid: (error: unknown) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
   /** Fires after a session expiry, with the new session that the config now uses. */
-  resume: (session: Session) => void
+  resume: (session: S) => void
 }
 
 /** A validated value, as `Config.value` returns it. */
@@ -71,12 +70,12 @@ interface Shown<T> {
  * When the session expires, the object continues in the next one. Without a session the last value stays readable and
  * `live` is false.
  */
-export class Config<T> {
+export class Config<T, S extends Coordinator = DefaultSession> {
   readonly path: string
-  #session: Session
+  #session: Coordinator
   readonly #validate: Validate<T>
   readonly #initial: { readonly value: T } | undefined
-  readonly #listeners = new Listeners<ConfigEvents<T>>(['change', 'invalid', 'end', 'resume'])
+  readonly #listeners = new Listeners<ConfigEvents<T, S>>(['change', 'invalid', 'end', 'resume'])
   readonly #latest: Latest<T>
   readonly #watch: ResumingWatch
   #shown: Shown<T> | undefined
@@ -94,7 +93,7 @@ export class Config<T> {
    * @throws The error of `validate`, if it refuses `initial`.
    * @throws The error that ended the session, if it has ended.
    */
-  constructor(session: Session, path: string, options: ConfigOptions<T>) {
+  constructor(session: S | Coordinator, path: string, options: ConfigOptions<T>) {
     checkPath(path)
     checkOptions(options, ['validate', 'initial', 'resume'])
     checkBoolean('resume', options?.resume)
@@ -102,7 +101,7 @@ export class Config<T> {
       const found = describe(options?.validate)
       throw badArguments(`option 'validate' must be a function, not ${found}`)
     }
-    const end = endOf(session)
+    const end = session.endReason
     if (end !== undefined) throw end
     this.path = path
     this.#session = session
@@ -132,7 +131,7 @@ export class Config<T> {
     this.#refresh()
     if (this.#shown !== undefined) return this.#shown.value
     // If no read has succeeded yet (the replica has diverged), read again to throw the session's error.
-    if (this.#seen === undefined) this.#session.existsSync(this.path)
+    if (this.#seen === undefined) this.#session.local.existsSync(this.path)
     throw this.#fault
   }
 
@@ -291,13 +290,13 @@ export class Config<T> {
   }
 
   /** `change` and `invalid` fire before the next txn is applied. If a listener throws, the others are not affected. */
-  on<Name extends keyof ConfigEvents<T>>(name: Name, listener: ConfigEvents<T>[Name]): this {
+  on<Name extends keyof ConfigEvents<T, S>>(name: Name, listener: ConfigEvents<T, S>[Name]): this {
     this.#listeners.add(name, listener, false)
     if (name === 'end') this.#watch.onEndListener()
     return this
   }
 
-  off<Name extends keyof ConfigEvents<T>>(name: Name, listener: ConfigEvents<T>[Name]): this {
+  off<Name extends keyof ConfigEvents<T, S>>(name: Name, listener: ConfigEvents<T, S>[Name]): this {
     this.#listeners.remove(name, listener)
     return this
   }
@@ -325,11 +324,11 @@ export class Config<T> {
 
   /** Returns the stored value and its znode version, for a compare-and-set. */
   #current(): Shown<T> {
-    const there = this.#session.existsSync(this.path)
+    const there = this.#session.local.existsSync(this.path)
     if (this.#initial !== undefined && this.#hasNoValue(there))
       return { value: this.#initial.value, version: there?.version ?? -1 }
     if (there === null) throw noNode(this.path)
-    const { data, stat } = this.#session.getDataSync(this.path, { encoding: 'json' })
+    const { data, stat } = this.#session.local.getDataSync(this.path, { encoding: 'json' })
     return { value: this.#validate(data), version: stat.version }
   }
 
@@ -368,7 +367,7 @@ export class Config<T> {
   #refresh(): void {
     if (!this.#isLive) return
     try {
-      const stat = this.#session.existsSync(this.path)
+      const stat = this.#session.local.existsSync(this.path)
       const before = this.#seen
       if (stat === before) return
       this.#seen = stat
@@ -389,7 +388,7 @@ export class Config<T> {
     if (stat === null) return this.#refuse(noNode(this.path))
     const { version } = stat
     try {
-      const { data } = this.#session.getDataSync(this.path, { encoding: 'json' })
+      const { data } = this.#session.local.getDataSync(this.path, { encoding: 'json' })
       const value = this.#validate(data)
       this.#shown = { value, version }
       this.#fault = undefined
@@ -425,10 +424,10 @@ export class Config<T> {
     return this.#listeners.emit('end', error)
   }
 
-  #onResume(session: Session): void {
+  #onResume(session: Coordinator): void {
     this.#session = session
     this.#isLive = true
-    this.#listeners.emit('resume', session.current)
+    this.#listeners.emit('resume', session.current as S)
     this.#notify()
   }
 }

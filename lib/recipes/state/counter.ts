@@ -8,7 +8,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkOptions, checkPath, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { inTurn } from '../common/per-path.js'
 import { createParents } from '../common/requests.js'
 import { writing } from '../common/endings.js'
@@ -32,10 +32,10 @@ const DECIMAL = /^(-?\d+)?$/
  */
 export class Counter {
   readonly path: string
-  readonly #session: Session
+  readonly #session: Coordinator
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
-  constructor(session: Session, path: string) {
+  constructor(session: Coordinator, path: string) {
     checkPath(path)
     this.path = path
     this.#session = session
@@ -136,9 +136,9 @@ export class Counter {
   }
 
   #read(): Count {
-    const stat = this.#session.existsSync(this.path)
+    const stat = this.#session.local.existsSync(this.path)
     if (stat === null) return { value: 0, stat }
-    const { data } = this.#session.getDataSync(this.path, { encoding: 'utf8' })
+    const { data } = this.#session.local.getDataSync(this.path, { encoding: 'utf8' })
     const value = Number(data)
     const isCount = DECIMAL.test(data) && Number.isSafeInteger(value)
     if (isCount) return { value, stat }

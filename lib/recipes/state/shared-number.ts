@@ -10,11 +10,11 @@ import { onAbort } from '../../app/api/abort.js'
 import { badArguments } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
-import type { Session } from '../../app/session/session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { abortable } from '../common/requests.js'
 import { contendersOf } from '../common/contenders.js'
 import { enter, leave } from '../common/entry.js'
-import { endOf, inSessions } from '../common/session-life.js'
+import { inSessions } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { LABEL } from '../common/znode-names.js'
@@ -40,7 +40,7 @@ export interface Count {
 }
 
 export interface SharedNumber {
-  readonly session: Session
+  readonly session: Coordinator
   /** The path of the counter's znode. */
   readonly path: string
   /** The czxid of the counter's znode. It distinguishes the counter from a later one at the same path. */
@@ -51,8 +51,10 @@ export interface SharedNumber {
 /** True if other processes are adding to the number now, as far as this process sees. */
 export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>): boolean {
   const queue = queueOf(czxid)
-  if (session.existsSync(queue) === null) return false
-  return session.getChildrenSync(queue).children.some((name) => !name.startsWith(`${session.id}-`))
+  if (session.local.existsSync(queue) === null) return false
+  return session.local
+    .getChildrenSync(queue)
+    .children.some((name) => !name.startsWith(`${session.id}-`))
 }
 
 /**
@@ -105,7 +107,7 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
     if (type === 'NodeDeleted' || !path.startsWith(`${queue}/${session.id}-`)) return
     try {
       // After a snapshot even a new znode can have its answer.
-      if (session.existsSync(path)?.version !== 0) answers.set(path, answerTo(session, path))
+      if (session.local.existsSync(path)?.version !== 0) answers.set(path, answerTo(session, path))
     } catch {
       answers.set(path, UNREAD)
     }
@@ -116,7 +118,7 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
     own = await writeAddition(session, queue, n)
     return own === undefined ? undefined : await awaitSum(tally, own, n)
   } catch (error) {
-    const end = endOf(session)
+    const end = session.endReason
     if (end === undefined || codeOf(error) === 'BAD_ARGUMENTS') throw error
     const answer = own === undefined ? undefined : answers.get(own)
     const sum = sumIn(answer ?? '', n)
@@ -162,7 +164,7 @@ function queueOf(czxid: number): string {
 
 /** Queues the addition of `n`. Returns the path of its znode; `undefined` if an ACL or a quota forbids the create. */
 async function writeAddition(
-  session: Session,
+  session: Coordinator,
   queue: string,
   n: number,
 ): Promise<string | undefined> {
@@ -176,18 +178,18 @@ async function writeAddition(
 }
 
 /** Returns the data of the addition's znode. */
-function answerTo(session: Session, own: string): string {
-  if (session.existsSync(own) === null)
+function answerTo(session: Coordinator, own: string): string {
+  if (session.local.existsSync(own) === null)
     throw outcomeUnknown(
       `the counter addition queued at ${own} was deleted; it may have been applied`,
     )
-  return session.getDataSync(own, { encoding: 'utf8' }).data
+  return session.local.getDataSync(own, { encoding: 'utf8' }).data
 }
 
 /** Returns the additions that no process has applied or refused yet. */
-function additionsIn(session: Session, queue: string): { path: string; n: number }[] {
+function additionsIn(session: Coordinator, queue: string): { path: string; n: number }[] {
   return contendersOf(session, queue, [LABEL.addition]).flatMap(({ path }) => {
-    const n = Number(session.getDataSync(path, { encoding: 'utf8' }).data)
+    const n = Number(session.local.getDataSync(path, { encoding: 'utf8' }).data)
     return Number.isSafeInteger(n) ? [{ path, n }] : []
   })
 }

@@ -10,7 +10,6 @@
  */
 import { Random } from '../../../../lib/core/base/random.js'
 import type { Session } from '../../../../lib/index.js'
-import { endOf } from '../../../../lib/recipes/common/session-life.js'
 import type { ReplicaBounds } from '../../../../lib/core/replica/options.js'
 import { startEnsemble } from '../../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
@@ -90,7 +89,7 @@ export class User {
 
   /** True if the session has ended or is being closed. */
   get isOver(): boolean {
-    return !this.session.alive && endOf(this.session) !== undefined
+    return !this.session.alive && this.session.endReason !== undefined
   }
 
   /** The virtual time in ms. */
