@@ -21,7 +21,7 @@ const NODE = 'node:*'
 export const LAYERS = {
   cli: {
     packages: [NODE, 'debug'],
-    only: ['admin', 'gateway', 'recipes', 'app', 'shell/tls', 'shell/jute', ...COMMON],
+    only: ['admin', 'client', 'gateway', 'recipes', 'app', 'shell/tls', 'shell/jute', ...COMMON],
   },
   adapters: {
     packages: [NODE, ...PEERS],
@@ -37,6 +37,10 @@ export const LAYERS = {
   cluster: {
     packages: [NODE, 'debug'],
     only: ['app', 'shell/thread', 'shell/directory', 'shell/time', ...COMMON],
+  },
+  client: {
+    packages: [NODE],
+    only: ['shell/tls', 'shell/jute', 'shell/time', 'core/tree', ...API],
   },
   gateway: {
     packages: [NODE, 'debug'],

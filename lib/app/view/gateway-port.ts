@@ -102,6 +102,11 @@ export interface RemoteSession {
   readonly timeoutMs: number
   /** True if the session only reads. Then `request` must not be called. */
   readonly isReadOnly: boolean
+  /**
+   * The time since the newest heartbeat was sent that a quorum has confirmed; Infinity without one. The session does not
+   * expire before its timeout has passed since then.
+   */
+  readonly leaseAgeMs: number
   /** The client has sent something. Its session timeout starts again. */
   touch(): void
   /**

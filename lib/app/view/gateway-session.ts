@@ -24,6 +24,7 @@ import {
   ephemeralsOf,
   statOf,
 } from '../session/permitted-reads.js'
+import type { Moment } from '../api/lease.js'
 import type { Refusal } from '../api/refusal.js'
 import type { RemoteClient, RemoteEnd, RemoteSession } from './gateway-port.js'
 import { RequestQueue } from '../session/request-queue.js'
@@ -48,6 +49,7 @@ export class RemoteCore implements ViewSession, RemoteSession {
   #closing = false
   /** True if the client has sent something since the last heartbeat. */
   #touched = true
+  #confirmed: Moment = { mono: -Infinity, wall: -Infinity }
   /** Approximate memory of the watches, which may still include watches that have already fired. */
   #watchBytes = 0
 
@@ -96,6 +98,12 @@ export class RemoteCore implements ViewSession, RemoteSession {
     return -Infinity
   }
 
+  get leaseAgeMs(): number {
+    const { clock } = this.#host
+    // The monotonic clock stands still while the machine is suspended.
+    return Math.max(clock.mono() - this.#confirmed.mono, clock.wall() - this.#confirmed.wall)
+  }
+
   opened(id: SessionId, attached: Zxid): void {
     assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
     assert(attached >= id, 'a session must not be attached before it was created')
@@ -103,8 +111,8 @@ export class RemoteCore implements ViewSession, RemoteSession {
     this.#attached = attached
   }
 
-  confirm(): void {
-    // Nothing to do: the View tracks no lease for a gateway's client, which detects a lost connection itself.
+  confirm(sent: Moment): void {
+    if (sent.mono > this.#confirmed.mono) this.#confirmed = sent
   }
 
   takeHeartbeatDue(): boolean {

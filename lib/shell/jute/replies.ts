@@ -139,17 +139,22 @@ export function decodeReplyHeader(frame: Uint8Array): ReplyHeader {
   return readHeader(new JuteReader(frame))
 }
 
+/** @throws JuteError if the frame is malformed. */
+export function xidOf(frame: Uint8Array): number {
+  return new JuteReader(frame).int()
+}
+
 /**
  * @param kind The kind of the request that the frame answers.
  * @throws JuteError if the frame is malformed.
  */
 export function decodeReply(frame: Uint8Array, kind: RequestKind): Reply {
   const reader = new JuteReader(frame)
-  const header = readHeader(reader)
-  const hasBody = header.err === 0 || (kind === 'sasl' && reader.rest > 0)
+  const { xid, zxid, err } = readHeader(reader)
+  const hasBody = err === 0 || (kind === 'sasl' && reader.rest > 0)
   const body = hasBody ? readBody(reader, kind) : undefined
   reader.end()
-  return { ...header, body }
+  return { xid, zxid, err, body }
 }
 
 /** Decodes a frame whose xid is XID.notification. @throws JuteError if the frame is malformed. */

@@ -28,6 +28,11 @@ export class JuteWriter {
     this.#bytes.writeInt32BE(this.#length - at - 4, at)
   }
 
+  /** Drops what was written since `length` had this value. */
+  truncate(length: number): void {
+    this.#length = length
+  }
+
   /** Returns everything that was written since the last call. The writer does not use these bytes any more. */
   take(): Uint8Array {
     const taken = this.#bytes.subarray(0, this.#length)

@@ -35,6 +35,12 @@ export interface CheckedTls {
   readonly allowPlain: boolean
 }
 
+/** A client needs no certificate of its own. */
+type CheckedSide = Omit<CheckedTls, 'cert' | 'key'> & {
+  readonly cert: string | undefined
+  readonly key: string | undefined
+}
+
 const BEGIN = '-----BEGIN '
 const PARTS = ['cert', 'key', 'ca', 'crl'] as const
 const NAMES: readonly string[] = [...PARTS, 'passphrase', 'allowPlain']
@@ -62,6 +68,19 @@ export function checkTls(options: unknown): CheckedTls {
   if (typeof options !== 'object' || options === null) {
     throw new Error("option 'tls' must be an object with cert and key")
   }
+  // The cast is safe, because the certificate and the key are required.
+  return checkSide(options, true) as CheckedTls
+}
+
+/** Like `checkTls`, but `cert` and `key` may both be missing, and there is no `allowPlain`. */
+export function checkClientTls(options: unknown): CheckedSide {
+  if (typeof options !== 'object' || options === null)
+    throw new Error("option 'tls' must be true, or an object with ca")
+  if ('allowPlain' in options) throw new Error(`option 'tls' has no field "allowPlain"`)
+  return checkSide(options, false)
+}
+
+function checkSide(options: object, needsPair: boolean): CheckedSide {
   const unknown = Object.keys(options).find((name) => !NAMES.includes(name))
   if (unknown !== undefined) throw new Error(`option 'tls' has no field ${JSON.stringify(unknown)}`)
   const given: { readonly [Name in keyof TlsOptions]?: unknown } = options
@@ -70,7 +89,7 @@ export function checkTls(options: unknown): CheckedTls {
     throw new Error("option 'tls.passphrase' must be a string")
   if (typeof allowPlain !== 'boolean') throw new Error("option 'tls.allowPlain' must be a boolean")
   const [cert, key, ca, crl] = PARTS.map((name) => textOf(name, given[name]))
-  if (cert === undefined || key === undefined) {
+  if ((cert === undefined || key === undefined) && (needsPair || cert !== key)) {
     throw new Error(`option 'tls.${cert === undefined ? 'cert' : 'key'}' is missing`)
   }
   if (crl !== undefined && ca === undefined) throw new Error("option 'tls.crl' needs 'tls.ca'")
@@ -80,7 +99,7 @@ export function checkTls(options: unknown): CheckedTls {
 }
 
 export class Credentials {
-  readonly #tls: CheckedTls
+  readonly #tls: CheckedSide
   #prepared: Prepared
   /** Identifies the versions of the files in use (`stampOf`). */
   #stamp: string
@@ -89,7 +108,7 @@ export class Credentials {
   #checkedAtMs: number = performance.now()
 
   /** @throws Error if a file cannot be used. */
-  constructor(tls: CheckedTls) {
+  constructor(tls: CheckedSide) {
     this.#tls = tls
     this.#stamp = stampOf(tls)
     this.#prepared = prepared(load(tls))
@@ -154,7 +173,7 @@ function isPem(text: string): boolean {
   return text.includes(BEGIN)
 }
 
-function load(tls: CheckedTls): Loaded {
+function load(tls: CheckedSide): Loaded {
   const [cert, key, ca, crl] = PARTS.map((name) => blocksOf(name, read(name, tls[name])))
   // This check is needed because Node.js silently ignores a PEM block in `ca` that is not a certificate.
   for (const block of ca ?? []) checkCertificate(block)
@@ -240,7 +259,7 @@ function checkCertificate(block: string): void {
 }
 
 /** Returns a text that changes whenever one of the files is written or replaced. */
-function stampOf(tls: CheckedTls): string {
+function stampOf(tls: CheckedSide): string {
   const stamps = PARTS.map((name) => {
     const path = tls[name]
     if (path === undefined || isPem(path)) return ''

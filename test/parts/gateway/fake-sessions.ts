@@ -16,6 +16,7 @@ interface Write {
 }
 
 export class FakeSession implements RemoteSession {
+  readonly leaseAgeMs = 0
   readonly id: number
   readonly password: Uint8Array = new Uint8Array(16).fill(7)
   readonly timeoutMs: number

@@ -1,0 +1,281 @@
+/**
+ * One connection to one server, which may be vivarium or Apache ZooKeeper. Requests are sent and answered in the order
+ * of the calls, and none waits for the answer to the one before. link.ts continues a session on further connections.
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import { DATA_BYTES_MAX } from '../../core/base/limits.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { microtask } from '../../app/api/microtask.js'
+import type { Clock, TimerHandle } from '../../app/session/port.js'
+import { decodeConnectResponse, encodeConnectRequest } from '../../shell/jute/connect.js'
+import type { ConnectRequest, ConnectResponse } from '../../shell/jute/connect.js'
+import { FrameCutter } from '../../shell/jute/frames.js'
+import { JuteError } from '../../shell/jute/jute-error.js'
+import { hexOfLong } from '../../shell/jute/long.js'
+import { WIRE_ERROR, XID } from '../../shell/jute/opcodes.js'
+import { decodeNotification, decodeReply, xidOf } from '../../shell/jute/replies.js'
+import type { Notification, Reply } from '../../shell/jute/replies.js'
+import { writeRequest } from '../../shell/jute/requests.js'
+import type { ClientRequest } from '../../shell/jute/requests.js'
+import { JuteWriter } from '../../shell/jute/writer.js'
+import { ClientError, connectionLoss } from './client-error.js'
+import type { Channel, ChannelListener, Network, Target } from './network.js'
+
+export type Sendable = Exclude<ClientRequest, { kind: 'unknown' }>
+
+/** Gets the answer; `undefined` if the connection has ended first. The request may then have taken effect. */
+export type Receiver = (reply: Reply | undefined) => void
+
+export interface ConnectionOptions {
+  readonly target: Target
+  readonly network: Network
+  readonly clock: Clock
+  readonly greeting: ConnectRequest
+  /** The longest wait for the answer to the greeting. */
+  readonly timeoutMs: number
+  readonly requestBytesMax: number
+  /** Default: 64 MiB, because lists of children may be long. */
+  readonly replyBytesMax?: number | undefined
+  /** The xid before the first one. Default: 0. */
+  readonly xid?: number | undefined
+}
+
+export interface ConnectionListener {
+  /** The server has confirmed the session. */
+  onOpen(session: ConnectResponse): void
+  /** Called before the receiver. It may end the connection, and the receiver then gets `undefined`. */
+  onReply(request: Sendable, reply: Reply): void
+  /** An event comes before the answers that the server has sent after it. */
+  onEvent(event: Notification): void
+  /**
+   * Called once. `failAll` calls the receivers of the unanswered requests. The listener must call it before it returns.
+   */
+  onEnd(reason: ClientError, failAll: () => void): void
+}
+
+interface Pending {
+  readonly xid: number
+  readonly request: Sendable
+  readonly receiver: Receiver
+}
+
+const REPLY_BYTES_MAX_DEFAULT = 64 * 1024 * 1024
+const XID_MAX = 0x7fff_ffff
+const LENGTH_BYTES = 4
+/** Routers forget connections that are idle for long. */
+const PING_MS_MAX = 10_000
+/** After a blocked event loop, timers run before sockets are read. So a deadline gets this much more time, once. */
+const LAST_READ_MS = 10
+const PING: Sendable = { kind: 'ping' }
+
+export const IGNORE: Receiver = () => undefined
+
+export class Connection implements ChannelListener {
+  readonly #options: ConnectionOptions
+  readonly #listener: ConnectionListener
+  readonly #channel: Channel
+  readonly #cutter: FrameCutter
+  readonly #writer: JuteWriter = new JuteWriter()
+  readonly #pending = new Fifo<Pending>()
+  /** Pings and credentials have fixed xids. Each kind is answered in its order, but may overtake other requests. */
+  readonly #unnumbered: Pending[] = []
+  /** The granted session timeout; 0 until the server has confirmed the session. */
+  #timeoutMs: number = 0
+  #xid: number
+  #timer: TimerHandle
+  #heardMono: number
+  #sentMono: number
+  /** Since when some answer is outstanding. */
+  #waitingMono: number
+  #wasIdle: boolean = false
+  #isOverdue: boolean = false
+  #isFlushScheduled: boolean = false
+  #isEnded: boolean = false
+
+  constructor(options: ConnectionOptions, listener: ConnectionListener) {
+    const { clock, network, target, timeoutMs } = options
+    this.#options = options
+    this.#listener = listener
+    this.#xid = options.xid ?? 0
+    this.#cutter = new FrameCutter(options.replyBytesMax ?? REPLY_BYTES_MAX_DEFAULT)
+    this.#heardMono = clock.mono()
+    this.#sentMono = this.#heardMono
+    this.#waitingMono = this.#heardMono
+    this.#timer = clock.setTimer(timeoutMs, this.#onTimer)
+    this.#channel = network.dial(target, this)
+  }
+
+  /** When the server last sent data. */
+  get heardMono(): number {
+    return this.#heardMono
+  }
+
+  /** True if no answer is outstanding. */
+  get isIdle(): boolean {
+    return this.#pending.length === 0 && this.#unnumbered.length === 0
+  }
+
+  /**
+   * Sends a request in a microtask, together with the others that are made until then. Call it only between `onOpen`
+   * and `onEnd`. If it throws, nothing was sent.
+   *
+   * @throws ZooKeeperError `BAD_ARGUMENTS` if the request is too large. A server would close the connection.
+   * @throws RangeError if a number does not fit its field.
+   */
+  send(request: Sendable, receiver: Receiver): void {
+    const { kind } = request
+    const next = this.#xid === XID_MAX ? 1 : this.#xid + 1
+    const xid = kind === 'ping' ? XID.ping : kind === 'auth' ? XID.auth : next
+    const start = this.#writer.length
+    writeRequest(this.#writer, xid, request)
+    const bytes = this.#writer.length - start - LENGTH_BYTES
+    if (bytes > this.#options.requestBytesMax) {
+      this.#writer.truncate(start)
+      throw tooLarge(request, bytes, this.#options.requestBytesMax)
+    }
+    this.#wasIdle ||= this.isIdle
+    if (xid === next) {
+      this.#xid = xid
+      this.#pending.push({ xid, request, receiver })
+    } else this.#unnumbered.push({ xid, request, receiver })
+    if (this.#isFlushScheduled) return
+    this.#isFlushScheduled = true
+    microtask(this.#flush)
+  }
+
+  ping(): void {
+    this.send(PING, IGNORE)
+  }
+
+  /** Closes the connection. The session continues until its timeout has passed. */
+  end(reason: ClientError): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    this.#options.clock.clearTimer(this.#timer)
+    this.#channel.destroy()
+    const unanswered = [...this.#unnumbered.splice(0), ...this.#pending.toArray()]
+    this.#pending.clear()
+    this.#listener.onEnd(reason, () => {
+      for (const { receiver } of unanswered) receiver(undefined)
+    })
+  }
+
+  onOpen(): void {
+    if (!this.#isEnded) this.#channel.write(encodeConnectRequest(this.#options.greeting))
+  }
+
+  onData(chunk: Uint8Array): void {
+    this.#heardMono = this.#options.clock.mono()
+    this.#isOverdue = false
+    this.#cutter.push(chunk)
+    try {
+      while (!this.#isEnded) {
+        const frame = this.#cutter.next()
+        if (frame === undefined) return
+        if (this.#timeoutMs === 0) this.#onGreeted(decodeConnectResponse(frame))
+        else this.#onFrame(frame)
+      }
+    } catch (error) {
+      if (!(error instanceof JuteError)) throw error
+      this.end(connectionLoss(`the server sent ${error.message}`, error))
+    }
+  }
+
+  onClose(error: Error | undefined): void {
+    if (this.#isEnded) return
+    const what = error === undefined ? ' has closed the connection' : `: ${error.message}`
+    this.end(connectionLoss(`${this.#options.target.name}${what}${this.#sizeHint()}`, error))
+  }
+
+  /** A server closes the connection without an answer if a request is too large. */
+  #sizeHint(): string {
+    const sizes = this.#pending.toArray().map(({ request }) => {
+      return 'data' in request ? (request.data?.length ?? 0) : 0
+    })
+    const bytes = sizes.find((size) => size >= DATA_BYTES_MAX)
+    if (bytes === undefined) return ''
+    return `; the data has ${bytes} bytes, and by default a server takes less than ${DATA_BYTES_MAX} (jute.maxbuffer)`
+  }
+
+  #onGreeted(session: ConnectResponse): void {
+    const asked = this.#options.greeting.sessionId
+    // Some servers replace an expired session by a new one.
+    const isReplaced = asked !== 0 && session.sessionId !== asked && session.readOnly !== true
+    if (session.timeoutMs <= 0 || isReplaced) {
+      const message = `session 0x${hexOfLong(asked)} has expired or is unknown to the server`
+      return this.end(new ClientError(WIRE_ERROR.SESSION_EXPIRED, message))
+    }
+    this.#timeoutMs = session.timeoutMs
+    this.#sentMono = this.#heardMono
+    this.#options.clock.clearTimer(this.#timer)
+    this.#timer = this.#options.clock.setTimer(this.#pingMs, this.#onTimer)
+    this.#listener.onOpen(session)
+  }
+
+  #onFrame(frame: Uint8Array): void {
+    const xid = xidOf(frame)
+    if (xid === XID.notification) return this.#listener.onEvent(decodeNotification(frame))
+    const index = xid > 0 ? -1 : this.#unnumbered.findIndex((each) => each.xid === xid)
+    const pending = index === -1 ? this.#pending.first : this.#unnumbered[index]
+    if (pending?.xid !== xid) {
+      throw new JuteError('BAD_VALUE', `an answer to request ${xid} out of order`)
+    }
+    // The request stays pending until here, so that its receiver is called if the connection ends.
+    const reply = decodeReply(frame, pending.request.kind)
+    this.#listener.onReply(pending.request, reply)
+    if (this.#isEnded) return
+    if (index === -1) this.#pending.shift()
+    else this.#unnumbered.splice(index, 1)
+    pending.receiver(reply)
+  }
+
+  readonly #flush = (): void => {
+    this.#isFlushScheduled = false
+    if (this.#isEnded) return
+    this.#sentMono = this.#options.clock.mono()
+    if (this.#wasIdle) this.#waitingMono = this.#sentMono
+    this.#wasIdle = false
+    this.#channel.write(this.#writer.take())
+  }
+
+  get #pingMs(): number {
+    return Math.min(this.#timeoutMs / 3, PING_MS_MAX)
+  }
+
+  /**
+   * The server must be silent for half of the session timeout, and owe an answer for a quarter of it. So a pause of
+   * this process does not count against the server.
+   */
+  get #deadlineMono(): number {
+    if (this.#timeoutMs === 0) return -Infinity
+    if (this.isIdle || this.#wasIdle) return Infinity
+    return Math.max(this.#heardMono + this.#timeoutMs / 2, this.#waitingMono + this.#timeoutMs / 4)
+  }
+
+  readonly #onTimer = (): void => {
+    const { clock, timeoutMs } = this.#options
+    const now = clock.mono()
+    if (now >= this.#deadlineMono) {
+      const silence = 'the server has been silent for half of the session timeout'
+      const message = this.#timeoutMs === 0 ? `no answer within ${timeoutMs} ms` : silence
+      if (this.#isOverdue) return this.end(connectionLoss(message))
+      this.#isOverdue = true
+      this.#timer = clock.setTimer(LAST_READ_MS, this.#onTimer)
+      return
+    }
+    if (now >= this.#sentMono + this.#pingMs) {
+      this.ping()
+      this.#sentMono = now
+    }
+    // A request that is sent later cannot be overdue before the second of these moments.
+    const soonest = Math.max(this.#heardMono + this.#timeoutMs / 2, now + this.#timeoutMs / 4)
+    const wake = Math.min(this.#sentMono + this.#pingMs, soonest, this.#deadlineMono)
+    this.#timer = clock.setTimer(Math.max(1, Math.ceil(wake - now)), this.#onTimer)
+  }
+}
+
+function tooLarge(request: Sendable, bytes: number, bytesMax: number): ZooKeeperError {
+  const message = `the request has ${bytes} bytes, but a server takes at most ${bytesMax} (jute.maxbuffer)`
+  const path = 'path' in request ? request.path : undefined
+  return new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+}

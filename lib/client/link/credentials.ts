@@ -1,0 +1,69 @@
+/** The credentials of a session. A server knows them only for one connection, so each connection gets all of them. */
+import type { AuthRequest } from '../../shell/jute/requests.js'
+import { refusalOf } from './client-error.js'
+import type { ClientError } from './client-error.js'
+import type { Connection } from './connection.js'
+
+export interface Credential {
+  readonly scheme: string
+  readonly auth: string | Uint8Array
+}
+
+interface Caller {
+  readonly resolve: () => void
+  readonly reject: (error: ClientError) => void
+}
+
+export class Credentials {
+  /** Those of the options, and those that a server has accepted. */
+  readonly #required: AuthRequest[]
+  /** Those that no server has answered yet. */
+  readonly #added = new Map<AuthRequest, Caller>()
+
+  constructor(credentials: readonly Credential[]) {
+    this.#required = credentials.map(authRequestOf)
+  }
+
+  isRequired(request: AuthRequest): boolean {
+    return this.#required.includes(request)
+  }
+
+  add(credential: Credential, connection: Connection | undefined): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const request = authRequestOf(credential)
+      if (connection !== undefined) this.#try(connection, request)
+      this.#added.set(request, { resolve, reject })
+    })
+  }
+
+  /** @param send Gets the required ones. */
+  sendAll(connection: Connection, send: (request: AuthRequest) => void): void {
+    for (const request of this.#required) send(request)
+    for (const request of this.#added.keys()) this.#try(connection, request)
+  }
+
+  end(error: ClientError): void {
+    for (const { reject } of this.#added.values()) reject(error)
+    this.#added.clear()
+  }
+
+  #try(connection: Connection, request: AuthRequest): void {
+    connection.send(request, (reply) => {
+      if (reply === undefined) return
+      const caller = this.#added.get(request)
+      this.#added.delete(request)
+      if (reply.err !== 0) return caller?.reject(refusalOf(reply.err, request))
+      if (!this.#required.some((known) => isSame(known, request))) this.#required.push(request)
+      caller?.resolve()
+    })
+  }
+}
+
+export function authRequestOf({ scheme, auth }: Credential): AuthRequest {
+  return { kind: 'auth', type: 0, scheme, auth: Buffer.from(auth) }
+}
+
+function isSame(a: AuthRequest, b: AuthRequest): boolean {
+  const none = new Uint8Array(0)
+  return a.scheme === b.scheme && Buffer.compare(a.auth ?? none, b.auth ?? none) === 0
+}

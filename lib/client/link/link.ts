@@ -1,0 +1,358 @@
+/**
+ * One session of ZooKeeper's protocol, over changing connections. A link connects until it ends or is closed. It never
+ * repeats a request of its user.
+ */
+import { assert } from '../../core/base/assert.js'
+import type { Moment } from '../../app/api/lease.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import type { ConnectResponse } from '../../shell/jute/connect.js'
+import { FRAME_BYTES_MAX_DEFAULT } from '../../shell/jute/frames.js'
+import { hexOfLong } from '../../shell/jute/long.js'
+import type { Long } from '../../shell/jute/long.js'
+import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { Notification, Reply } from '../../shell/jute/replies.js'
+import { ClientError, connectionLoss, refusalOf } from './client-error.js'
+import type { Server } from './connect-string.js'
+import { Connection } from './connection.js'
+import type { Receiver, Sendable } from './connection.js'
+import { Credentials } from './credentials.js'
+import type { Credential } from './credentials.js'
+import type { Target } from './network.js'
+import { Renewal } from './renewal.js'
+import { ServerRotation } from './server-rotation.js'
+import type { RotationOptions } from './server-rotation.js'
+import { ServerWatches } from './server-watches.js'
+import type { Watches } from './server-watches.js'
+
+export type { Credential, Receiver }
+
+/** The requests that users may send. The link itself sends pings and credentials. */
+export type Askable = Exclude<Sendable, { kind: 'ping' | 'auth' }>
+
+/** The timers of `clock` must keep the process running, because there is no socket between two attempts. */
+export interface LinkOptions extends RotationOptions {
+  /** The requested session timeout. */
+  readonly sessionTimeoutMs: number
+  /** Sent in this order on each connection, before any request. */
+  readonly credentials?: readonly Credential[] | undefined
+  /** The servers' `jute.maxbuffer`. Default: 1 MiB − 1. */
+  readonly requestBytesMax?: number | undefined
+  /** The time for one attempt to connect. Default: a share of the session timeout. */
+  readonly attemptMs?: number | undefined
+  /** The session counts as expired when no server was heard for this long. Default: 4/3 of the session timeout. */
+  readonly silenceMs?: number | undefined
+}
+
+/** No method is called from the constructor or after `close`. None may throw. */
+export interface LinkListener {
+  /** A server has accepted the session, its credentials and its watches. */
+  onConnected(): void
+  /** Called after `onConnected`, and after the receivers of all unanswered requests. */
+  onDisconnected(reason: ClientError): void
+  /**
+   * The last call. `onDisconnected` does not precede it if the server has told the reason on an open connection.
+   * `refused`: a server has refused the credentials or the watches.
+   */
+  onEnd(why: 'expired' | 'refused', error: ClientError): void
+  /** Events about changes during a move come before `onConnected`. */
+  onEvent(event: Notification): void
+  /**
+   * The ensemble does not expire the session before `timeoutMs` has passed since `sent`. The first call comes before
+   * the first `onConnected`. Without this method, the link sends only pings.
+   */
+  onLease?(sent: Moment): void
+  /** An attempt has failed at every address of this server. */
+  onUnreachable?(server: Server, error: ClientError): void
+}
+
+const ATTEMPT_MS_MIN = 1000
+/** A connection that has lasted this long resets the pauses between attempts. */
+const STEADY_MS = 50
+const NO_PASSWORD = new Uint8Array(16)
+
+export class Link {
+  readonly #options: LinkOptions
+  readonly #rotation: ServerRotation
+  readonly #watches: ServerWatches
+  readonly #credentials: Credentials
+  /** `undefined` after the end, and from the call of `close` on. */
+  #listener: LinkListener | undefined
+  #connection: Connection | undefined
+  #renewal: Renewal | undefined
+  #sessionId: Long = 0
+  #password: Uint8Array = NO_PASSWORD
+  #timeoutMs: number
+  #lastZxid: Long = 0
+  /** All events up to this zxid have arrived. It stands still until a new connection has all watches. */
+  #watchedZxid: Long = 0
+  /** `open`: the server has confirmed the session, but not yet all credentials and watches. */
+  #phase: 'seeking' | 'open' | 'connected' | 'ended' = 'seeking'
+  #connectedMono: number = 0
+  #lastError: ClientError | undefined
+  #expiryTimer: TimerHandle
+  #closing: Promise<void> | undefined
+  #onClosed: (() => void) | undefined
+
+  constructor(options: LinkOptions, listener: LinkListener) {
+    this.#options = options
+    this.#listener = listener
+    this.#timeoutMs = options.sessionTimeoutMs
+    this.#credentials = new Credentials(options.credentials ?? [])
+    this.#watches = new ServerWatches((event) => this.#listener?.onEvent(event))
+    this.#rotation = new ServerRotation(options, {
+      onTarget: (target) => this.#dial(target),
+      onUnresolved: (server, error) => this.#onFailedAttempt(server, error),
+    })
+    this.#seek()
+  }
+
+  /** All 64 bits of the id; 0 until a server has opened the session. */
+  get sessionId(): Long {
+    return this.#sessionId
+  }
+
+  /** The session timeout that the last server has granted. */
+  get timeoutMs(): number {
+    return this.#timeoutMs
+  }
+
+  get isConnected(): boolean {
+    return this.#phase === 'connected' && this.#closing === undefined
+  }
+
+  /** The greatest zxid in an answer. A server with an older state refuses the session. */
+  get lastZxid(): Long {
+    return this.#lastZxid
+  }
+
+  /** Why the last connection or attempt has failed. */
+  get lastError(): ClientError | undefined {
+    return this.#lastError
+  }
+
+  get watches(): Watches {
+    return this.#watches
+  }
+
+  /**
+   * Call it only while `isConnected`. Receivers and events are called synchronously, in the order of the wire. The
+   * bytes in a reply are a part of the received chunk. A read with `watch: true` is counted in `watches`. If the call
+   * throws, nothing was sent.
+   *
+   * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `requestBytesMax`.
+   */
+  send(request: Askable, receiver: Receiver): void {
+    const connection = this.#connection
+    assert(this.isConnected && connection !== undefined, 'a link must be connected to send')
+    if ('watch' in request && request.watch) this.#watches.read(connection, request, receiver)
+    else connection.send(request, receiver)
+  }
+
+  /**
+   * Proves an identity for all later requests, on this connection and on each later one. A server closes the connection
+   * when it refuses a credential. The session then continues without that credential.
+   *
+   * @throws ClientError `AUTH_FAILED` if a server refuses it, or `CONNECTION_LOSS` if the link ends first.
+   */
+  addAuth(credential: Credential): Promise<void> {
+    if (this.#phase === 'ended') return Promise.reject(connectionLoss('the session has ended'))
+    return this.#credentials.add(
+      credential,
+      this.#phase === 'seeking' ? undefined : this.#connection,
+    )
+  }
+
+  /** Leaves the present server, and continues at the next one. */
+  move(): void {
+    if (this.#phase !== 'seeking')
+      this.#connection?.end(connectionLoss('the connection was dropped'))
+  }
+
+  /**
+   * Ends the session after the requests that were sent. Without a connection, it first looks for a server. Resolves
+   * when that is done or `timeoutMs` has passed. With 0 it sends nothing, and the session lasts until it expires.
+   */
+  close(timeoutMs: number): Promise<void> {
+    const { clock } = this.#options
+    const stop = (): void => this.#stop(connectionLoss('the client was closed'))
+    this.#listener = undefined
+    if (timeoutMs <= 0 || this.#sessionId === 0) stop()
+    if (this.#phase === 'ended') return Promise.resolve()
+    this.#closing ??= new Promise((resolve) => {
+      const timer = clock.setTimer(timeoutMs, stop)
+      this.#onClosed = () => {
+        clock.clearTimer(timer)
+        resolve()
+      }
+      if (this.#phase !== 'seeking') this.#sendClose()
+    })
+    return this.#closing
+  }
+
+  #sendClose(): void {
+    this.#renewal?.stop()
+    this.#watches.onDisconnected()
+    this.#connection?.send({ kind: 'closeSession' }, (reply) => {
+      if (reply !== undefined) this.#stop(connectionLoss('the client was closed'))
+    })
+  }
+
+  /** Short enough for two more attempts after a silent server. A session that does not exist yet has more time. */
+  get #attemptMs(): number {
+    const { attemptMs, servers } = this.#options
+    const shareMs = Math.max(this.#timeoutMs / servers.length, ATTEMPT_MS_MIN)
+    const leastMs = this.#sessionId === 0 ? 2 * ATTEMPT_MS_MIN : 1
+    return attemptMs ?? Math.ceil(Math.max(Math.min(shareMs, this.#timeoutMs / 4), leastMs))
+  }
+
+  #seek(): void {
+    if (this.#phase === 'seeking') this.#rotation.next(this.#timeoutMs, this.#attemptMs)
+  }
+
+  #dial(target: Target): void {
+    const { clock, network, sessionTimeoutMs } = this.#options
+    const { requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#options
+    const greeted = { mono: clock.mono(), wall: clock.wall() }
+    const greeting = {
+      protocolVersion: 0,
+      lastZxidSeen: this.#lastZxid,
+      timeoutMs: sessionTimeoutMs,
+      sessionId: this.#sessionId,
+      password: this.#password,
+      readOnly: false,
+    }
+    const connection: Connection = new Connection(
+      { target, network, clock, greeting, timeoutMs: this.#attemptMs, requestBytesMax },
+      {
+        onOpen: (session) => this.#onOpen(connection, session, greeted),
+        onReply: (request, reply) => this.#onReply(connection, request, reply),
+        onEvent: (event) => this.#onEvent(connection, event),
+        onEnd: (reason, failAll) => this.#onLost(connection, target, reason, failAll),
+      },
+    )
+    this.#connection = connection
+  }
+
+  #onOpen(connection: Connection, session: ConnectResponse, greeted: Moment): void {
+    const isNew = this.#sessionId === 0
+    this.#sessionId = session.sessionId
+    this.#password = Uint8Array.from(session.password ?? NO_PASSWORD)
+    this.#timeoutMs = session.timeoutMs
+    this.#phase = 'open'
+    this.#clearExpiry()
+    let awaited = 1
+    const onAnswer: Receiver = (reply) => {
+      awaited -= 1
+      if (awaited === 0 && reply !== undefined && this.#phase === 'open') this.#onReady()
+    }
+    const send = (request: Sendable): void => {
+      awaited += 1
+      connection.send(request, onAnswer)
+    }
+    this.#credentials.sendAll(connection, send)
+    if (this.#closing !== undefined) return this.#sendClose()
+    this.#watches.restore(connection, this.#watchedZxid, send)
+    if (this.#listener?.onLease !== undefined) {
+      const { sessionId, timeoutMs } = session
+      const confirm = (sent: Moment): void => this.#listener?.onLease?.(sent)
+      const { clock } = this.#options
+      this.#renewal = new Renewal({ connection, clock, sessionId, timeoutMs, confirm })
+      this.#renewal.start(greeted, isNew)
+      // Its answer comes after the first renewal, so the session is alive when it is connected.
+      send({ kind: 'ping' })
+    }
+    awaited -= 1
+    if (awaited === 0) this.#onReady()
+  }
+
+  #onReady(): void {
+    this.#phase = 'connected'
+    this.#watchedZxid = this.#lastZxid
+    this.#connectedMono = this.#options.clock.mono()
+    this.#listener?.onConnected()
+  }
+
+  #onReply(connection: Connection, request: Sendable, { zxid, err }: Reply): void {
+    if (zxid > this.#lastZxid) this.#lastZxid = zxid
+    if (this.#phase === 'connected') this.#watchedZxid = this.#lastZxid
+    if (err === 0) return
+    if (err === WIRE_ERROR.SESSION_MOVED) {
+      connection.end(connectionLoss('the server no longer has the session'))
+    } else if (err === WIRE_ERROR.SESSION_EXPIRED) this.#end('expired', refusalOf(err, request))
+    else if (this.#isFinal(request, err)) this.#end('refused', refusalOf(err, request))
+  }
+
+  /** True if the session cannot work after this answer. */
+  #isFinal(request: Sendable, err: number): boolean {
+    if (err === WIRE_ERROR.SESSION_CLOSED_REQUIRE_SASL_AUTH) return true
+    if (request.kind === 'auth') return this.#credentials.isRequired(request)
+    return request.kind === 'setWatches' || request.kind === 'setWatches2'
+  }
+
+  /**
+   * Only an answer proves that all events up to its zxid have arrived, because the events of a multi share theirs.
+   * Without an answer, a gateway would send the event of a lasting watch again after a move.
+   */
+  #onEvent(connection: Connection, event: Notification): void {
+    const isLasting = this.#watches.fire(event)
+    if (isLasting && this.isConnected && connection.isIdle) connection.ping()
+  }
+
+  #onLost(connection: Connection, server: Server, reason: ClientError, failAll: () => void): void {
+    const was = this.#phase
+    this.#connection = undefined
+    this.#renewal?.stop()
+    this.#watches.onDisconnected()
+    if (was === 'ended') return failAll()
+    this.#phase = 'seeking'
+    this.#lastError = reason
+    if (was !== 'seeking') this.#expireAfter(connection.heardMono)
+    failAll()
+    if (reason.code === 'SESSION_EXPIRED') return this.#end('expired', reason)
+    if (was !== 'connected') return this.#onFailedAttempt(server, reason)
+    // A server that accepts the session and then drops it at once must not cause a busy loop.
+    if (this.#options.clock.mono() - this.#connectedMono >= STEADY_MS) this.#rotation.reset()
+    this.#listener?.onDisconnected(reason)
+    this.#seek()
+  }
+
+  #onFailedAttempt(server: Server, error: ClientError): void {
+    this.#lastError = error
+    if (!this.#rotation.hasMoreAddresses) this.#listener?.onUnreachable?.(server, error)
+    this.#seek()
+  }
+
+  #expireAfter(heardMono: number): void {
+    const { clock, silenceMs = Math.ceil((this.#timeoutMs * 4) / 3) } = this.#options
+    if (silenceMs === Infinity) return
+    this.#expiryTimer = clock.setTimer(Math.max(0, heardMono + silenceMs - clock.mono()), () => {
+      const message = `session 0x${hexOfLong(this.#sessionId)} counts as expired, because no server has answered for ${silenceMs} ms`
+      const error = new ClientError(WIRE_ERROR.SESSION_EXPIRED, message, undefined, this.#lastError)
+      this.#end('expired', error)
+    })
+  }
+
+  #clearExpiry(): void {
+    if (this.#expiryTimer !== undefined) this.#options.clock.clearTimer(this.#expiryTimer)
+    this.#expiryTimer = undefined
+  }
+
+  #end(why: 'expired' | 'refused', error: ClientError): void {
+    const listener = this.#listener
+    this.#listener = undefined
+    this.#stop(error)
+    listener?.onEnd(why, error)
+  }
+
+  #stop(reason: ClientError): void {
+    if (this.#phase === 'ended') return
+    this.#phase = 'ended'
+    this.#lastError = reason
+    this.#rotation.stop()
+    this.#clearExpiry()
+    this.#connection?.end(reason)
+    this.#watches.end()
+    this.#credentials.end(connectionLoss(reason.message, reason))
+    this.#onClosed?.()
+  }
+}

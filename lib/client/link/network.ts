@@ -1,0 +1,75 @@
+/** How a client reaches its servers. The simulated world has a network of its own. */
+import { lookup } from 'node:dns'
+import { connect, isIP } from 'node:net'
+import type { Socket } from 'node:net'
+import type { Server } from './connect-string.js'
+
+/** Each of `ca`, `cert`, `key` and `crl` is the path of a PEM file, or the PEM text itself. */
+export interface ClientTlsOptions {
+  /** The authorities that issue the certificates of the servers. Default: those of Node.js. */
+  readonly ca?: string | Uint8Array | undefined
+  /** The client's certificate, for servers that ask for one. */
+  readonly cert?: string | Uint8Array | undefined
+  readonly key?: string | Uint8Array | undefined
+  /** The password of the key, if the key is encrypted. */
+  readonly passphrase?: string | undefined
+  /** Lists of revoked certificates, one for each authority. */
+  readonly crl?: string | Uint8Array | undefined
+}
+
+/** One address of a server. */
+export interface Target extends Server {
+  readonly address: string
+}
+
+/** The client's end of a connection. */
+export interface Channel {
+  write(bytes: Uint8Array): void
+  /** Closes the connection at once. The listener may still be called. */
+  destroy(): void
+}
+
+/** No method is called during `dial`, `write` or `destroy`. */
+export interface ChannelListener {
+  /** Data may be sent. With TLS, the server has shown a valid certificate. */
+  onOpen(): void
+  onData(chunk: Uint8Array): void
+  /** `error` is `undefined` if the server has closed the connection. */
+  onClose(error: Error | undefined): void
+}
+
+export interface Network {
+  /** Finds all addresses of a host. It may call `done` before it returns. */
+  resolve(host: string, done: (found: readonly string[] | Error) => void): void
+  dial(target: Target, listener: ChannelListener): Channel
+}
+
+export const TCP: Network = {
+  resolve(host, done) {
+    if (isIP(host) !== 0) return done([host])
+    lookup(host, { all: true }, (error, found) => done(error ?? found.map((one) => one.address)))
+  },
+  dial({ address, port }, listener) {
+    const socket = connect({ host: address, port, noDelay: true }, () => listener.onOpen())
+    return channelOf(socket, listener)
+  },
+}
+
+/** Passes the data and the end of a socket to the listener. */
+export function channelOf(socket: Socket, listener: ChannelListener): Channel {
+  socket.on('data', (chunk) => listener.onData(chunk))
+  socket.on('error', (error) => listener.onClose(error))
+  socket.on('close', () => listener.onClose(undefined))
+  return socket
+}
+
+/**
+ * Returns the network for the option `tls`: a boolean, or `ClientTlsOptions`. The code for TLS is loaded only if it is needed.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`) if the option is wrong.
+ */
+export async function networkOf(tls: unknown): Promise<Network> {
+  if (tls === undefined || tls === false) return TCP
+  const { credentialsOf, secureNetwork } = await import('./secure-network.js')
+  return secureNetwork(credentialsOf(tls))
+}

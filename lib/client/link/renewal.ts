@@ -1,0 +1,133 @@
+/**
+ * Renews a session's lease over one connection. An answered ping proves nothing, because a server that is cut off from
+ * its leader still answers. A renewal must prove two things: a sign of life has reached the leader, and that leader had
+ * a quorum afterwards. A later leader begins with the full timeout.
+ *
+ * - A gateway knows the lease that a quorum has confirmed, and tells its age. That costs no txn.
+ * - Apache ZooKeeper reports signs of life to the leader apart from requests, within `REPORT`. A `sync` after that time
+ *   follows the report to the leader. Any txn after that `sync` proves the quorum. The client writes one only if nobody
+ *   else has, so many clients cost no more txns than a few.
+ * - At an older gateway a `sync` is a txn itself. So the client writes one txn in each round.
+ */
+import type { Moment } from '../../app/api/lease.js'
+import type { Clock, TimerHandle } from '../../app/session/port.js'
+import { decodeLeaseAge, LEASE_PATH } from '../../shell/jute/lease-age.js'
+import type { Long } from '../../shell/jute/long.js'
+import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { Reply } from '../../shell/jute/replies.js'
+import type { Connection, Sendable } from './connection.js'
+
+// The following times are parts of the session timeout.
+
+/** Between two questions to a gateway. Its heartbeats are at most a sixth of the timeout apart. */
+const ASK = 0.22
+/**
+ * The longest time until a server reports a sign of life. Apache's leader asks twice in a tick, and by default the
+ * shortest timeout is two ticks.
+ */
+const REPORT = 0.28
+/** How long a client of Apache ZooKeeper waits for the txn of another. */
+const LISTEN = 0.04
+/** Between a txn at an older gateway and the next sign of life. */
+const REST = 0.12
+
+const LEASE: Sendable = { kind: 'getData', path: LEASE_PATH, watch: false }
+const PING: Sendable = { kind: 'ping' }
+const SYNC: Sendable = { kind: 'sync', path: '/' }
+/** A txn that changes nothing. */
+const CHECK: Sendable = { kind: 'multi', operations: [{ kind: 'check', path: '/', version: -1 }] }
+
+export interface RenewalOptions {
+  readonly connection: Connection
+  readonly clock: Clock
+  readonly sessionId: Long
+  readonly timeoutMs: number
+  /** The ensemble does not expire the session before `timeoutMs` has passed since `sent`. */
+  readonly confirm: (sent: Moment) => void
+}
+
+export class Renewal {
+  readonly #options: RenewalOptions
+  #timer: TimerHandle
+
+  constructor(options: RenewalOptions) {
+    this.#options = options
+  }
+
+  /**
+   * A handshake is a sign of life that goes to the leader at once. For a new session it is also a txn.
+   *
+   * @param greeted A moment before the handshake.
+   */
+  start(greeted: Moment, isNew: boolean): void {
+    if (isNew) this.#options.confirm(greeted)
+    else this.#write(greeted, () => undefined)
+    this.#ask(LEASE, (reply, sent) => {
+      if (ageOf(reply) !== undefined) return this.#onAge(reply, sent)
+      // A gateway's session id is a zxid. Apache's ids begin with the id of a server, and are far greater.
+      const { sessionId } = this.#options
+      if (sessionId > 0 && sessionId <= reply.zxid) this.#writeRound(sent)
+      else this.#syncRound(sent)
+    })
+  }
+
+  stop(): void {
+    if (this.#timer !== undefined) this.#options.clock.clearTimer(this.#timer)
+  }
+
+  #onAge(reply: Reply, { mono, wall }: Moment): void {
+    this.#after(ASK, LEASE, (next, sent) => this.#onAge(next, sent))
+    const ageMs = ageOf(reply) ?? Infinity
+    if (ageMs !== Infinity) this.#options.confirm({ mono: mono - ageMs, wall: wall - ageMs })
+  }
+
+  /** @param sign When a request was sent that the server has just answered. */
+  #syncRound(sign: Moment): void {
+    this.#after(REPORT, SYNC, (first) => {
+      // The server sent its report before it got the first answer. So the second `sync` cannot overtake the report.
+      this.#after(LISTEN, SYNC, (second, sent) => {
+        this.#syncRound(sent)
+        if (first.err !== 0 || second.err !== 0) return
+        if (second.zxid > first.zxid) this.#options.confirm(sign)
+        else this.#write(sign, () => undefined)
+      })
+    })
+  }
+
+  #writeRound(sign: Moment): void {
+    this.#wait(REPORT, () => {
+      this.#write(sign, () => this.#after(REST, PING, (_reply, sent) => this.#writeRound(sent)))
+    })
+  }
+
+  #write(sign: Moment, then: () => void): void {
+    this.#ask(CHECK, ({ body }) => {
+      then()
+      // A multi that fails is a txn too. The leader checks the session before the permission.
+      const result = body?.kind === 'multi' ? body.results[0] : undefined
+      const isDenied = result?.kind === 'error' && result.err === WIRE_ERROR.NO_AUTH
+      if (result?.kind === 'check' || isDenied) this.#options.confirm(sign)
+    })
+  }
+
+  #after(part: number, request: Sendable, then: (reply: Reply, sent: Moment) => void): void {
+    this.#wait(part, () => this.#ask(request, then))
+  }
+
+  #wait(part: number, then: () => void): void {
+    const { clock, timeoutMs } = this.#options
+    this.#timer = clock.setTimer(Math.ceil(part * timeoutMs), then)
+  }
+
+  #ask(request: Sendable, then: (reply: Reply, sent: Moment) => void): void {
+    const { clock, connection } = this.#options
+    const sent = { mono: clock.mono(), wall: clock.wall() }
+    connection.send(request, (reply) => {
+      if (reply !== undefined) then(reply, sent)
+    })
+  }
+}
+
+function ageOf({ body }: Reply): number | undefined {
+  return body?.kind === 'getData' ? decodeLeaseAge(body.data) : undefined
+}

@@ -1,0 +1,112 @@
+/** Chooses the address for each attempt to connect, and waits between attempts. */
+import type { Random } from '../../core/base/random.js'
+import { assert } from '../../core/base/assert.js'
+import type { Clock, TimerHandle } from '../../app/session/port.js'
+import { connectionLoss } from './client-error.js'
+import type { ClientError } from './client-error.js'
+import type { Server } from './connect-string.js'
+import type { Network, Target } from './network.js'
+
+export interface RotationOptions {
+  readonly servers: readonly Server[]
+  readonly network: Network
+  readonly clock: Clock
+  /** Shuffles the servers and varies the pauses. Without it, the servers are tried in their order. */
+  readonly random?: Pick<Random, 'next'> | undefined
+  /** The longest pause between two rounds. Default: a tenth of the session timeout, and at most 1 s. */
+  readonly pauseMsMax?: number | undefined
+}
+
+export interface RotationListener {
+  onTarget(target: Target): void
+  /** The name of the server has no address. */
+  onUnresolved(server: Server, error: ClientError): void
+}
+
+const PAUSE_MS_MIN = 50
+const PAUSE_MS_MAX = 1000
+const DOUBLINGS_MAX = 10
+
+export class ServerRotation {
+  readonly #options: RotationOptions
+  readonly #listener: RotationListener
+  readonly #servers: readonly Server[]
+  #index: number = -1
+  /** The addresses of the present server that were not tried yet. */
+  #targets: Target[] = []
+  /** The number of servers that were tried since the last `reset`. */
+  #tried: number = 0
+  #timer: TimerHandle
+  /** Identifies the lookup whose result is awaited. */
+  #lookup: object | undefined
+
+  constructor(options: RotationOptions, listener: RotationListener) {
+    assert(options.servers.length > 0, 'a client needs at least one server')
+    this.#options = options
+    this.#listener = listener
+    this.#servers = this.#shuffled(options.servers)
+  }
+
+  /** True if the present server has a further address. */
+  get hasMoreAddresses(): boolean {
+    return this.#targets.length > 0
+  }
+
+  /** A connection has worked. The next round begins with the next server, and without a pause. */
+  reset(): void {
+    this.#tried = 0
+    this.#targets = []
+  }
+
+  /** Calls the listener once, and never during this call. A name is resolved anew in each round. */
+  next(sessionTimeoutMs: number, lookupMs: number): void {
+    this.#timer = this.#options.clock.setTimer(this.#pauseMs(sessionTimeoutMs), () => {
+      const target = this.#targets.shift()
+      if (target === undefined) this.#resolveNext(lookupMs)
+      else this.#listener.onTarget(target)
+    })
+  }
+
+  stop(): void {
+    this.#lookup = undefined
+    if (this.#timer !== undefined) this.#options.clock.clearTimer(this.#timer)
+  }
+
+  #pauseMs(sessionTimeoutMs: number): number {
+    const rounds = this.#tried / this.#servers.length
+    if (this.hasMoreAddresses || rounds === 0 || !Number.isInteger(rounds)) return 0
+    const { random, pauseMsMax = Math.min(sessionTimeoutMs / 10, PAUSE_MS_MAX) } = this.#options
+    const fullMs = Math.min(PAUSE_MS_MIN * 2 ** Math.min(rounds - 1, DOUBLINGS_MAX), pauseMsMax)
+    return Math.ceil(fullMs * (1 - (random?.next() ?? 0) / 2))
+  }
+
+  #resolveNext(lookupMs: number): void {
+    const { clock, network } = this.#options
+    this.#index = (this.#index + 1) % this.#servers.length
+    this.#tried += 1
+    const server = this.#servers[this.#index] as Server
+    const lookup = {}
+    const done = (found: readonly string[] | Error): void => {
+      if (this.#lookup !== lookup) return
+      this.stop()
+      const addresses = 'message' in found ? [] : this.#shuffled([...new Set(found)])
+      this.#targets = addresses.map((address) => ({ ...server, address }))
+      const target = this.#targets.shift()
+      if (target !== undefined) return this.#listener.onTarget(target)
+      const cause = 'message' in found ? found : new Error('the name has no address')
+      this.#listener.onUnresolved(server, connectionLoss(`${server.name}: ${cause.message}`, cause))
+    }
+    this.#lookup = lookup
+    this.#timer = clock.setTimer(lookupMs, () => {
+      done(new Error(`the name was not resolved within ${lookupMs} ms`))
+    })
+    network.resolve(server.host, done)
+  }
+
+  #shuffled<T>(items: readonly T[]): readonly T[] {
+    const { random } = this.#options
+    if (random === undefined) return items
+    const keyed = items.map((item) => ({ item, key: random.next() }))
+    return keyed.sort((a, b) => a.key - b.key).map(({ item }) => item)
+  }
+}

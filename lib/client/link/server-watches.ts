@@ -1,0 +1,216 @@
+/**
+ * The watches that a session has at its server. They are counted, because several users may want the same one, and they
+ * are set again on each new connection.
+ *
+ * Before Apache ZooKeeper 3.9, a path has one mode, and each new watch replaces it. So a path only ever gets a stronger
+ * mode, which then also serves the weaker watches, and it is removed when nobody wants any watch there. So there may be
+ * events that nobody wants.
+ */
+import { parentOf } from '../../core/protocol/path.js'
+import type { Long } from '../../shell/jute/long.js'
+import { ADD_WATCH_MODE, WATCHER_TYPE, WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { WatchingReadRequest } from '../../shell/jute/operations.js'
+import type { Notification } from '../../shell/jute/replies.js'
+import { IGNORE } from './connection.js'
+import type { Connection, Receiver, Sendable } from './connection.js'
+import { setWatchesRequests } from './set-watches.js'
+import type { WatchLists } from './set-watches.js'
+
+export type LastingMode = keyof typeof ADD_WATCH_MODE
+
+/** The part for the users of a link. Events go to the link's listener, once each, however many users there are. */
+export interface Watches {
+  /**
+   * Adds one user of a lasting watch, also while there is no connection. Requests that are sent later find it set.
+   *
+   * @param done Called once, in the order of the answers: with 0 when a server has the watch, with the server's error,
+   *   or with `CONNECTION_LOSS` if the link has ended. After an error the user is not counted.
+   */
+  add(path: string, mode: LastingMode, done?: (err: number) => void): void
+  /**
+   * Removes one user. Each answered read with `watch: true` counts as a user of a one-shot watch, until an event fires
+   * that watch. `exists` and `getData` set `data`.
+   */
+  remove(path: string, mode: LastingMode | 'data' | 'child'): void
+}
+
+/** The numbers of users at one path. */
+class Watched {
+  data = 0
+  child = 0
+  persistent = 0
+  persistentRecursive = 0
+  /** The unanswered requests that set a watch. */
+  asked = 0
+  /** True if `data` waits for the creation of the znode. */
+  isMissing = false
+  /** The strongest mode that was sent on this connection. */
+  mode: LastingMode | undefined
+  /** True if a one-shot watch that nobody wants may be left at the server. */
+  hasLeftover = false
+}
+
+interface Addition {
+  readonly path: string
+  readonly mode: LastingMode
+  readonly done: ((err: number) => void) | undefined
+}
+
+export class ServerWatches implements Watches {
+  readonly #paths = new Map<string, Watched>()
+  /** The lasting watches that no server has confirmed yet. */
+  readonly #additions = new Set<Addition>()
+  readonly #onEvent: (event: Notification) => void
+  #connection: Connection | undefined
+  /** The path of a derived `NodeChildrenChanged`, if that was the last event. */
+  #derived: string | undefined
+  #isEnded: boolean = false
+
+  constructor(onEvent: (event: Notification) => void) {
+    this.#onEvent = onEvent
+  }
+
+  add(path: string, mode: LastingMode, done?: (err: number) => void): void {
+    if (this.#isEnded) return done?.(WIRE_ERROR.CONNECTION_LOSS)
+    const addition = { path, mode, done }
+    this.#at(path)[mode] += 1
+    this.#additions.add(addition)
+    this.#sendAddition(addition)
+  }
+
+  remove(path: string, mode: LastingMode | 'data' | 'child'): void {
+    const watched = this.#paths.get(path)
+    if (watched === undefined || watched[mode] === 0) return
+    watched[mode] -= 1
+    watched.hasLeftover = true
+    this.#dropIfUnused(path, watched)
+  }
+
+  /** Sends a read that sets a one-shot watch. */
+  read(connection: Connection, request: WatchingReadRequest, receiver: Receiver): void {
+    const { path, kind } = request
+    const mode = this.#paths.get(path)?.mode
+    const isData = kind === 'exists' || kind === 'getData'
+    const isCovered = isData ? mode !== undefined : mode === 'persistent'
+    connection.send(isCovered ? { kind, path, watch: false } : request, (reply) => {
+      const isMissing = kind === 'exists' && reply?.err === WIRE_ERROR.NO_NODE
+      watched.asked -= 1
+      if (reply?.err === 0 || isMissing) {
+        watched[isData ? 'data' : 'child'] += 1
+        if (isData) watched.isMissing = isMissing
+      } else this.#dropIfUnused(path, watched)
+      receiver(reply)
+    })
+    const watched = this.#at(path)
+    watched.asked += 1
+  }
+
+  /** Passes the event on. @returns true if no one-shot watch explains it. */
+  fire(event: Notification): boolean {
+    const { type, path } = event
+    const isRepeated = type === 'NodeChildrenChanged' && path === this.#derived
+    this.#derived = undefined
+    if (isRepeated) return false
+    const isLasting = this.#deliver(event)
+    if ((type !== 'NodeCreated' && type !== 'NodeDeleted') || path === '/') return isLasting
+    // The recursive mode has no events about children, but it may have replaced a watch that wants them.
+    const parent = parentOf(path)
+    const above = this.#paths.get(parent)
+    if (above?.mode !== 'persistentRecursive' || above.child + above.persistent === 0)
+      return isLasting
+    this.#derived = parent
+    this.#deliver({ ...event, type: 'NodeChildrenChanged', path: parent })
+    return true
+  }
+
+  /**
+   * Begins to use a connection. `send` gets the requests that set the known watches again.
+   *
+   * @param since All events up to this zxid have arrived.
+   */
+  restore(connection: Connection, since: Long, send: (request: Sendable) => void): void {
+    for (const request of setWatchesRequests(this.#lists(), since)) send(request)
+    this.#connection = connection
+    for (const addition of this.#additions) this.#sendAddition(addition)
+  }
+
+  onDisconnected(): void {
+    this.#connection = undefined
+    this.#derived = undefined
+  }
+
+  end(): void {
+    this.#isEnded = true
+    this.#connection = undefined
+    this.#paths.clear()
+    const additions = [...this.#additions]
+    this.#additions.clear()
+    for (const { done } of additions) done?.(WIRE_ERROR.CONNECTION_LOSS)
+  }
+
+  /** Lists the confirmed watches, and notes the mode that they give each path. */
+  #lists(): WatchLists {
+    const unconfirmed = new Map<string, number>()
+    for (const { path, mode } of this.#additions)
+      unconfirmed.set(mode + path, (unconfirmed.get(mode + path) ?? 0) + 1)
+    const lists: WatchLists = { data: [], exist: [], child: [], persistent: [], recursive: [] }
+    for (const [path, watched] of this.#paths) {
+      watched.mode = undefined
+      watched.hasLeftover = false
+      if (watched.data > 0) lists[watched.isMissing ? 'exist' : 'data'].push(path)
+      if (watched.child > 0) lists.child.push(path)
+      for (const mode of ['persistent', 'persistentRecursive'] as const) {
+        if (watched[mode] <= (unconfirmed.get(mode + path) ?? 0)) continue
+        lists[mode === 'persistent' ? mode : 'recursive'].push(path)
+        watched.mode = mode
+      }
+    }
+    return lists
+  }
+
+  #sendAddition(addition: Addition): void {
+    if (this.#connection === undefined) return
+    const { path, mode, done } = addition
+    const watched = this.#at(path)
+    const before = watched.mode
+    watched.mode = before === 'persistentRecursive' ? before : mode
+    watched.asked += 1
+    const request = { kind: 'addWatch', path, mode: ADD_WATCH_MODE[watched.mode] } as const
+    this.#connection.send(request, (reply) => {
+      watched.asked -= 1
+      if (reply !== undefined && reply.err !== 0) {
+        watched[mode] = Math.max(0, watched[mode] - 1)
+        if (watched.mode !== before && watched[mode] === 0) watched.mode = before
+      }
+      this.#dropIfUnused(path, watched)
+      if (reply !== undefined && this.#additions.delete(addition)) done?.(reply.err)
+    })
+  }
+
+  #deliver(event: Notification): boolean {
+    const { type, path } = event
+    const watched = this.#paths.get(path)
+    const isLasting = watched === undefined || watched.mode !== undefined
+    if (watched !== undefined) {
+      if (type !== 'NodeChildrenChanged') watched.data = 0
+      if (type === 'NodeChildrenChanged' || type === 'NodeDeleted') watched.child = 0
+      this.#dropIfUnused(path, watched)
+    }
+    this.#onEvent(event)
+    return isLasting
+  }
+
+  #at(path: string): Watched {
+    const watched = this.#paths.get(path) ?? new Watched()
+    this.#paths.set(path, watched)
+    return watched
+  }
+
+  #dropIfUnused(path: string, watched: Watched): void {
+    const { data, child, persistent, persistentRecursive, asked } = watched
+    if (data + child + persistent + persistentRecursive + asked > 0) return
+    this.#paths.delete(path)
+    if (watched.mode === undefined && !watched.hasLeftover) return
+    this.#connection?.send({ kind: 'removeWatches', path, type: WATCHER_TYPE.Any }, IGNORE)
+  }
+}
