@@ -30,6 +30,7 @@ import { Transaction } from '../api/transaction.js'
 import { drain, drainTimeoutMs } from './drain.js'
 import type { DrainOptions } from './drain.js'
 import type { Jobs } from './jobs.js'
+import type { Extent, Mirror, MirrorListener } from './mirror.js'
 import { Namespace } from './namespace.js'
 import type { SubmittedBody } from './namespace.js'
 import type { LocalReads, Origin } from './origin.js'
@@ -398,6 +399,12 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
 
   /** Internal. The synchronous reads of recipes. */
   abstract get local(): LocalReads<Id>
+
+  /** Internal. False for a client: its synchronous reads need a mirror. */
+  abstract get hasWholeTree(): boolean
+
+  /** Internal. Lets `local` read that part of the tree, until the mirror is released. */
+  abstract mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror
 
   /** Internal. The replica or the servers behind this session. */
   abstract get origin(): Origin

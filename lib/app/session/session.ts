@@ -18,6 +18,8 @@ import { decodeData } from '../api/data.js'
 import type { Decoded, Encoding } from '../api/data.js'
 import { attempt, handledOnAbort, settled } from '../api/deferred.js'
 import type { ReplicaHandle } from './handle.js'
+import { WHOLE_TREE } from './mirror.js'
+import type { Mirror } from './mirror.js'
 import type { Namespace } from './namespace.js'
 import type { ReadOp } from '../api/op.js'
 import type { LocalReads, Origin } from './origin.js'
@@ -81,6 +83,14 @@ export class Session extends Coordinator<SessionId> {
 
   get local(): LocalReads<SessionId> {
     return this
+  }
+
+  get hasWholeTree(): boolean {
+    return true
+  }
+
+  mirror(): Mirror {
+    return WHOLE_TREE
   }
 
   get origin(): Origin {

@@ -1,0 +1,51 @@
+/**
+ * A recipe's claim that the Sync methods can read a part of the tree. A replica has the whole tree, so its mirrors do
+ * nothing. A client copies that part as long as a mirror of it exists. lib/client/copy/copy.ts states what the copy
+ * guarantees.
+ */
+import type { WatchEvent } from '../../core/protocol/watch-event.js'
+import type { Change } from '../../core/tree/change.js'
+
+/**
+ * `znode`: its stat and data.
+ *
+ * `children`: also the names of its children. `existsSync` of a child can only return `null`.
+ *
+ * `subtree`: the stat, data and children of each znode in it.
+ *
+ * `atomicSubtree`: like `subtree`, and `Mirror.isExact` tells whether all of it shows one moment.
+ */
+export type Extent = 'znode' | 'children' | 'subtree' | 'atomicSubtree'
+
+/** Only a client calls these functions, and never during a call of the recipe. */
+export interface MirrorListener {
+  /**
+   * Reports a change of the copy within the extent, after the copy has it. The first loading has no events.
+   * `NodeChildrenChanged` comes for the extent `znode`, and otherwise only if no other event explains a new stat.
+   */
+  readonly onEvent?: ((event: WatchEvent) => void) | undefined
+  /** The mirror was loaded, or read again after a lost connection, or `isExact` has turned true. */
+  readonly onState?: (() => void) | undefined
+}
+
+/** The changes of one update of the copy, with paths of the whole tree. */
+export type Firing = readonly Change[]
+
+export interface Mirror {
+  /** Until then, the Sync methods throw `CONNECTION_LOSS`. Each later patient write or sync waits for the loading. */
+  readonly isLoaded: boolean
+  /** For the extent `atomicSubtree`: true if its names and data are those of one moment. Otherwise like `isLoaded`. */
+  readonly isExact: boolean
+  /** The update whose events are firing. A listener may run before another has got its events. */
+  readonly firing: Firing | undefined
+  /** Idempotent. */
+  release(): void
+}
+
+/** The mirror of a replica. */
+export const WHOLE_TREE: Mirror = Object.freeze({
+  isLoaded: true,
+  isExact: true,
+  firing: undefined,
+  release: () => undefined,
+})

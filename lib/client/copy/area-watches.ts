@@ -1,0 +1,88 @@
+/** Keeps the server's watches for the areas of a copy, and asks again for a watch that a server has refused. */
+import { ERRNO } from '../../core/protocol/error-code.js'
+import type { Extent } from '../../app/session/mirror.js'
+import type { Clock, TimerHandle } from '../../app/session/port.js'
+import type { WatchMode } from '../../app/session/session-watches.js'
+import type { Area } from './areas.js'
+
+/** The pause after a refusal. A server refuses when the session has too many watches. */
+const RETRY_MS = 1000
+
+const MODES: Readonly<Record<Extent, readonly WatchMode[]>> = {
+  znode: ['persistent'],
+  // The second mode names the children. The first also reports a child whose ACL hides it from the second.
+  children: ['persistent', 'persistentRecursive'],
+  subtree: ['persistentRecursive'],
+  atomicSubtree: ['persistentRecursive'],
+}
+
+/** The counted watches of one session. A watch is in place before each later request, also on later connections. */
+export interface SessionWatches {
+  /** @param done Gets 0 or the server's error. After an error the watch is not counted. */
+  add(path: string, mode: WatchMode, done: (err: number) => void): void
+  remove(path: string, mode: WatchMode): void
+}
+
+export class AreaWatches {
+  /** The areas that lack a watch. Their copies are right only after they were read again. */
+  readonly refused: Set<Area> = new Set()
+  readonly #clock: Clock
+  readonly #onRetry: (area: Area) => void
+  readonly #modes = new Map<Area, Set<WatchMode>>()
+  #watches: SessionWatches | undefined
+  #timer: TimerHandle
+
+  /** @param onRetry The area must be read again. */
+  constructor(clock: Clock, onRetry: (area: Area) => void) {
+    this.#clock = clock
+    this.#onRetry = onRetry
+  }
+
+  /** Sets all watches in a new session. */
+  attach(watches: SessionWatches): void {
+    this.#watches = watches
+    this.refused.clear()
+    for (const [area, modes] of this.#modes) {
+      modes.clear()
+      this.add(area)
+    }
+  }
+
+  add(area: Area): void {
+    const watches = this.#watches
+    const modes = this.#modes.get(area) ?? new Set<WatchMode>()
+    this.#modes.set(area, modes)
+    for (const mode of MODES[area.extent]) {
+      if (watches === undefined || modes.has(mode)) continue
+      modes.add(mode)
+      watches.add(area.path, mode, (err) => {
+        // CONNECTION_LOSS: the session has ended.
+        if (err === 0 || err === ERRNO.CONNECTION_LOSS || watches !== this.#watches) return
+        modes.delete(mode)
+        if (this.#modes.has(area)) this.#onRefusal(area)
+      })
+    }
+  }
+
+  delete(area: Area): void {
+    for (const mode of this.#modes.get(area) ?? []) this.#watches?.remove(area.path, mode)
+    this.#modes.delete(area)
+    this.refused.delete(area)
+    if (this.refused.size > 0 || this.#timer === undefined) return
+    this.#clock.clearTimer(this.#timer)
+    this.#timer = undefined
+  }
+
+  #onRefusal(area: Area): void {
+    this.refused.add(area)
+    this.#timer ??= this.#clock.setTimer(RETRY_MS, () => {
+      const areas = [...this.refused]
+      this.#timer = undefined
+      this.refused.clear()
+      for (const each of areas) {
+        this.add(each)
+        this.#onRetry(each)
+      }
+    })
+  }
+}

@@ -1,0 +1,103 @@
+/** The parts of the tree that a client copies, and what each of them needs to know of a path. */
+import { parentOf } from '../../core/protocol/path.js'
+import type { Extent, MirrorListener } from '../../app/session/mirror.js'
+
+/** What the copy keeps of a path. Each level includes the lower ones. */
+export const NEED = {
+  nothing: 0,
+  /** Whether it exists. */
+  name: 1,
+  /** Its stat and data. */
+  znode: 2,
+  /** The names of its children. */
+  folder: 3,
+} as const
+
+/**
+ * `new`: no round has begun to read the area. `stale`: it must be read again, because events may have been missed.
+ * `reading`: the present round reads all of it. `following`: events tell which of its znodes must be read.
+ */
+export type Phase = 'new' | 'stale' | 'reading' | 'following'
+
+/** All mirrors with the same path and extent. */
+export class Area {
+  readonly path: string
+  readonly extent: Extent
+  readonly isSubtree: boolean
+  /** Each mirror has its own object. */
+  readonly users: Set<MirrorListener> = new Set()
+  phase: Phase = 'new'
+  isLoaded = false
+
+  constructor(path: string, extent: Extent) {
+    this.path = path
+    this.extent = extent
+    this.isSubtree = extent === 'subtree' || extent === 'atomicSubtree'
+  }
+}
+
+export type Filter = (area: Area) => boolean
+
+export const isBegun: Filter = ({ phase }) => phase !== 'new'
+export const isLoaded: Filter = (area) => area.isLoaded
+export const isReading: Filter = ({ phase }) => phase === 'reading'
+export const isFollowing: Filter = ({ phase }) => phase === 'following'
+export const isAny: Filter = () => true
+
+const NONE: readonly Area[] = []
+
+export class Areas {
+  readonly all: Set<Area> = new Set()
+  readonly #byPath = new Map<string, readonly Area[]>()
+
+  at(path: string): readonly Area[] {
+    return this.#byPath.get(path) ?? NONE
+  }
+
+  find(path: string, extent: Extent): Area | undefined {
+    return this.at(path).find((area) => area.extent === extent)
+  }
+
+  add(area: Area): void {
+    this.all.add(area)
+    this.#byPath.set(area.path, [...this.at(area.path), area])
+  }
+
+  delete(area: Area): void {
+    this.all.delete(area)
+    const others = this.at(area.path).filter((other) => other !== area)
+    if (others.length > 0) this.#byPath.set(area.path, others)
+    else this.#byPath.delete(area.path)
+  }
+
+  /** Returns the greatest `NEED` that one of the areas which pass the filter has for the path. */
+  needOf(path: string, filter: Filter): number {
+    if (this.isInSubtree(path, filter)) return NEED.folder
+    let need: number = NEED.nothing
+    for (const area of this.at(path)) {
+      if (filter(area)) need = Math.max(need, area.extent === 'znode' ? NEED.znode : NEED.folder)
+    }
+    if (need !== NEED.nothing || path === '/') return need
+    const folder = this.find(parentOf(path), 'children')
+    return folder !== undefined && filter(folder) ? NEED.name : NEED.nothing
+  }
+
+  isInSubtree(path: string, filter: Filter): boolean {
+    for (let at = path; ; at = parentOf(at)) {
+      for (const area of this.at(at)) if (area.isSubtree && filter(area)) return true
+      if (at === '/') return false
+    }
+  }
+
+  /** Returns the areas that have a need for the path, from the nearest up. */
+  around(path: string): Area[] {
+    const areas = [...this.at(path)]
+    for (let at = path, depth = 1; at !== '/'; depth++) {
+      at = parentOf(at)
+      for (const area of this.at(at)) {
+        if (area.isSubtree || (depth === 1 && area.extent === 'children')) areas.push(area)
+      }
+    }
+    return areas
+  }
+}

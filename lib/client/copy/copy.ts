@@ -1,0 +1,279 @@
+/**
+ * A client's local state: a copy of the parts of the tree for which recipes hold a mirror (app/session/mirror.ts).
+ *
+ * Persistent watches name the znodes that have changed. A *round* reads them (round.ts), and an *update* shows all its
+ * results at once (update.ts). The next round reads what has changed meanwhile. Like a snapshot of a replica, an update
+ * can skip states, and its events come from the difference.
+ *
+ * Guarantees:
+ *
+ * 1. Each znode shows a state that it has had, and never an older one than before.
+ * 2. After an update, every znode is at least as new as the beginning of the round. A znode is newer only if it has
+ *    changed during the round. So the copy can show a change of one znode before an earlier change of another.
+ * 3. A round reads only what was known when it began, and what its listings find. So no stream of writes keeps it from
+ *    ending. `whenCurrent` waits for two rounds at most, if the connection lasts.
+ * 4. While `isExact` is true, the names and data of an atomic subtree are those of one moment between two txns
+ *    (moments.ts). It turns true when the writes to that subtree pause for a round trip. It also does so under steady
+ *    writes that only create znodes, or that only change up to 1,000 znodes.
+ * 5. A znode keeps its `Stat` object until it changes, also across connections and sessions.
+ * 6. A folder is listed once. From then on its names follow from events. Its `numChildren` is always the number of names
+ *    in the copy, and its `cversion` grows whenever they change. `cversion` and `pzxid` are the server's once the
+ *    writes pause.
+ * 7. Events fire after the update, deletions first. A znode that was deleted and created again has both events. One
+ *    that was created and deleted between two reads has none. All events of an update have the same `zxid`, which is
+ *    greater than that of all earlier events. It need not be the zxid of a txn.
+ * 8. Without a connection the copy stays readable. Each new connection reads all of it again, because a server need not
+ *    repeat the events of persistent watches. The differences fire events.
+ * 9. A znode that the session may not read is listed by its parent, and reading it throws `NO_AUTH`. No event tells of
+ *    a new ACL, and a server may withhold the events of a hidden znode. Such a change shows when the znode or its parent
+ *    is read next, or after `doubt` or `doubtAll`.
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import { parentOf } from '../../core/protocol/path.js'
+import type { Notification } from '../../shell/jute/replies.js'
+import { microtask } from '../../app/api/microtask.js'
+import type { Extent, Firing, Mirror, MirrorListener } from '../../app/session/mirror.js'
+import type { Clock } from '../../app/session/port.js'
+import { AreaWatches } from './area-watches.js'
+import type { SessionWatches } from './area-watches.js'
+import { Area, Areas, isBegun, isFollowing, NEED } from './areas.js'
+import { CopiedTree } from './copied-tree.js'
+import { Moments } from './moments.js'
+import { CHILDREN, News, OWN } from './news.js'
+import { reportUpdate } from './reports.js'
+import { Round } from './round.js'
+import type { Send } from './round.js'
+import { Update } from './update.js'
+
+/** The session from which the copy reads: a `Link`. */
+export interface Source {
+  readonly isConnected: boolean
+  send(...args: Parameters<Send>): void
+  readonly watches: SessionWatches
+}
+
+export class Copy {
+  readonly tree: CopiedTree
+  #firing: Firing | undefined
+  readonly #watches: AreaWatches
+  readonly #clock: Clock
+  readonly #areas = new Areas()
+  readonly #moments = new Moments(this.#areas)
+  /** The areas that are new or stale. */
+  readonly #unread = new Set<Area>()
+  #news = new News()
+  #source: Source | undefined
+  #round: Round | undefined
+  #isBeginningDue = false
+  /** The callbacks of `whenCurrent`, each with the number of the round that it waits for. */
+  readonly #waiting = new Fifo<{ readonly round: number; readonly callback: () => void }>()
+  /** The number of the latest round that has begun. */
+  #rounds = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#watches = new AreaWatches(clock, (area) => this.#doubtArea(area))
+    this.tree = new CopiedTree(this.#areas)
+  }
+
+  /** The number of areas and znodes that the copy holds. */
+  get size(): number {
+    return this.#areas.all.size + this.tree.znodes.size + this.tree.counted.size
+  }
+
+  /** @param path A path of the whole tree, like the paths of the events. */
+  mirror(path: string, extent: Extent, listener: MirrorListener = {}): Mirror {
+    const area = this.#areas.find(path, extent) ?? this.#open(path, extent)
+    const user = { ...listener }
+    const moments = this.#moments
+    const firing = (): Firing | undefined => this.#firing
+    area.users.add(user)
+    return {
+      get isLoaded() {
+        return area.isLoaded
+      },
+      get isExact() {
+        return moments.isExact(area)
+      },
+      get firing() {
+        return firing()
+      },
+      release: () => {
+        if (area.users.delete(user) && area.users.size === 0) this.#close(area)
+      },
+    }
+  }
+
+  /**
+   * Calls `callback` when the copy shows all changes whose events came before this call, and all mirrors that exist now
+   * are loaded. That may be at once. The callbacks keep their order, come after the events, and must not throw.
+   */
+  whenCurrent(callback: () => void): void {
+    for (const area of this.#watches.refused) this.#doubtArea(area)
+    const hasWork = this.#hasWork
+    if (!hasWork && this.#round === undefined && this.#waiting.length === 0) return callback()
+    this.#waiting.push({ round: this.#rounds + (hasWork ? 1 : 0), callback })
+  }
+
+  /** Reads the znode again, because it may have changed without an event. */
+  doubt(path: string): void {
+    this.#mark(path, OWN)
+  }
+
+  /** Reads everything again. Call it when the session has got another identity. */
+  doubtAll(): void {
+    for (const area of this.#areas.all) this.#doubtArea(area)
+  }
+
+  /** Call it for each new session, before its first `onConnected`. */
+  attach(source: Source): void {
+    this.onDisconnected()
+    this.#source = source
+    this.#watches.attach(source.watches)
+  }
+
+  onConnected(): void {
+    this.#beginSoon()
+  }
+
+  onDisconnected(): void {
+    this.#round?.abandon()
+    this.#round = undefined
+    this.#news = new News()
+    this.tree.counted.clear()
+    for (const area of this.#areas.all) if (area.phase === 'reading') area.phase = 'stale'
+    this.doubtAll()
+  }
+
+  onEvent({ type, path }: Pick<Notification, 'type' | 'path'>): void {
+    if (this.#areas.all.size === 0) return
+    if (type === 'NodeChildrenChanged') return this.#mark(path, CHILDREN)
+    if (type === 'NodeDataChanged') return this.#mark(path, OWN)
+    if (type !== 'NodeCreated' && type !== 'NodeDeleted') return
+    this.#mark(path, OWN)
+    const parent = parentOf(path)
+    if (this.#areas.needOf(parent, isBegun) !== NEED.folder) return
+    this.#mark(parent, CHILDREN)
+    this.#news.setName(path, type === 'NodeCreated')
+    const cversion = this.tree.counted.get(parent)
+    if (cversion !== undefined) this.tree.counted.set(parent, (cversion + 1) | 0)
+  }
+
+  get #hasWork(): boolean {
+    return this.#unread.size > 0 || this.#news.unread.size > 0 || this.#news.names.size > 0
+  }
+
+  #mark(path: string, what: number): void {
+    if (this.#areas.needOf(path, isBegun) < NEED.znode) return
+    this.#news.mark(path, what)
+    this.#beginSoon()
+  }
+
+  #open(path: string, extent: Extent): Area {
+    const area = new Area(path, extent)
+    if (this.#isCovered(area)) {
+      area.phase = 'following'
+      area.isLoaded = true
+    } else {
+      this.#unread.add(area)
+      this.#beginSoon()
+    }
+    this.#areas.add(area)
+    this.#moments.add(area)
+    this.#watches.add(area)
+    return area
+  }
+
+  /** True if other areas have already loaded all that the area needs. */
+  #isCovered({ path, extent, isSubtree }: Area): boolean {
+    if (extent === 'atomicSubtree') return false
+    if (!this.tree.znodes.has(path) && this.tree.isBelowHidden(path)) return false
+    if (isSubtree) return this.#areas.isInSubtree(path, isFollowing)
+    return this.#areas.needOf(path, isFollowing) >= (extent === 'znode' ? NEED.znode : NEED.folder)
+  }
+
+  #doubtArea(area: Area): void {
+    if (area.phase === 'following') area.phase = 'stale'
+    this.#unread.add(area)
+    this.#beginSoon()
+  }
+
+  #close(area: Area): void {
+    this.#areas.delete(area)
+    this.#moments.delete(area)
+    this.#unread.delete(area)
+    this.tree.prune(area)
+    this.#watches.delete(area)
+    if (this.#waiting.length > 0) this.#beginSoon()
+  }
+
+  /** The microtask lets a round take all events of one packet. */
+  #beginSoon(): void {
+    if (this.#isBeginningDue || this.#round !== undefined) return
+    this.#isBeginningDue = true
+    microtask(() => {
+      this.#isBeginningDue = false
+      this.#begin(false)
+    })
+  }
+
+  /** @param isBetweenTxns True if the latest message of the server was an answer. */
+  #begin(isBetweenTxns: boolean): void {
+    if (this.#round !== undefined) return
+    if (!this.#hasWork) return this.#callWaiting()
+    const source = this.#source
+    if (source?.isConnected !== true) return
+    const news = this.#news
+    const areas = [...this.#unread]
+    this.#news = new News()
+    this.#unread.clear()
+    this.#rounds += 1
+    const round: Round = new Round({
+      send: (request, receiver) => source.isConnected && source.send(request, receiver),
+      clock: this.#clock,
+      areas: this.#areas,
+      tree: this.tree,
+      news: this.#news,
+      onDone: () => this.#finish(round, news, areas, isBetweenTxns),
+    })
+    this.#round = round
+    for (const area of areas) area.phase = 'reading'
+    this.#moments.onBegin(round, this.tree, news)
+    for (const { path, extent } of areas) if (extent !== 'znode') round.list(path)
+    for (const { path } of areas) round.read(path)
+    for (const path of news.unread.keys()) round.read(path)
+    round.proceed()
+  }
+
+  #finish(round: Round, { names }: News, read: readonly Area[], isBetweenTxns: boolean): void {
+    const { tree } = this
+    const exact = this.#moments.onDone(round, this.#news, isBetweenTxns)
+    const update = new Update(tree, this.#areas, round.found, this.#news)
+    const changes = update.apply(names)
+    const isChanged = changes.length + update.parents.length > 0
+    tree.lastZxid = Math.max(tree.lastZxid + (isChanged ? 1 : 0), round.zxid)
+    const reports = reportUpdate(this.#areas, changes, update.parents, tree.lastZxid)
+    for (const area of read) {
+      area.phase = this.#unread.has(area) ? 'stale' : 'following'
+      area.isLoaded = true
+    }
+    this.#firing = changes
+    for (const [area, user, event] of reports) if (area.users.has(user)) user.onEvent?.(event)
+    for (const area of new Set([...read, ...exact])) {
+      for (const user of Array.from(area.users)) if (area.users.has(user)) user.onState?.()
+    }
+    this.#firing = undefined
+    this.#callWaiting()
+    // A callback may have ended the connection.
+    if (this.#round === round) this.#round = undefined
+    this.#begin(round.zxid > 0)
+  }
+
+  #callWaiting(): void {
+    for (let next; (next = this.#waiting.first) !== undefined;) {
+      if (next.round > this.#rounds && this.#hasWork) return
+      this.#waiting.shift()
+      next.callback()
+    }
+  }
+}

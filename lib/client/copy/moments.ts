@@ -1,0 +1,120 @@
+/**
+ * Finds out after each round whether the copy shows an atomic subtree at one moment. That holds in two cases:
+ *
+ * - No event of the subtree is unread. The copy then shows the moment of the round's last answer.
+ * - The round began at an answer, so between two txns, and none of its answers shows a later change. The copy then
+ *   shows the moment of that beginning.
+ *
+ * Writes to many znodes in turn can spoil both. Then every second round reads all of them in one request.
+ */
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
+import type { Area, Areas } from './areas.js'
+import type { CopiedTree } from './copied-tree.js'
+import type { News } from './news.js'
+import type { Round } from './round.js'
+
+/** The bytes of paths in one request, and of known data in its answer. Apache ZooKeeper takes requests below 1 MiB. */
+const PATH_BYTES_MAX = 256 * 1024
+const DATA_BYTES_MAX = 8 * 1024 * 1024
+
+interface Search {
+  /** The number of rounds in a row that have not found a moment. */
+  misses: number
+  /** The znodes that those rounds have read, the latest last. */
+  readonly busy: Set<string>
+}
+
+export class Moments {
+  readonly #areas: Areas
+  /** The atomic subtrees that are not exact. */
+  readonly #searches = new Map<Area, Search>()
+  #count = 0
+
+  constructor(areas: Areas) {
+    this.#areas = areas
+  }
+
+  add(area: Area): void {
+    if (area.extent !== 'atomicSubtree') return
+    this.#count += 1
+    this.#searches.set(area, { misses: 0, busy: new Set() })
+  }
+
+  delete(area: Area): void {
+    if (area.extent === 'atomicSubtree') this.#count -= 1
+    this.#searches.delete(area)
+  }
+
+  isExact(area: Area): boolean {
+    return area.isLoaded && !this.#searches.has(area)
+  }
+
+  /** Call this before the round is asked for anything else. */
+  onBegin(round: Round, tree: CopiedTree, { unread }: News): void {
+    for (const [area, { misses, busy }] of this.#searches) {
+      if (area.phase !== 'following' || misses === 0 || misses % 2 === 1) continue
+      const own = [...unread.keys()].filter((path) => this.#around(path).includes(area))
+      round.readTogether(fitting(new Set([...own, ...[...busy].reverse()]), tree))
+    }
+  }
+
+  /**
+   * Call this before the update.
+   *
+   * @param later The events that came during the round.
+   * @returns The areas that have become exact.
+   */
+  onDone(round: Round, later: News, isBetweenTxns: boolean): Area[] {
+    if (this.#count === 0) return []
+    const unread = new Set([...later.unread.keys()].flatMap((path) => this.#around(path)))
+    const ahead = new Set([...round.ahead].flatMap((path) => this.#around(path)))
+    const missed = new Set<Area>()
+    const read = new Set<Area>()
+    for (const path of round.found.keys()) {
+      for (const area of this.#around(path)) {
+        read.add(area)
+        if (!unread.has(area) || (isBetweenTxns && !ahead.has(area))) continue
+        missed.add(area)
+        this.#remember(area, path)
+      }
+    }
+    const found: Area[] = []
+    for (const [area, search] of this.#searches) {
+      if (missed.has(area)) search.misses += 1
+      else if (read.has(area) && this.#searches.delete(area)) found.push(area)
+    }
+    return found
+  }
+
+  #remember(area: Area, path: string): void {
+    const search = this.#searches.get(area) ?? { misses: 0, busy: new Set<string>() }
+    this.#searches.set(area, search)
+    const { busy } = search
+    busy.delete(path)
+    busy.add(path)
+    for (const oldest of busy) {
+      if (busy.size <= MULTI_OPERATIONS_MAX) break
+      busy.delete(oldest)
+    }
+  }
+
+  #around(path: string): Area[] {
+    return this.#areas
+      .around(path)
+      .filter(({ extent, phase }) => extent === 'atomicSubtree' && phase !== 'new')
+  }
+}
+
+/** Returns as many of the paths as one request can read. */
+function fitting(paths: Iterable<string>, tree: CopiedTree): string[] {
+  const chosen: string[] = []
+  let [pathBytes, dataBytes] = [0, 0]
+  for (const path of paths) {
+    pathBytes += Buffer.byteLength(path)
+    dataBytes += tree.get(path)?.stat.dataLength ?? 0
+    const isFull = pathBytes > PATH_BYTES_MAX || dataBytes > DATA_BYTES_MAX
+    if (isFull || chosen.length === MULTI_OPERATIONS_MAX) break
+    chosen.push(path)
+  }
+  return chosen
+}

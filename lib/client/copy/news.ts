@@ -1,0 +1,29 @@
+/** What the server's events have reported since a round began. The next round reads it. */
+
+/** The znode itself has changed. */
+export const OWN = 1
+/** A child of the znode was created or deleted. */
+export const CHILDREN = 2
+
+/** The creations and deletions of one path. */
+export interface NameNews {
+  /** True if the last event was a creation. */
+  readonly exists: boolean
+  readonly wasDeleted: boolean
+}
+
+export class News {
+  /** The znodes that have changed since they were read, each with `OWN`, `CHILDREN` or both. */
+  readonly unread: Map<string, number> = new Map()
+  /** The children of folders that were created or deleted, by path. */
+  readonly names: Map<string, NameNews> = new Map()
+
+  mark(path: string, what: number): void {
+    this.unread.set(path, (this.unread.get(path) ?? 0) | what)
+  }
+
+  setName(path: string, exists: boolean): void {
+    const wasDeleted = !exists || this.names.get(path)?.wasDeleted === true
+    this.names.set(path, { exists, wasDeleted })
+  }
+}
