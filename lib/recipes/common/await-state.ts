@@ -5,6 +5,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Extent } from '../../app/session/mirror.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
 import { observe } from './persistent-watch.js'
 import type { WatchCallbacks } from './persistent-watch.js'
@@ -15,6 +16,8 @@ export interface WatchedPath {
   readonly path: string
   /** Default: 'persistent'. */
   readonly mode?: WatchMode | undefined
+  /** What a client copies, and so what `read` may read there. Default: as for `observe`. */
+  readonly extent?: Extent | undefined
   /** Subscribes to a watch that several calls share, instead of setting one. Returns the function that ends this. */
   readonly follow?: ((callbacks: WatchCallbacks) => () => void) | undefined
 }
@@ -26,10 +29,11 @@ export interface WatchedPath {
  * @param read Reads with the session's Sync methods.
  * @throws `signal.reason` if the signal is aborted.
  * @throws The error that ended the session, if it ends first.
- * @throws Any error of `read` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired.
+ * @throws Any error of `read` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired,
+ *   or that a client's copy is being loaded.
  */
 export function awaitState<T>(
-  { session, path, mode = 'persistent', follow }: WatchedPath,
+  { session, path, mode = 'persistent', extent, follow }: WatchedPath,
   read: () => T | undefined,
   signal?: AbortSignal,
 ): Promise<T> {
@@ -51,17 +55,19 @@ export function awaitState<T>(
         settle(() => reject(session.endReason ?? error))
       }
     }
-    check()
+    // A client can read only after it has taken a mirror.
+    if (session.hasWholeTree) check()
     if (finish === undefined) return
     const end = session.endReason
     if (end !== undefined) throw end
     const onEnd = (error: Error): void => settle(() => reject(error))
     const callbacks = { onEvent: check, onState: check, onEnd }
-    const stop = follow?.(callbacks) ?? observe(session, path, mode, callbacks)
+    const stop = follow?.(callbacks) ?? observe(session, path, mode, callbacks, extent)
     const stopListening = signal && onAbort(signal, () => settle(() => reject(signal.reason)))
     finish = () => {
       stop()
       stopListening?.()
     }
+    if (!session.hasWholeTree) check()
   })
 }

@@ -4,6 +4,7 @@
  */
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
 import { leave } from './entry.js'
 import type { Entry } from './entry.js'
 import { onAliveChange } from './session-life.js'
@@ -18,6 +19,10 @@ export class Ownership implements LockHandle<Coordinator> {
   readonly #ending = new AbortController()
   readonly #onEnd: (() => void) | undefined
   readonly #stopLife: () => void
+  /** On a client it replaces the watch. The znode counts as existing until the mirror is loaded. */
+  readonly #mirror: Mirror
+  /** On a client: whether the znode existed when the ownership ended. Its copy is gone from then on. */
+  #wasThere: boolean | undefined
   #isOver = false
   #releasing: Promise<void> | undefined
 
@@ -39,6 +44,7 @@ export class Ownership implements LockHandle<Coordinator> {
     this.token = token
     this.#onEnd = onEnd
     this.#stopLife = onAliveChange(session, this.check)
+    this.#mirror = session.mirror(path, 'znode', { onEvent: this.check, onState: this.check })
   }
 
   get path(): string {
@@ -73,7 +79,7 @@ export class Ownership implements LockHandle<Coordinator> {
    * that watch. A change of the znode's data does not end the ownership.
    */
   readonly check = (): void => {
-    if (this.held) this.#watch()
+    if (this.held && this.#session.hasWholeTree) this.#watch()
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -85,7 +91,7 @@ export class Ownership implements LockHandle<Coordinator> {
    * being repaired. `held` then depends on the session's lease alone.
    */
   get #isThere(): boolean {
-    return isThere(this.#session, this.#path, this.#czxid)
+    return this.#wasThere ?? isThere(this.#session, this.#path, this.#czxid)
   }
 
   #watch(): void {
@@ -133,7 +139,10 @@ export class Ownership implements LockHandle<Coordinator> {
     if (this.#isOver) return false
     this.#isOver = true
     this.#stopLife()
-    this.#session.removeWatches(this.#path, this.check, { type: 'data' }).catch(() => undefined)
+    if (this.#session.hasWholeTree)
+      this.#session.removeWatches(this.#path, this.check, { type: 'data' }).catch(() => undefined)
+    else this.#wasThere = this.#isThere
+    this.#mirror.release()
     this.#onEnd?.()
     return true
   }

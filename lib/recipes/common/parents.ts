@@ -21,10 +21,13 @@ export interface ParentOptions {
 
 /** The creates that are on their way. Concurrent calls share them. */
 const creating = new PerPath<Promise<void>>()
+/** The same for the searches of a client for missing parents. */
+const searching = new PerPath<Promise<void>>()
 
 /**
  * Sends the creates of `parent` and of its ancestors if they are missing, and then `request`, in one round trip.
- * Repeats that while `request` rejects with `NO_NODE`, because the leader may just have deleted the parent.
+ * Repeats that while `request` rejects with `NO_NODE`, because the leader may just have deleted the parent. A client
+ * looks for missing parents only after such a rejection.
  *
  * @param request Creates a znode in `parent`. It must have no other reason for `NO_NODE`.
  */
@@ -35,23 +38,30 @@ export async function withParent<T>(
   { signal, container }: ParentOptions = {},
 ): Promise<T> {
   for (;;) {
-    const parents = createScaffolds(session, parent, container)
+    const parents = session.hasWholeTree ? createScaffolds(session, parent, container) : undefined
     try {
       return await request()
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error
     }
-    await Promise.all(parents)
+    await (parents === undefined ? search(session, parent, container) : Promise.all(parents))
     signal?.throwIfAborted()
   }
 }
 
-/** Sends the creates of `parent` and of its ancestors if they are missing. The promises may be dropped. */
+/**
+ * Sends the creates of `parent` and of its ancestors if they are missing. The promises may be dropped.
+ *
+ * A client first asks the server, unless its copy has `parent`. So there a request that follows at once can reject with
+ * `NO_NODE`. Await the promises then, and repeat both.
+ */
 export function createScaffolds(
   session: Coordinator,
   parent: string,
   container?: ParentOptions['container'],
 ): Promise<void>[] {
+  if (!session.hasWholeTree)
+    return isCopied(session, parent) ? [] : [search(session, parent, container)]
   return missing(session, parent).map((path) =>
     create(session, path, path === parent ? container : undefined),
   )
@@ -67,6 +77,38 @@ function missing(session: Coordinator, path: string): string[] {
     // The znode exists but may not be read, or the session refuses reads. The request reports what matters.
   }
   return paths
+}
+
+function isCopied(session: Coordinator, path: string): boolean {
+  try {
+    return session.local.existsSync(path) !== null
+  } catch {
+    return false
+  }
+}
+
+/** Asks the server which of `parent` and its ancestors are missing, and creates those. */
+function search(
+  session: Coordinator,
+  parent: string,
+  container: ParentOptions['container'],
+): Promise<void> {
+  const known = searching.get(session, parent)
+  if (known !== undefined) return known
+  const paths = [parent]
+  for (let at = parent; at !== '/'; at = parentOf(at)) paths.unshift(parentOf(at))
+  // After an error the znode exists but may not be read, or the connection was lost. The caller's request decides.
+  const stats = paths.map((path) => session.patient.exists(path).catch(() => undefined))
+  const searched = Promise.all(stats)
+    .then(async (found) => {
+      const absent = paths.slice(found.findLastIndex((stat) => stat !== null) + 1)
+      await Promise.all(
+        absent.map((path) => create(session, path, path === parent ? container : undefined)),
+      )
+    })
+    .finally(() => forget())
+  const forget = searching.set(session, parent, searched)
+  return handled(searched)
 }
 
 function create(

@@ -1,10 +1,13 @@
 /**
  * A persistent watch for recipes. Unlike a watch of the application, it reports the end of its session. If the
  * application removes all watches of a path, this watch registers itself again.
+ *
+ * On a client it is a mirror, and reports the changes of the copy. Like a snapshot, these can skip states.
  */
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Extent } from '../../app/session/mirror.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
 import { addWatch } from '../../app/session/watch-calls.js'
 
@@ -21,7 +24,7 @@ export interface WatchCallbacks {
   readonly onEvent: (event: WatchEvent) => void
   /**
    * The session has changed its state but not ended. Reads that failed while a diverged replica was being repaired may
-   * succeed now.
+   * succeed now. On a client it is also called when the copy was loaded or has become exact.
    */
   readonly onState?: () => void
   /** The session has ended. No event follows, and the watch need not be removed. */
@@ -31,6 +34,7 @@ export interface WatchCallbacks {
 /**
  * Registers the watch before it returns. If the session had already ended, no callback is called.
  *
+ * @param extent What a client copies. Default: the subtree for a recursive watch, otherwise the znode.
  * @returns A function that removes the watch. Idempotent.
  * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
  */
@@ -39,7 +43,9 @@ export function observe(
   path: string,
   mode: WatchMode | readonly WatchMode[],
   { onEvent, onState, onEnd }: WatchCallbacks,
+  extent: Extent = extentOf(mode),
 ): () => void {
+  if (!session.hasWholeTree && session.endReason !== undefined) return () => undefined
   let isOpen = true
   const listener = (event: WatchEvent): void => {
     if (!isOpen) return
@@ -64,9 +70,17 @@ export function observe(
     if (!isOpen) return
     isOpen = false
     session.off('state', stateListener)
-    void session.removeWatches(path, listener).catch(() => undefined)
+    if (mirror !== undefined) mirror.release()
+    else void session.removeWatches(path, listener).catch(() => undefined)
   }
-  add()
+  const mirror = session.hasWholeTree
+    ? undefined
+    : session.mirror(path, extent, { onEvent, onState })
+  if (mirror === undefined) add()
   session.on('state', stateListener)
   return stop
+}
+
+export function extentOf(mode: WatchMode | readonly WatchMode[]): Extent {
+  return [mode].flat().includes('persistentRecursive') ? 'subtree' : 'znode'
 }

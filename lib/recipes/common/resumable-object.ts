@@ -11,8 +11,8 @@ import type { Origin } from '../../app/session/origin.js'
 export interface RecipeIdentity {
   readonly kind: string
   readonly path: string
-  /** The czxid of the session's root znode. It distinguishes namespaces. */
-  readonly root: number | undefined
+  /** Distinguishes namespaces: the czxid of the session's root znode, or on a client its path. */
+  readonly root: number | string | undefined
   /** A group member's name or metadata. A `join` with the same text replaces a lost membership, even a renewed one. */
   readonly text?: string
 }
@@ -103,6 +103,7 @@ function keyOf({ kind, path, root }: RecipeIdentity): string {
 }
 
 export function placeOf(session: Coordinator, kind: string, path: string): RecipeIdentity {
+  if (!session.hasWholeTree) return { kind, path, root: session.scope.prefix }
   try {
     return { kind, path, root: session.local.existsSync('/')?.czxid }
   } catch {

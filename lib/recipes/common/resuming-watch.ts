@@ -4,9 +4,10 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Extent, Mirror } from '../../app/session/mirror.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
 import { inSessions } from './session-life.js'
-import { observe } from './persistent-watch.js'
+import { extentOf, observe } from './persistent-watch.js'
 import type { WatchCallbacks } from './persistent-watch.js'
 import { placeOf, ResumableObject } from './resumable-object.js'
 import type { RecipeIdentity } from './resumable-object.js'
@@ -14,6 +15,8 @@ import type { RecipeIdentity } from './resumable-object.js'
 export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
   /** The name of the recipe. After an expiry, only a new object of the same recipe can replace the watch's owner. */
   readonly kind: string
+  /** What a client copies. Default: as for `observe`. */
+  readonly extent?: Extent | undefined
   /**
    * The session has ended. After an expiry, `onResume` follows. If there is no next session, `onEnd` is called again.
    *
@@ -27,6 +30,8 @@ export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
 }
 
 export class ResumingWatch {
+  /** It keeps a client's copy also between two sessions. */
+  readonly mirror: Mirror
   readonly #first: Coordinator
   readonly #path: string
   readonly #mode: WatchMode
@@ -42,6 +47,7 @@ export class ResumingWatch {
     this.#mode = mode
     this.#options = options
     this.#place = placeOf(session, options.kind, path)
+    this.mirror = session.mirror(path, options.extent ?? extentOf(mode))
     this.#replace(false)
     this.#watch(session)
   }
@@ -55,6 +61,7 @@ export class ResumingWatch {
   end(): void {
     this.#stop?.()
     this.#stop = undefined
+    this.mirror.release()
     this.#object?.forget()
   }
 
@@ -68,7 +75,8 @@ export class ResumingWatch {
       const isReported = this.#options.onEnd(error)
       if (codeOf(error) === 'SESSION_EXPIRED') void this.#resume(session, isReported)
     }
-    const stop = observe(session, this.#path, this.#mode, { ...this.#options, onEnd })
+    const callbacks = { ...this.#options, onEnd }
+    const stop = observe(session, this.#path, this.#mode, callbacks, this.#options.extent)
     const onResume = (): void => this.#options.onResume(session)
     session.on('resume', onResume)
     this.#stop = () => {

@@ -9,6 +9,8 @@ import { checkOptions, checkPath } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { mirrored } from '../common/mirrors.js'
+import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
 import { quiet, writing } from '../common/endings.js'
@@ -38,7 +40,8 @@ export class Barrier {
 
   /** Closes the barrier. An already closed barrier is no error. Creates missing ancestors. */
   close(options?: BarrierCloseOptions): Promise<void> {
-    return writing(this.#session, this.path, options?.signal, this.#close(options))
+    const closing = mirrored(this.#session, this.path, 'znode', () => this.#close(options))
+    return writing(this.#session, this.path, options?.signal, closing)
   }
 
   async #close(options?: BarrierCloseOptions): Promise<void> {
@@ -73,7 +76,8 @@ export class Barrier {
 
   /** Resolves once the barrier is open. An aborted call removes its watch. */
   wait(options?: RequestOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#wait(options))
+    const waiting = mirrored(this.#session, this.path, 'znode', () => this.#wait(options))
+    return quiet(this.#session, options?.signal, waiting)
   }
 
   async #wait(options: RequestOptions | undefined): Promise<void> {
@@ -81,7 +85,15 @@ export class Barrier {
     // Without a sync, this process might not know yet that the barrier was closed.
     await this.#session.patient.sync(this.path, options)
     const place = { session: this.#session, path: this.path }
-    await awaitState(place, () => this.#isOpen() || undefined, options?.signal)
+    let seen: Stat | undefined
+    const isOpen = (): true | undefined => {
+      const stat = this.#session.local.existsSync(this.path)
+      // A client can miss the moment between an `open` and the next `close`.
+      if (stat === null || (!this.#session.hasWholeTree && wasOpenBetween(seen, stat))) return true
+      seen = stat
+      return undefined
+    }
+    await awaitState(place, isOpen, options?.signal)
   }
 
   /**
@@ -106,8 +118,10 @@ export class Barrier {
       return false
     }
   }
+}
 
-  #isOpen(): boolean {
-    return this.#session.local.existsSync(this.path) === null
-  }
+/** Only `close` replaces the znode without opening the barrier, and only an ephemeral by a persistent one. */
+function wasOpenBetween(before: Stat | undefined, after: Stat): boolean {
+  if (before === undefined || before.czxid === after.czxid) return false
+  return before.ephemeralOwner === 0 || after.ephemeralOwner !== 0
 }

@@ -23,13 +23,16 @@ import { op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
 import { abortable } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import { enter, leave } from '../common/entry.js'
 import type { Entry } from '../common/entry.js'
 import { quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
-import { Lobby, READY, roundOf } from './lobby.js'
+import { mirrored } from '../common/mirrors.js'
+import { observe } from '../common/persistent-watch.js'
+import { EXTENT, Lobby, READY, roundOf } from './lobby.js'
 import type { Round } from './lobby.js'
 import type { WatchCallbacks } from '../common/persistent-watch.js'
 import { LABEL } from '../common/znode-names.js'
@@ -41,6 +44,8 @@ const SIZE_MAX = 500
 let entries = 0
 /** Matches the name of a member that uses the option `temporary`. */
 const TEMPORARY = /^\d+-\d+-/
+
+const SILENT: WatchCallbacks = { onEvent: () => undefined, onEnd: () => undefined }
 
 export interface DoubleBarrierOptions {
   /**
@@ -78,6 +83,8 @@ export class DoubleBarrier {
   /** Settles when the request that creates the znode of the latest `enter` was answered. */
   #lastCreate: Promise<unknown> = Promise.resolve()
   #isEnteringOrInside = false
+  /** Releases a client's copy of the barrier, which it keeps while this member is inside. */
+  #stopCopying: (() => void) | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
   constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
@@ -104,10 +111,13 @@ export class DoubleBarrier {
    * @throws ZooKeeperError `NO_NODE` if this member's znode is deleted while it waits.
    */
   enter(options?: RequestOptions): Promise<void> {
-    return quiet(this.#session, options?.signal, this.#enter(options))
+    const entering = mirrored(this.#session, this.path, EXTENT, (mirror) =>
+      this.#enter(mirror, options),
+    )
+    return quiet(this.#session, options?.signal, entering)
   }
 
-  async #enter(options: RequestOptions | undefined): Promise<void> {
+  async #enter(mirror: Mirror, options: RequestOptions | undefined): Promise<void> {
     checkOptions(options, ['signal'])
     if (this.#isEnteringOrInside)
       throw badArguments(`cannot enter the double barrier ${this.path} again: await leave() first`)
@@ -116,8 +126,10 @@ export class DoubleBarrier {
       const signal = options?.signal
       await inSessions(this.#session, { signal }, async (session) => {
         this.#entry = await this.#createEntry(session, signal)
-        await this.#awaitRound(this.#entry, signal)
+        await this.#awaitRound(mirror, this.#entry, signal)
       })
+      if (!this.#session.hasWholeTree && this.#entry !== undefined)
+        this.#stopCopying = observe(this.#session, this.path, 'persistentRecursive', SILENT, EXTENT)
     } catch (error) {
       this.#deleteEntry().catch(() => undefined)
       // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
@@ -173,12 +185,13 @@ export class DoubleBarrier {
     return come
   }
 
-  async #awaitRound(entry: Entry, signal: AbortSignal | undefined): Promise<void> {
+  async #awaitRound(mirror: Mirror, entry: Entry, signal: AbortSignal | undefined): Promise<void> {
     const follow = (callbacks: WatchCallbacks): (() => void) =>
       this.#lobby.follow(entry.name, callbacks)
     const place = { session: this.#session, path: this.path, follow }
     for (;;) {
-      const step = await awaitState(place, () => this.#nextStep(entry), signal)
+      const read = (): Step | undefined => (mirror.isExact ? this.#nextStep(entry) : undefined)
+      const step = await awaitState(place, read, signal)
       if (step.kind === 'in') return
       await abortable(this.#begin(step), signal, () => undefined)
     }
@@ -262,9 +275,15 @@ export class DoubleBarrier {
     const entry = this.#entry
     this.#entry = undefined
     this.#isEnteringOrInside = false
+    const stopCopying = this.#stopCopying
+    this.#stopCopying = undefined
     if (entry === undefined) return
-    await leave(this.#session, entry.path)
-    if (this.#isTemporary) await this.#removeIfUnused()
+    const deleting = mirrored(this.#session, this.path, EXTENT, async () => {
+      await leave(this.#session, entry.path)
+      if (this.#isTemporary) await this.#removeIfUnused()
+    })
+    stopCopying?.()
+    await deleting
   }
 
   async #removeIfUnused(): Promise<void> {

@@ -77,6 +77,9 @@ export type GroupEvents<S extends Coordinator = DefaultSession> = {
  *
  * Not guaranteed: that a listed member is alive now, because its session may be about to expire, or that all processes
  * see a change at the same instant. Membership is not a lock: use `token`s or a Lock to exclude others.
+ *
+ * On a client, `members` throws until the group was read: await `ready()` or `join()` first. Its events report net
+ * differences.
  */
 export class GroupMembership<S extends Coordinator = DefaultSession> {
   readonly path: string
@@ -202,6 +205,8 @@ export class GroupMembership<S extends Coordinator = DefaultSession> {
     data: string,
   ): Promise<OwnZnode> {
     await ResumableObject.replacedBy(place, this.#first)[0]?.end()
+    // A client reports no event for a member that it finds at its first reading.
+    if (!session.hasWholeTree) await session.patient.sync(this.path)
     return this.#create(session, name, data)
   }
 

@@ -14,6 +14,8 @@ import { LABEL } from '../common/znode-names.js'
 
 /** The name of the znode that lists the members of the latest round. */
 export const READY = 'ready'
+/** A client must see the list in `ready` and the members at one moment. Otherwise a member could seem to have left. */
+export const EXTENT = 'atomicSubtree'
 /** A round begins with a multi (at most 1,000 operations) that checks each member. */
 const ROUND_MAX = 990
 
@@ -87,13 +89,19 @@ export class Lobby {
   #open(): void {
     this.#stops = [
       lobbies.set(this.#session, this.#path, this, String(this.#size)),
-      observe(this.#session, this.#path, 'persistentRecursive', {
-        onEvent: (event) => {
-          for (const name of this.#concerned(event)) this.#followers.get(name)?.onEvent(event)
+      observe(
+        this.#session,
+        this.#path,
+        'persistentRecursive',
+        {
+          onEvent: (event) => {
+            for (const name of this.#concerned(event)) this.#followers.get(name)?.onEvent(event)
+          },
+          onState: () => this.#followers.forEach(({ onState }) => onState?.()),
+          onEnd: (error) => this.#followers.forEach(({ onEnd }) => onEnd(error)),
         },
-        onState: () => this.#followers.forEach(({ onState }) => onState?.()),
-        onEnd: (error) => this.#followers.forEach(({ onEnd }) => onEnd(error)),
-      }),
+        EXTENT,
+      ),
     ]
   }
 

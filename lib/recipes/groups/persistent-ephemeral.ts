@@ -15,6 +15,7 @@ import { refusalError } from '../../app/api/refusal.js'
 import { isCoordinator } from '../../app/session/coordinator.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
+import { mirrored } from '../common/mirrors.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
 import { quiet } from '../common/endings.js'
@@ -64,7 +65,7 @@ export class PersistentEphemeral<S extends Coordinator = DefaultSession> {
   /**
    * Starts to create the znode at once.
    *
-   * S extends Coordinator = DefaultSessionparam source The handle of a replica, or any session. The object opens its own sessions at the same ensemble.
+   * @param source The handle of a replica, or any session. The object opens its own sessions at the same ensemble.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is unknown.
    * @throws TypeError (`DATA_TOO_LARGE`) if the data exceeds the size limit of a znode.
    */
@@ -188,7 +189,9 @@ export class PersistentEphemeral<S extends Coordinator = DefaultSession> {
     try {
       const timeout = this.#timeout
       this.#session = await this.#opener.openSession({ timeout, signal })
-      await inSessions(this.#session, { signal, resume: true }, (session) => this.#live(session))
+      await inSessions(this.#session, { signal, resume: true }, (session) =>
+        mirrored(session, this.path, 'znode', () => this.#live(session)),
+      )
     } catch (error) {
       this.#failure = { reason: error }
       const isAwaited = this.#waiting.size > 0

@@ -9,6 +9,7 @@ import { parentOf } from '../../core/protocol/path.js'
 import { badArguments, checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { mirrored } from '../common/mirrors.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
 import { quiet, writing } from '../common/endings.js'
@@ -58,7 +59,8 @@ export class Rendezvous {
    * @returns The accepted offer.
    */
   offer(data: Data, options?: OfferOptions): Promise<Offer> {
-    return writing(this.#session, this.path, options?.signal, this.#offer(data, options))
+    const offering = mirrored(this.#session, this.path, 'znode', () => this.#offer(data, options))
+    return writing(this.#session, this.path, options?.signal, offering)
   }
 
   async #offer(data: Data, options: OfferOptions | undefined): Promise<Offer> {

@@ -17,6 +17,7 @@ import { endless } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import type { Membership } from '../groups/membership.js'
 import { Ownership } from '../common/ownership.js'
+import { mirrored } from '../common/mirrors.js'
 import { withParent } from '../common/parents.js'
 import { checkJob } from './singleton.js'
 import type { SingletonRun } from './singleton.js'
@@ -87,8 +88,12 @@ async function start(
     const session = given.resumes ? given : current
     const group = new GroupMembership(session, `${path}/members`, { temporary: true })
     try {
-      const membership = await group.join({ shards: count }, { signal })
-      return new Share({ session, group, membership, owners: `${path}/owners`, count, job })
+      const owners = `${path}/owners`
+      // A client reads the owners while it joins.
+      return await mirrored(session, owners, 'subtree', async () => {
+        const membership = await group.join({ shards: count }, { signal })
+        return new Share({ session, group, membership, owners, count, job })
+      })
     } catch (error) {
       group.close()
       throw error

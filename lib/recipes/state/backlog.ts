@@ -2,9 +2,10 @@
  * Tells a recipe that follows a subtree by a watch which znodes it must read again to be exact.
  *
  * A watch reports each txn before the next one is applied. So the recipe can lack only the txn whose watches are firing,
- * and changes that no watch reports.
+ * and changes that no watch reports. On a client, an update of the copy takes the place of a txn.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Firing, Mirror } from '../../app/session/mirror.js'
 
 export class Backlog {
   readonly #path: string
@@ -12,6 +13,8 @@ export class Backlog {
   #basis: readonly unknown[] = []
   /** The number of the latest txn that `take` has seen. */
   #zxid = 0
+  /** On a client: the latest update that `take` has seen. */
+  #update: Firing | undefined
 
   constructor(path: string) {
     this.#path = path
@@ -22,7 +25,9 @@ export class Backlog {
    *
    * @returns `undefined` if any znode may have changed.
    */
-  take({ scope }: Coordinator): string[] | undefined {
+  take(session: Coordinator, mirror: Mirror): string[] | undefined {
+    if (!session.hasWholeTree) return this.#takeUpdate(session, mirror)
+    const { scope } = session
     const { tree, firing, unreported } = scope.core.localState
     const basis = [tree, unreported, scope.target, scope.auth]
     const isSame = basis.every((part, index) => part === this.#basis[index])
@@ -31,15 +36,29 @@ export class Backlog {
     this.#zxid = tree.lastZxid
     if (!isSame) return undefined
     if (!isNew || firing.length === 0) return []
-    const root = scope.toTreePath(this.#path)
-    const below = root === '/' ? root : `${root}/`
-    return firing.flatMap(({ path }) =>
-      path === root || path.startsWith(below) ? scope.toClientPath(path) : [],
-    )
+    return this.#pathsIn(session, firing)
   }
 
   /** Call this after a read has failed. The next `take` returns `undefined`. */
   reset(): void {
     this.#basis = []
+  }
+
+  #takeUpdate(session: Coordinator, { firing }: Mirror): string[] | undefined {
+    const { target } = session.scope
+    const isSame = this.#basis[0] === target
+    const isNew = firing !== undefined && firing !== this.#update
+    if (isNew) this.#update = firing
+    if (isSame) return isNew ? this.#pathsIn(session, firing) : []
+    this.#basis = [target]
+    return undefined
+  }
+
+  #pathsIn({ scope }: Coordinator, changes: Firing): string[] {
+    const root = scope.toTreePath(this.#path)
+    const below = root === '/' ? root : `${root}/`
+    return changes.flatMap(({ path }) =>
+      path === root || path.startsWith(below) ? scope.toClientPath(path) : [],
+    )
   }
 }

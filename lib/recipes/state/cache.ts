@@ -21,6 +21,7 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Backlog } from './backlog.js'
 import { quiet } from '../common/endings.js'
+import { notReady } from '../common/mirrors.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 
@@ -66,6 +67,9 @@ export type CacheEvents<D, S extends Coordinator = DefaultSession> = {
  *
  * When the session expires, the cache continues in the next one and reports the changes made in between. While there is
  * no session, the last state stays readable and `live` is false.
+ *
+ * On a client, reads throw until the subtree was read: await `ready()` first. A client reports net differences, and
+ * during writes it can show a part of a txn (lib/client/copy/copy.ts).
  */
 export class Cache<
   E extends Encoding = 'buffer',
@@ -83,6 +87,8 @@ export class Cache<
   readonly #watch: ResumingWatch
   readonly #backlog: Backlog
   #isLive = true
+  /** False on a client until it has read the subtree. */
+  #isLoaded = false
 
   /**
    * When the constructor returns, the cache has this replica's state of the subtree. It is updated until `close`.
@@ -108,7 +114,6 @@ export class Cache<
       close: () => this.close(),
     })
     this.#catchUp()
-    this.#pendingChanges.clear()
   }
 
   /** True while the cache is updated. False after `close`, and between the end of a session and `resume`. */
@@ -117,11 +122,11 @@ export class Cache<
   }
 
   get size(): number {
-    this.#catchUp()
-    return this.#entries.size
+    return this.#current().size
   }
 
   get(path: string): CacheEntry<Decoded[E], S> | undefined {
+    if (!this.#isLoaded) this.#current()
     if (this.#isLive && this.#covers(path)) this.#tryUpdate(path)
     return this.#entries.get(path)
   }
@@ -131,18 +136,15 @@ export class Cache<
   }
 
   keys(): MapIterator<string> {
-    this.#catchUp()
-    return this.#entries.keys()
+    return this.#current().keys()
   }
 
   values(): MapIterator<CacheEntry<Decoded[E], S>> {
-    this.#catchUp()
-    return this.#entries.values()
+    return this.#current().values()
   }
 
   entries(): MapIterator<[string, CacheEntry<Decoded[E], S>]> {
-    this.#catchUp()
-    return this.#entries.entries()
+    return this.#current().entries()
   }
 
   [Symbol.iterator](): MapIterator<[string, CacheEntry<Decoded[E], S>]> {
@@ -259,10 +261,22 @@ export class Cache<
     }
   }
 
-  /** Updates all entries to the current state. */
+  #current(): Map<string, CacheEntry<Decoded[E], S>> {
+    this.#catchUp()
+    if (!this.#isLoaded) throw notReady(this.path)
+    return this.#entries
+  }
+
+  /** Updates all entries to the current state. No event reports the first state. */
   #catchUp(): void {
-    if (!this.#isLive) return
-    const paths = this.#backlog.take(this.#session)
+    const { mirror } = this.#watch
+    if (!this.#isLive || !mirror.isLoaded) return
+    const paths = this.#backlog.take(this.#session, mirror)
+    if (!this.#isLoaded) {
+      this.#isLoaded = true
+      this.#compareAll()
+      return this.#pendingChanges.clear()
+    }
     if (paths === undefined) return this.#compareAll()
     for (const path of paths) this.#tryUpdate(path)
     for (const path of paths) this.#tryUpdateParent(path)
@@ -371,6 +385,7 @@ export class Cache<
 }
 
 function checkReadable(session: Coordinator, path: string): void {
+  if (!session.hasWholeTree) return session.scope.checkOpen()
   try {
     session.local.existsSync(path)
   } catch (error) {

@@ -2,6 +2,7 @@
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
 import { Backlog } from './backlog.js'
 
 /** The values by name. */
@@ -54,16 +55,18 @@ export class ConfigCopy {
   /**
    * Call this in each txn that a recursive watch of the path reports.
    *
-   * @returns false if the values are incomplete. The copy then stays as it is, also if a read throws.
+   * @returns false if the values are incomplete, or the mirror does not show one moment. The copy then stays as it is,
+   *   also if a read throws.
    */
-  update(session: Coordinator): boolean {
+  update(session: Coordinator, mirror: Mirror): boolean {
     const { path, reserved, ready } = this.#layout
-    const paths = this.#backlog.take(session)
+    const paths = this.#backlog.take(session, mirror)
     if (paths === undefined) this.#stale = undefined
     for (const changed of paths ?? []) {
       const isValue = changed !== path && parentOf(changed) === path
       if (isValue && !reserved.includes(nameOf(changed))) this.#stale?.add(nameOf(changed))
     }
+    if (!mirror.isExact) return false
     // This read throws if the session refuses reads, even when nothing else must be read.
     if (session.local.existsSync(ready ?? path) === null && ready !== undefined) return false
     const names =

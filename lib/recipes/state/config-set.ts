@@ -23,13 +23,17 @@ import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import { WHOLE_TREE } from '../../app/session/mirror.js'
+import type { Mirror } from '../../app/session/mirror.js'
 import { warn } from '../../app/api/warning.js'
 import { abortable, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
+import type { WatchedPath } from '../common/await-state.js'
 import { ConfigCopy, namesOf } from './config-copy.js'
 import type { ConfigValues, Layout } from './config-copy.js'
 import { leave } from '../common/entry.js'
 import { Latest } from '../common/latest.js'
+import { mirrored, notReady } from '../common/mirrors.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
@@ -43,6 +47,7 @@ const READY = 'ready'
  */
 const WRITING = 'writing'
 const IN_FLIGHT_MAX = 500
+const EXTENT = 'atomicSubtree'
 
 export interface ConfigSetOptions {
   /** If true, readers see new values only while `<path>/ready` exists, and `replace` is allowed. Default: false. */
@@ -67,6 +72,8 @@ export type ConfigSetEvents<S extends Coordinator = DefaultSession> = {
  *
  * Without `ready`, readers see each call of `change` atomically. If another program changes the values znode by znode,
  * readers see each step.
+ *
+ * On a client, `values` throws until the znodes were read: await `ready()` first. A client can skip states.
  */
 export class ConfigSet<S extends Coordinator = DefaultSession> {
   readonly path: string
@@ -80,6 +87,8 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
   /** The zxid of the latest watch event. */
   #eventZxid = 0
   #isLive = true
+  /** False on a client until it has read the znodes. */
+  #isLoaded = false
 
   /**
    * Starts to watch.
@@ -102,21 +111,24 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
       ? { path, reserved: [READY, WRITING], ready: this.#at(READY) }
       : { path, reserved: [], ready: undefined }
     this.#copy = new ConfigCopy(this.#layout)
-    this.#refresh()
-    this.#copy.takeChanged()
+    if (session.hasWholeTree) this.#load(WHOLE_TREE)
     this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
       kind: 'config-set',
+      extent: EXTENT,
       onEvent: (event) => this.#onEvent(event),
       onState: () => this.#notify(),
       onEnd: (error) => this.#onEnd(error),
       onResume: (next) => this.#onResume(next),
       close: () => this.close(),
     })
+    // A client may have the copy already.
+    if (!this.#isLoaded) this.#refresh()
   }
 
   /** The values of one moment, frozen; `undefined` until this process has seen complete values. */
   get values(): ConfigValues | undefined {
     this.#refresh()
+    if (!this.#isLoaded) throw notReady(this.path)
     return this.#copy.values
   }
 
@@ -130,23 +142,26 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
    * the values are incomplete and no `replace` is in progress.
    */
   ready(options?: RequestOptions): Promise<ConfigValues> {
-    return quiet(this.#session, options?.signal, this.#ready(options))
+    const waiting = mirrored(this.#session, this.path, EXTENT, (mirror) =>
+      this.#ready(mirror, options),
+    )
+    return quiet(this.#session, options?.signal, waiting)
   }
 
-  async #ready(options: RequestOptions | undefined): Promise<ConfigValues> {
+  async #ready(mirror: Mirror, options: RequestOptions | undefined): Promise<ConfigValues> {
     checkOptions(options, ['signal'])
     await this.#session.patient.sync(this.path, options)
-    const place = { session: this.#session, path: this.path, mode: 'persistentRecursive' } as const
     let isFirst = true
     const read = (): ConfigValues | undefined => {
+      if (!mirror.isExact) return undefined
       // Without its watch, the object's own copy cannot be updated.
       const copy = this.#isLive ? this.#copy : new ConfigCopy(this.#layout)
-      const isComplete = copy.update(this.#session)
+      const isComplete = copy.update(this.#session, mirror)
       if (!isComplete && isFirst) this.#warnIfAbandoned()
       isFirst = false
       return isComplete ? copy.values : undefined
     }
-    return awaitState(place, read, options?.signal)
+    return awaitState(this.#placeIn(this.#session), read, options?.signal)
   }
 
   /**
@@ -169,16 +184,19 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
    *   after a process died during `replace`. Call `replace` then.
    */
   change(values: ConfigValues, options?: RequestOptions): Promise<void> {
-    return writing(this.#session, this.path, options?.signal, this.#change(values, options))
+    const changing = mirrored(this.#session, this.path, EXTENT, (mirror) =>
+      this.#change(mirror, values, options),
+    )
+    return writing(this.#session, this.path, options?.signal, changing)
   }
 
-  async #change(values: ConfigValues, options?: RequestOptions): Promise<void> {
+  async #change(mirror: Mirror, values: ConfigValues, options?: RequestOptions): Promise<void> {
     checkOptions(options, ['signal'])
     const changes = this.#encode(values)
     // The sync is needed because another process may have written values that this change removes or replaces, and this
     // process may not know them yet.
     await this.#session.patient.sync(this.path, options)
-    await this.#attempt(this.#session, options?.signal, () => {
+    await this.#attempt(this.#session, mirror, options?.signal, () => {
       const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
       if (!this.#hasReady) return ops
       // The txn creates and deletes the znode `writing` only as a check: the create fails if another process is in the
@@ -208,12 +226,15 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     const signal = options?.signal
     // The znode `writing` ends with its session. So after an expiry the writes must not go on, but begin again.
     await inSessions(this.#session, { signal }, (session) =>
-      this.#replaceIn(session, new Map(encoded), signal),
+      mirrored(session, this.path, EXTENT, (mirror) =>
+        this.#replaceIn(session, mirror, new Map(encoded), signal),
+      ),
     )
   }
 
   async #replaceIn(
     session: Coordinator,
+    mirror: Mirror,
     changes: Map<string, string | undefined>,
     signal: AbortSignal | undefined,
   ): Promise<void> {
@@ -227,7 +248,7 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     const undo = (): void =>
       void session.patient.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
     // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
-    const beginning = this.#attempt(session, undefined, plan, signal)
+    const beginning = this.#attempt(session, mirror, undefined, plan, signal)
     await abortable(beginning, signal, undo)
     try {
       for (const name of this.#names()) {
@@ -260,7 +281,8 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
    * Iterates over the current values, if there are any, and then over later states. A slow reader gets only the newest.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<ConfigValues, undefined> {
-    const { values } = this
+    this.#refresh()
+    const { values } = this.#copy
     return this.#latest.iterate(values && { value: values })
   }
 
@@ -279,6 +301,7 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
   /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
   async #attempt(
     session: Coordinator,
+    mirror: Mirror,
     signal: AbortSignal | undefined,
     plan: () => readonly Op[],
     waitSignal: AbortSignal | undefined = signal,
@@ -287,6 +310,9 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     for (;;) {
       waitSignal?.throwIfAborted()
       if (this.#hasReady) await awaitState({ session, path: this.#at(WRITING) }, isFree, waitSignal)
+      // A plan from a mixture of two states could write a part of the values.
+      while (!mirror.isExact)
+        await awaitState(this.#placeIn(session), () => mirror.isExact || undefined, waitSignal)
       const ops = plan()
       if (ops.length === 0) return
       try {
@@ -387,13 +413,32 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     this.#listeners.emit('change', values, names)
   }
 
+  /** Reads the first values. No event reports them. */
+  #load(mirror: Mirror): void {
+    this.#isLoaded = true
+    this.#update(mirror)
+    this.#copy.takeChanged()
+    const values = this.#latest.hasIterators ? this.#copy.values : undefined
+    if (values !== undefined) this.#latest.push(values)
+  }
+
   #refresh(): void {
     if (!this.#isLive) return
+    const { mirror } = this.#watch
+    if (this.#isLoaded) this.#update(mirror)
+    else if (mirror.isExact) this.#load(mirror)
+  }
+
+  #update(mirror: Mirror): void {
     try {
-      this.#copy.update(this.#session)
+      this.#copy.update(this.#session, mirror)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
+  }
+
+  #placeIn(session: Coordinator): WatchedPath {
+    return { session, path: this.path, mode: 'persistentRecursive', extent: EXTENT }
   }
 
   #names(): string[] {

@@ -20,6 +20,7 @@ import type { Coordinator, DefaultSession } from '../../app/session/coordinator.
 import { createParents, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import { Latest } from '../common/latest.js'
+import { mirrored, notReady } from '../common/mirrors.js'
 import { inTurn } from '../common/per-path.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { quiet, writing } from '../common/endings.js'
@@ -69,6 +70,9 @@ interface Shown<T> {
  *
  * When the session expires, the object continues in the next one. Without a session the last value stays readable and
  * `live` is false.
+ *
+ * On a client, the getters throw until the znode was read: await `ready()` first. Changes that follow each other
+ * quickly may be reported as one.
  */
 export class Config<T, S extends Coordinator = DefaultSession> {
   readonly path: string
@@ -85,6 +89,8 @@ export class Config<T, S extends Coordinator = DefaultSession> {
   #seen: Stat | null | undefined
   #pendingEvents: (() => void)[] = []
   #isLive = true
+  /** False on a client until it has read the znode. */
+  #isLoaded = false
 
   /**
    * Starts to watch.
@@ -112,8 +118,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
       this.#initial = { value: options.validate(options.initial) }
       this.#shown = { value: this.#initial.value, version: -1 }
     }
-    this.#refresh()
-    this.#pendingEvents.length = 0
+    if (session.hasWholeTree) this.#load()
     this.#watch = new ResumingWatch(session, path, 'persistent', {
       kind: 'config',
       onEvent: () => this.#notify(),
@@ -122,13 +127,15 @@ export class Config<T, S extends Coordinator = DefaultSession> {
       onResume: (next) => this.#onResume(next),
       close: () => this.close(),
     })
+    // A client may have the copy already.
+    if (!this.#isLoaded) this.#refresh()
   }
 
   /**
    * @throws The error in `fault`, if there was no valid value since this object was made and no `initial` was given.
    */
   get value(): T {
-    this.#refresh()
+    this.#refreshOrThrow()
     if (this.#shown !== undefined) return this.#shown.value
     // If no read has succeeded yet (the replica has diverged), read again to throw the session's error.
     if (this.#seen === undefined) this.#session.local.existsSync(this.path)
@@ -137,13 +144,13 @@ export class Config<T, S extends Coordinator = DefaultSession> {
 
   /** The znode version from which `value` was read; −1 for `initial`. */
   get version(): number {
-    this.#refresh()
+    this.#refreshOrThrow()
     return this.#shown?.version ?? -1
   }
 
   /** The error that explains why the stored value is invalid or missing; `undefined` if there is no such error. */
   get fault(): unknown {
-    this.#refresh()
+    this.#refreshOrThrow()
     return this.#fault
   }
 
@@ -234,7 +241,10 @@ export class Config<T, S extends Coordinator = DefaultSession> {
    * @throws ZooKeeperError `NO_NODE` if there is no znode and no `initial`.
    */
   update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
-    return writing(this.#session, this.path, options?.signal, this.#update(change, options))
+    const updating = mirrored(this.#session, this.path, 'znode', () =>
+      this.#update(change, options),
+    )
+    return writing(this.#session, this.path, options?.signal, updating)
   }
 
   async #update(change: (value: T) => T | Promise<T>, options?: RequestOptions): Promise<T> {
@@ -307,7 +317,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<T, undefined> {
     this.#refresh()
-    return this.#latest.iterate(this.#shown)
+    return this.#latest.iterate(this.#isLoaded ? this.#shown : undefined)
   }
 
   /** Removes the watch. The value stays readable. Idempotent. */
@@ -364,8 +374,22 @@ export class Config<T, S extends Coordinator = DefaultSession> {
       emit()
   }
 
+  /** Reads the first value. No event reports it. */
+  #load(): void {
+    this.#isLoaded = true
+    this.#refresh()
+    this.#pendingEvents.length = 0
+    if (this.#shown?.version === -1) this.#latest.push(this.#shown.value)
+  }
+
+  #refreshOrThrow(): void {
+    this.#refresh()
+    if (!this.#isLoaded) throw notReady(this.path)
+  }
+
   #refresh(): void {
     if (!this.#isLive) return
+    if (!this.#isLoaded) return this.#watch.mirror.isLoaded ? this.#load() : undefined
     try {
       const stat = this.#session.local.existsSync(this.path)
       const before = this.#seen
