@@ -42,6 +42,7 @@ const LONG = [
   'ensemble/strangers',
   'process/beside',
   'examples/recipes',
+  'examples/tutorial',
 ].map((name) => `!dist/test/system/${name}.test.js`)
 
 const areFilesNamed = process.argv.some(

@@ -143,12 +143,16 @@ test.serial('links, frames, bytes and forwarded requests are counted at both end
   t.is(metric(leader, 'established'), 0)
 })
 
-test.serial('docs/metrics.md names every metric of a real replica, and no other', async (t) => {
+test.serial('the docs name every metric of a real replica, and no other', async (t) => {
   const zk = await join({ dir: directory(t), size: 1 })
   t.teardown(() => zk.close())
   const page = readFileSync(new URL('../../../../docs/metrics.md', import.meta.url), 'utf8')
   const [, section = ''] = page.split('## `replica.metrics()`')
-  const [tables = ''] = section.split('\n## ')
+  const more = readFileSync(
+    new URL('../../../../docs/internals/metrics.md', import.meta.url),
+    'utf8',
+  )
+  const tables = `${section.split('\n## ')[0]}\n${more}`
   const documented = [...tables.matchAll(/^\| `([\w.]+)` \|/gm)].map(([, name = '']) => name)
   const told = Object.keys(zk.replica.metrics())
   t.deepEqual(

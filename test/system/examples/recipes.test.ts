@@ -1,10 +1,10 @@
 // Runs the examples of the recipes with real processes. Each exits with 0 only if its claims hold.
 import test from 'ava'
-import { readFileSync } from 'node:fs'
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { PROGRAMS, project } from './manual.js'
 import { Program } from './program.js'
 
 const STORIES = {
@@ -27,38 +27,19 @@ for (const [name, line] of Object.entries(STORIES)) {
   })
 }
 
-const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const manual = ['recipes', 'recipes/jobs', 'recipes/queue', 'recipes/counting']
-  .map((name) => readFileSync(join(root, `docs/${name}.md`), 'utf8'))
-  .join('')
-const PROGRAMS = [...manual.matchAll(/```js\n(import [^]*?)```/g)].map(([, code = '']) => code)
-
-/** The last line that each program of the manual must print, in their order. */
-const SAID = [
-  /^tick$/,
-  /^the report of .*; token \d+$/,
-  /^this process has shard 7; token \d+$/,
-  /^to nobody failed: no such address$/,
-  /^call 12$/,
-]
-
-test('each program of the manual has an expected last line in this test', (t) => {
-  t.is(PROGRAMS.length, SAID.length)
-})
-
-for (const [index, line] of SAID.entries()) {
-  test.serial(`program ${index + 1} of the manual runs as it is written, alone`, async (t) => {
+for (const { title, code, prints } of PROGRAMS) {
+  test.serial(`the program of ${title} prints what the manual says`, async (t) => {
     t.timeout(180_000)
-    const dir = await mkdtemp(join(tmpdir(), 'vivarium-manual-'))
-    await mkdir(join(dir, 'node_modules'))
-    await symlink(root, join(dir, 'node_modules', 'vivarium'))
-    await writeFile(join(dir, 'program.mjs'), PROGRAMS[index] ?? '')
-    const program = new Program('program.mjs', [], dir)
+    const dir = project(t)
+    writeFileSync(join(dir, 'try.mjs'), code)
+    const program = new Program('try.mjs', [], dir)
     t.teardown(async () => {
       program.kill('SIGKILL')
       await program.ended
-      await rm(dir, { recursive: true })
     })
-    t.regex(await program.line(line), line)
+    const escaped = prints.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')
+    await t.notThrowsAsync(program.line(new RegExp(`^${escaped.replaceAll('…', '.+')}$`)))
+    if (code.includes('await zk.close()')) t.is((await program.ended).code, 0, program.output)
+    t.notRegex(program.output, /Warning/)
   })
 }

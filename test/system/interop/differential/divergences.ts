@@ -1,6 +1,6 @@
 /**
  * Where a gateway may answer otherwise than Apache ZooKeeper 3.8.0 does, and how such lines are made equal before they
- * are compared: one rule per entry of docs/divergence.md, by the same name.
+ * are compared: one rule per entry of docs/internals/gateway.md, by the same name.
  */
 import type { AclEntry } from '../ask.js'
 import type { Line } from './normalize.js'
@@ -8,7 +8,7 @@ import type { Line } from './normalize.js'
 type Reply = Extract<Line, { readonly kind: 'reply' }>
 
 export interface Rule {
-  /** The entry of docs/divergence.md. */
+  /** The entry of docs/internals/gateway.md. */
   readonly name: string
   /** Returns both lines in comparable form, or the same objects if the rule does not apply. */
   apply(expected: Line, actual: Line): readonly [expected: Line, actual: Line]

@@ -1,0 +1,35 @@
+/** The programs of the manual that end with the comment `// prints: …`. */
+import { mkdirSync, symlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { pages, readPage } from '../../repository/pages.js'
+import { rootPath, temporaryDirectory } from '../../support.js'
+import type { Scope } from '../../support.js'
+
+export interface ShownProgram {
+  /** The page and the heading. */
+  readonly title: string
+  readonly code: string
+  /** One line of its output; `…` stands for any text. */
+  readonly prints: string
+}
+
+export const PROGRAMS: readonly ShownProgram[] = pages().flatMap((page) =>
+  readPage(page)
+    .split(/^(?=#+ )/m)
+    .flatMap((section) =>
+      [...section.matchAll(/```js\n([^]*?)```/g)].flatMap(([, code = '']) => {
+        const prints = /^\/\/ prints: (.*)$/m.exec(code)?.[1]
+        const title = `${page} ${section.slice(0, section.indexOf('\n'))}`
+        return prints === undefined ? [] : [{ title, code, prints }]
+      }),
+    ),
+)
+
+/** Returns a new folder in which this package and Node's types are installed. */
+export function project(scope: Scope): string {
+  const dir = temporaryDirectory(scope)
+  mkdirSync(join(dir, 'node_modules'))
+  symlinkSync(rootPath(), join(dir, 'node_modules/vivarium'))
+  symlinkSync(rootPath('node_modules/@types'), join(dir, 'node_modules/@types'))
+  return dir
+}
