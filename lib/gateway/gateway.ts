@@ -4,18 +4,13 @@ import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { countGateway } from '../app/view/gateway-count.js'
 import type { ReplicaHandle } from '../app/session/handle.js'
+import type { Clock, TimerHandle } from '../app/session/port.js'
 import { remoteSessions } from '../app/view/gateway-sessions.js'
 import type { RemoteSessions } from '../app/view/gateway-port.js'
 import { Acceptor } from '../shell/tls/acceptor.js'
 import { Credentials } from '../shell/tls/credentials.js'
-import {
-  clearInterval,
-  clearTimeout,
-  performance,
-  setInterval,
-  setTimeout,
-} from '../shell/time/real-time.js'
-import type { Timer } from '../shell/time/real-time.js'
+import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
+import { systemClock } from '../shell/time/system-clock.js'
 import { CLOSE_MS_MAX, GREETING_MS_MAX, SWEEP_MS } from './bounds.js'
 import type { CloseReason } from './close-reason.js'
 import { Connection } from './connection.js'
@@ -38,24 +33,33 @@ export class Gateway {
   readonly #perAddress = new Map<string, number>()
   readonly #counters = new Counters()
   readonly #refusals = new Map<string, number>()
-  readonly #startedAt: number = performance.now()
+  readonly #clock: Clock
+  readonly #startedAt: number
   readonly #host: ConnectionHost
   readonly #onClose: (() => void) | undefined
   #address = ''
   #port = 0
-  #sweeper: Timer | undefined
+  #sweeper: TimerHandle
   /** The latest time at which this replica was serving. */
-  #servedAt: number = performance.now()
+  #servedAt: number
   #closing: Promise<void> | undefined
 
   /** Called only by `serve`. */
-  constructor(sessions: RemoteSessions, options: CheckedOptions, onClose?: () => void) {
+  constructor(
+    sessions: RemoteSessions,
+    options: CheckedOptions,
+    onClose?: () => void,
+    clock: Clock = systemClock,
+  ) {
+    this.#clock = clock
+    this.#startedAt = clock.mono()
+    this.#servedAt = this.#startedAt
     this.#onClose = onClose
     this.#sessions = sessions
     this.#options = options
     this.#host = {
       report: this.#report(),
-      now: () => performance.now(),
+      now: () => clock.mono(),
       refused: (reason) => this.#count(reason),
       closed: (connection) => this.#connections.delete(connection),
     }
@@ -99,13 +103,13 @@ export class Gateway {
     this.#address = bound.address
     this.#port = bound.port
     this.#server.on('error', (error) => log('listening: %s', error.message))
-    this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
+    this.#sweepLater()
     log('listening on %s:%d', bound.address, bound.port)
   }
 
-  /** Called only by the command `vivarium`, which is a client of its own gateway and needs no port. */
+  /** Called only by the command `vivarium` and by simulated clients, which need no port. */
   acceptLocal(socket: Socket): void {
-    this.#sweeper ??= setInterval(() => this.#sweep(), SWEEP_MS).unref()
+    if (this.#sweeper === undefined) this.#sweepLater()
     this.#connect(socket)
   }
 
@@ -134,7 +138,7 @@ export class Gateway {
     }, CLOSE_MS_MAX)
     await ended
     clearTimeout(timer)
-    clearInterval(this.#sweeper)
+    this.#clock.clearTimer(this.#sweeper)
   }
 
   #accept(socket: Socket): void {
@@ -185,13 +189,20 @@ export class Gateway {
     this.#refusals.set(reason, (this.#refusals.get(reason) ?? 0) + 1)
   }
 
+  #sweepLater(): void {
+    this.#sweeper = this.#clock.setTimer(SWEEP_MS, () => {
+      this.#sweepLater()
+      this.#sweep()
+    })
+  }
+
   /**
    * Checks all connections for timeouts and for a missing leader. Clients wait during a short election. After a tick
    * without a leader their connections are closed: they may find a leader at another server, and must not believe that
    * their session is alive. Clients in read-only mode are disconnected when there is a leader again.
    */
   #sweep(): void {
-    const now = performance.now()
+    const now = this.#clock.mono()
     if (this.#sessions.isServing) this.#servedAt = now
     const isReadOnly = this.#isReadOnly
     for (const connection of this.#connections) {
@@ -203,7 +214,7 @@ export class Gateway {
   }
 
   get #isLeaderOverdue(): boolean {
-    return performance.now() - this.#servedAt > this.#options.tickMs
+    return this.#clock.mono() - this.#servedAt > this.#options.tickMs
   }
 
   get #isReadOnly(): boolean {
@@ -212,7 +223,7 @@ export class Gateway {
   }
 
   #report(): GatewayReport {
-    const startedAt = this.#startedAt
+    const uptimeMs = (): number => this.#clock.mono() - this.#startedAt
     const portOf = (): number => this.#port
     const isReadOnly = (): boolean => this.#isReadOnly
     return {
@@ -227,7 +238,7 @@ export class Gateway {
         return isReadOnly()
       },
       get uptimeMs() {
-        return performance.now() - startedAt
+        return uptimeMs()
       },
       connections: () => this.connections(),
       resetConnections: () => {

@@ -59,6 +59,20 @@ export async function startEnsemble(options: CheckedEnsemble): Promise<Ensemble>
   }
 }
 
+/** Internal: what the simulated clients of the library's own tests need. */
+export interface Inside {
+  readonly world: World
+  readonly replicas: ReadonlyMap<number, InMemoryReplica>
+  readonly wake: () => void
+}
+
+const insides = new WeakMap<Ensemble, Inside>()
+
+/** Internal. */
+export function insideOf(made: Ensemble): Inside {
+  return insides.get(made) as Inside
+}
+
 /**
  * An ensemble in memory. A fault has taken effect when its method returns. Every method rejects once the ensemble is
  * closed or has failed.
@@ -98,6 +112,8 @@ export class Ensemble {
     }
     this.#flow = options.time === 'real' ? new RealFlow(flowOptions) : new VirtualFlow(flowOptions)
     for (const { id } of this.#world.machines) this.#start(id)
+    const wake = (): void => this.#flow.wake()
+    insides.set(this, { world: this.#world, replicas: this.#replicas, wake })
   }
 
   /** The ensemble's time in ms, from 0. */

@@ -7,7 +7,7 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { AttachPort } from '../../shell/thread/attach-port.js'
 import { AttachedThread } from '../../shell/thread/attached-thread.js'
-import { systemClock } from '../../shell/host/clock.js'
+import { systemClock } from '../../shell/time/system-clock.js'
 import { heapRoomBytes } from '../../shell/host/heap-room.js'
 import { PulseWatch } from '../../shell/thread/pulse.js'
 import type { ViewChannel } from '../../shell/thread/view-channel.js'

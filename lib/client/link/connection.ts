@@ -26,6 +26,8 @@ export type Sendable = Exclude<ClientRequest, { kind: 'unknown' }>
 /** Gets the answer; `undefined` if the connection has ended first. The request may then have taken effect. */
 export type Receiver = (reply: Reply | undefined) => void
 
+export type Silence = 'half' | 'two thirds'
+
 export interface ConnectionOptions {
   readonly target: Target
   readonly network: Network
@@ -33,6 +35,8 @@ export interface ConnectionOptions {
   readonly greeting: ConnectRequest
   /** The longest wait for the answer to the greeting. */
   readonly timeoutMs: number
+  /** After this part of the session timeout, a silent connection is dropped. */
+  readonly silence: Silence
   readonly requestBytesMax: number
   /** Default: 64 MiB, because lists of children may be long. */
   readonly replyBytesMax?: number | undefined
@@ -60,6 +64,7 @@ interface Pending {
 }
 
 const REPLY_BYTES_MAX_DEFAULT = 64 * 1024 * 1024
+const SILENCES: Readonly<Record<Silence, number>> = { half: 1 / 2, 'two thirds': 2 / 3 }
 const XID_MAX = 0x7fff_ffff
 const LENGTH_BYTES = 4
 /** Routers forget connections that are idle for long. */
@@ -183,8 +188,10 @@ export class Connection implements ChannelListener {
 
   onClose(error: Error | undefined): void {
     if (this.#isEnded) return
-    const what = error === undefined ? ' has closed the connection' : `: ${error.message}`
-    this.end(connectionLoss(`${this.#options.target.name}${what}${this.#sizeHint()}`, error))
+    const { name } = this.#options.target
+    const { closedText = `${name} has closed the connection` } = this.#options.network
+    const text = error === undefined ? closedText : `${name}: ${error.message}`
+    this.end(connectionLoss(text + this.#sizeHint(), error))
   }
 
   /** A server closes the connection without an answer if a request is too large. */
@@ -238,25 +245,29 @@ export class Connection implements ChannelListener {
     this.#channel.write(this.#writer.take())
   }
 
+  get #silentMono(): number {
+    return this.#heardMono + this.#timeoutMs * SILENCES[this.#options.silence]
+  }
+
   get #pingMs(): number {
     return Math.min(this.#timeoutMs / 3, PING_MS_MAX)
   }
 
   /**
-   * The server must be silent for half of the session timeout, and owe an answer for a quarter of it. So a pause of
+   * The server must be silent for long, and owe an answer for a quarter of the session timeout. So a pause of
    * this process does not count against the server.
    */
   get #deadlineMono(): number {
     if (this.#timeoutMs === 0) return -Infinity
     if (this.isIdle || this.#wasIdle) return Infinity
-    return Math.max(this.#heardMono + this.#timeoutMs / 2, this.#waitingMono + this.#timeoutMs / 4)
+    return Math.max(this.#silentMono, this.#waitingMono + this.#timeoutMs / 4)
   }
 
   readonly #onTimer = (): void => {
     const { clock, timeoutMs } = this.#options
     const now = clock.mono()
     if (now >= this.#deadlineMono) {
-      const silence = 'the server has been silent for half of the session timeout'
+      const silence = `the server has been silent for ${this.#options.silence} of the session timeout`
       const message = this.#timeoutMs === 0 ? `no answer within ${timeoutMs} ms` : silence
       if (this.#isOverdue) return this.end(connectionLoss(message))
       this.#isOverdue = true
@@ -268,7 +279,7 @@ export class Connection implements ChannelListener {
       this.#sentMono = now
     }
     // A request that is sent later cannot be overdue before the second of these moments.
-    const soonest = Math.max(this.#heardMono + this.#timeoutMs / 2, now + this.#timeoutMs / 4)
+    const soonest = Math.max(this.#silentMono, now + this.#timeoutMs / 4)
     const wake = Math.min(this.#sentMono + this.#pingMs, soonest, this.#deadlineMono)
     this.#timer = clock.setTimer(Math.max(1, Math.ceil(wake - now)), this.#onTimer)
   }

@@ -14,7 +14,7 @@ import type { Notification, Reply } from '../../shell/jute/replies.js'
 import { ClientError, connectionLoss, refusalOf } from './client-error.js'
 import type { Server } from './connect-string.js'
 import { Connection } from './connection.js'
-import type { Receiver, Sendable } from './connection.js'
+import type { Receiver, Sendable, Silence } from './connection.js'
 import { Credentials } from './credentials.js'
 import type { Credential } from './credentials.js'
 import type { Target } from './network.js'
@@ -37,10 +37,12 @@ export interface LinkOptions extends RotationOptions {
   readonly credentials?: readonly Credential[] | undefined
   /** The servers' `jute.maxbuffer`. Default: 1 MiB − 1. */
   readonly requestBytesMax?: number | undefined
-  /** The time for one attempt to connect. Default: a share of the session timeout. */
-  readonly attemptMs?: number | undefined
+  /** The time for one attempt to open the session. Default: a share of the session timeout. */
+  readonly openingMs?: number | undefined
+  /** After this part of the session timeout, a silent connection is dropped. Default: half. */
+  readonly silence?: Silence | undefined
   /** The session counts as expired when no server was heard for this long. Default: 4/3 of the session timeout. */
-  readonly silenceMs?: number | undefined
+  readonly expiryMs?: number | undefined
 }
 
 /** No method is called from the constructor or after `close`. None may throw. */
@@ -66,6 +68,7 @@ export interface LinkListener {
 }
 
 const ATTEMPT_MS_MIN = 1000
+const OPENING_MS_MIN = 2000
 /** A connection that has lasted this long resets the pauses between attempts. */
 const STEADY_MS = 50
 const NO_PASSWORD = new Uint8Array(16)
@@ -199,10 +202,10 @@ export class Link {
 
   /** Short enough for two more attempts after a silent server. A session that does not exist yet has more time. */
   get #attemptMs(): number {
-    const { attemptMs, servers } = this.#options
+    const { openingMs, servers } = this.#options
     const shareMs = Math.max(this.#timeoutMs / servers.length, ATTEMPT_MS_MIN)
-    const leastMs = this.#sessionId === 0 ? 2 * ATTEMPT_MS_MIN : 1
-    return attemptMs ?? Math.ceil(Math.max(Math.min(shareMs, this.#timeoutMs / 4), leastMs))
+    const attemptMs = Math.ceil(Math.min(shareMs, this.#timeoutMs / 4))
+    return this.#sessionId === 0 ? (openingMs ?? Math.max(attemptMs, OPENING_MS_MIN)) : attemptMs
   }
 
   #seek(): void {
@@ -211,7 +214,7 @@ export class Link {
 
   #dial(target: Target): void {
     const { clock, network, sessionTimeoutMs } = this.#options
-    const { requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#options
+    const { requestBytesMax = FRAME_BYTES_MAX_DEFAULT, silence = 'half' } = this.#options
     const greeted = { mono: clock.mono(), wall: clock.wall() }
     const greeting = {
       protocolVersion: 0,
@@ -222,7 +225,7 @@ export class Link {
       readOnly: false,
     }
     const connection: Connection = new Connection(
-      { target, network, clock, greeting, timeoutMs: this.#attemptMs, requestBytesMax },
+      { target, network, clock, greeting, timeoutMs: this.#attemptMs, requestBytesMax, silence },
       {
         onOpen: (session) => this.#onOpen(connection, session, greeted),
         onReply: (request, reply) => this.#onReply(connection, request, reply),
@@ -323,10 +326,10 @@ export class Link {
   }
 
   #expireAfter(heardMono: number): void {
-    const { clock, silenceMs = Math.ceil((this.#timeoutMs * 4) / 3) } = this.#options
-    if (silenceMs === Infinity) return
-    this.#expiryTimer = clock.setTimer(Math.max(0, heardMono + silenceMs - clock.mono()), () => {
-      const message = `session 0x${hexOfLong(this.#sessionId)} counts as expired, because no server has answered for ${silenceMs} ms`
+    const { clock, expiryMs = Math.ceil((this.#timeoutMs * 4) / 3) } = this.#options
+    if (expiryMs === Infinity) return
+    this.#expiryTimer = clock.setTimer(Math.max(0, heardMono + expiryMs - clock.mono()), () => {
+      const message = `session 0x${hexOfLong(this.#sessionId)} counts as expired, because no server has answered for ${expiryMs} ms`
       const error = new ClientError(WIRE_ERROR.SESSION_EXPIRED, message, undefined, this.#lastError)
       this.#end('expired', error)
     })

@@ -39,6 +39,8 @@ export interface ChannelListener {
 }
 
 export interface Network {
+  /** The message for a connection that the server has closed, if the network knows more about it. */
+  readonly closedText?: string
   /** Finds all addresses of a host. It may call `done` before it returns. */
   resolve(host: string, done: (found: readonly string[] | Error) => void): void
   dial(target: Target, listener: ChannelListener): Channel

@@ -2,7 +2,7 @@
  * Tells a thread of the application whether the replica's thread still runs. The replica's thread cannot report that it
  * hangs in a call to the disk. So it counts in shared memory, and the other threads watch the count.
  */
-import { systemClock } from '../host/clock.js'
+import { systemClock } from '../time/system-clock.js'
 import { FLAG_PULSE } from './thread-options.js'
 
 const BEAT_MS = 1000

@@ -5,7 +5,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Random } from '../../../lib/core/base/random.js'
-import { systemClock } from '../../../lib/shell/host/clock.js'
+import { systemClock } from '../../../lib/shell/time/system-clock.js'
 import { Host } from '../../../lib/shell/host/host.js'
 import type { Write } from '../../../lib/core/replica/effect.js'
 import type { Recovered } from '../../../lib/core/replica/load.js'

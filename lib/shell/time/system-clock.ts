@@ -1,0 +1,16 @@
+/** The machine's clock, for code in the application's thread. */
+import { clearTimeout, performance, setTimeout, wallMs } from './real-time.js'
+import type { Timer } from './real-time.js'
+
+/** Its timers do not keep the process running. A replica's thread or a listening socket does. */
+export const systemClock: {
+  mono(): number
+  wall(): number
+  setTimer(delayMs: number, fire: () => void): Timer
+  clearTimer(timer: unknown): void
+} = {
+  mono: () => performance.now(),
+  wall: wallMs,
+  setTimer: (delayMs, fire) => setTimeout(fire, delayMs).unref(),
+  clearTimer: (timer) => clearTimeout(timer as Timer | undefined),
+}
