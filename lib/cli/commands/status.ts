@@ -1,7 +1,7 @@
 /** `vivarium status`: shows the state of each server of a list, or of the replicas in a directory. */
 import { isSet, textOf } from '../command.js'
 import type { Given } from '../command.js'
-import type { Server } from '../connect-string.js'
+import type { Server } from '../../client/link/connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
 import { membersOf, memberTable, openLive } from './member-table.js'

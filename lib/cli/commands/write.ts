@@ -2,13 +2,12 @@
 import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
 import type { WireAcl } from '../../shell/jute/records.js'
 import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
-import type { ZooKeeperClient } from '../source/connection.js'
+import type { ServerSession } from '../source/server-session.js'
 import { isSet, standardInput, textOf } from '../command.js'
 import type { Given } from '../command.js'
 import { Interruption } from '../interruption.js'
 import { EXIT, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
-import { ReconnectingClient } from '../source/reconnecting-client.js'
 import type { Output } from '../output.js'
 import { walk } from './read.js'
 import { openRemote } from '../source/server.js'
@@ -32,16 +31,14 @@ export async function create(
   // session and leaves no ephemeral behind.
   const interruption = isSet(given, 'hold') ? new Interruption() : undefined
   const remote = await openRemote(given)
-  // The reconnect callback is empty, because an ephemeral belongs to the session and survives a lost connection.
-  const lasting = new ReconnectingClient(remote, async () => undefined)
   try {
     const made = await send(remote.client, wish, remote.toServer(path), data)
     const shown = remote.toUser(made.path)
     output.result({ path: shown, stat: statJson(made.stat) }, () => `${shown}\n`)
-    if (interruption !== undefined) await Promise.race([interruption.asked(), lasting.lost()])
+    if (interruption !== undefined) await Promise.race([interruption.asked(), remote.client.keep()])
   } finally {
     interruption?.stop()
-    await lasting.end()
+    await remote.close()
   }
   return EXIT.ok
 }
@@ -82,7 +79,7 @@ function createFlagsOf(given: Given): CreateFlags {
 }
 
 async function send(
-  client: ZooKeeperClient,
+  client: ServerSession,
   { kind, flags, ttlMs, acl }: CreateFlags,
   path: string,
   data: Uint8Array | undefined,

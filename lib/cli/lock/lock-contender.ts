@@ -6,8 +6,8 @@ import { CREATE_FLAGS, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { LABEL } from '../../recipes/common/znode-names.js'
 import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
-import { ClientError } from '../source/connection.js'
-import type { ZooKeeperClient } from '../source/connection.js'
+import { ClientError } from '../../client/link/client-error.js'
+import type { ServerSession } from '../source/server-session.js'
 import { failureOf } from '../failure.js'
 
 const CONTENDER = new RegExp(`${LABEL.lock}(\\d{10,})$`)
@@ -34,11 +34,11 @@ export class LockContender {
 
   /**
    * Enters the queue if necessary, sends one heartbeat, and watches the znodes whose deletion matters. After a lost
-   * connection it can be called again with the next one.
+   * connection it can be called again.
    *
    * @throws ClientError `NO_NODE` if the contender's znode was deleted, or another error of a request.
    */
-  async look(client: ZooKeeperClient): Promise<LockPosition> {
+  async look(client: ServerSession): Promise<LockPosition> {
     this.#own ??= await this.#enter(client)
     const path = this.#own
     const operations = [{ kind: 'check', path, version: -1 }] as const
@@ -53,7 +53,7 @@ export class LockContender {
     return { token: czxid, before }
   }
 
-  async #watchPrevious(client: ZooKeeperClient, own: string): Promise<readonly string[]> {
+  async #watchPrevious(client: ServerSession, own: string): Promise<readonly string[]> {
     for (;;) {
       const before = (await this.#names(client))
         .filter((name) => numberOf(name) < numberOf(own))
@@ -64,8 +64,8 @@ export class LockContender {
     }
   }
 
-  async #enter(client: ZooKeeperClient): Promise<string> {
-    const label = `${client.session.id}-${LABEL.lock}`
+  async #enter(client: ServerSession): Promise<string> {
+    const label = `${client.id}-${LABEL.lock}`
     if (this.#hasAsked) {
       await client.request({ kind: 'sync', path: this.#path })
       const found = (await this.#names(client)).find((name) => name.startsWith(label))
@@ -75,7 +75,7 @@ export class LockContender {
     return createWithParents(client, joinPath(this.#path, label), EPHEMERAL_SEQUENTIAL)
   }
 
-  async #names(client: ZooKeeperClient): Promise<readonly string[]> {
+  async #names(client: ServerSession): Promise<readonly string[]> {
     try {
       const { body } = await client.request({
         kind: 'getChildren2',
@@ -96,7 +96,7 @@ function numberOf(name: string): number {
 }
 
 /** Watches a znode, and returns its czxid; `undefined` if it does not exist. */
-async function watched(client: ZooKeeperClient, path: string): Promise<string | undefined> {
+async function watched(client: ServerSession, path: string): Promise<string | undefined> {
   try {
     return String((await client.request({ kind: 'exists', path, watch: true })).body.stat.czxid)
   } catch (error) {
@@ -107,7 +107,7 @@ async function watched(client: ZooKeeperClient, path: string): Promise<string | 
 
 /** Missing parents become containers, which the ensemble deletes when they are empty. Returns the new path. */
 async function createWithParents(
-  client: ZooKeeperClient,
+  client: ServerSession,
   path: string,
   flags: number,
 ): Promise<string> {

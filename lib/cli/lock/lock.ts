@@ -11,8 +11,7 @@ import { LockContender } from './lock-contender.js'
 import type { LockPosition } from './lock-contender.js'
 import { LockLease, msUntil, now } from './lock-lease.js'
 import type { Output } from '../output.js'
-import { PAUSE_MS } from '../source/reconnect.js'
-import { ReconnectingClient } from '../source/reconnecting-client.js'
+import { PAUSE_MS } from '../source/server-session.js'
 import { openRemote } from '../source/server.js'
 import type { Remote } from '../source/server.js'
 import { durationOf } from '../times.js'
@@ -56,7 +55,7 @@ export async function lock(
 class LockRun {
   readonly #wish: Wish
   readonly #output: Output
-  readonly #connection: ReconnectingClient
+  readonly #remote: Remote
   readonly #contender: LockContender
   readonly #lease: LockLease
   readonly #waitsUntilMono: number
@@ -71,9 +70,9 @@ class LockRun {
   constructor(remote: Remote, wish: Wish, output: Output) {
     this.#wish = wish
     this.#output = output
-    this.#connection = new ReconnectingClient(remote, async () => this.wake())
+    this.#remote = remote
     this.#contender = new LockContender(remote.toServer(wish.path))
-    this.#lease = new LockLease(remote.client.session.timeoutMs, remote.client.openedAt)
+    this.#lease = new LockLease(remote.client.timeoutMs, remote.client.openedAt)
     this.#waitsUntilMono = now().mono + wish.waitMs
   }
 
@@ -89,15 +88,16 @@ class LockRun {
       this.#onEnding = resolve
     })
     try {
-      const first = await Promise.race([ended, this.#contend(), this.#connection.lost()]).catch(
-        (error: unknown) => this.#onLoss(error),
+      const lost = this.#remote.client.keep(() => this.wake())
+      const first = await Promise.race([ended, this.#contend(), lost]).catch((error: unknown) =>
+        this.#onLoss(error),
       )
       return typeof first === 'number' ? first : this.#exitCodeOf(first)
     } finally {
       this.#isOver = true
       this.wake()
       for (const signal of SIGNALS) process.off(signal, this.#onSignal)
-      await this.#connection.end()
+      await this.#remote.close()
     }
   }
 
@@ -132,16 +132,15 @@ class LockRun {
 
   /** @returns `undefined` if the connection was lost. */
   async #look(): Promise<LockPosition | undefined> {
-    const { client } = this.#connection
-    const timer = setTimeout(() => client.drop(), ANSWER_INTERVALS_MAX * this.#lease.intervalMs)
+    const { client } = this.#remote
+    const timer = setTimeout(() => client.move(), ANSWER_INTERVALS_MAX * this.#lease.intervalMs)
     try {
       const sent = now()
       const place = await this.#contender.look(client)
       this.#lease.confirm(sent)
       return place
     } catch (error) {
-      if (!['CONNECTION_LOSS', 'SESSION_MOVED'].includes(failureOf(error).code)) throw error
-      client.drop()
+      if (failureOf(error).code !== 'CONNECTION_LOSS') throw error
       return undefined
     } finally {
       clearTimeout(timer)

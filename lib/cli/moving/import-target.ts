@@ -7,8 +7,8 @@ import type { WireAcl } from '../../shell/jute/records.js'
 import { OPEN_ACL, PERMS } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { aclTexts } from '../acl-text.js'
-import { ClientError } from '../source/connection.js'
-import type { ZooKeeperClient } from '../source/connection.js'
+import { ClientError } from '../../client/link/client-error.js'
+import type { ServerSession } from '../source/server-session.js'
 import { failureOf } from '../failure.js'
 import { bytesOf } from './import-requests.js'
 import type { Write } from './import-requests.js'
@@ -58,13 +58,13 @@ const SMALL_REQUEST_BYTES = 4096
  * must fail, and looks at the reason of the failure.
  */
 export class ServerTarget implements Target {
-  readonly #client: ZooKeeperClient
+  readonly #client: ServerSession
   /** The name of a znode that does not exist. */
   readonly #unused: string = `import-${randomBytes(8).toString('hex')}`
   readonly #answers: Map<string, Promise<boolean>> = new Map()
   #madeUpIdentity: Promise<void> | undefined
 
-  constructor(client: ZooKeeperClient) {
+  constructor(client: ServerSession) {
     this.#client = client
   }
 

@@ -1,7 +1,7 @@
 /** `vivarium import`: creates and changes znodes, so that they match a file from `vivarium export`. */
 import { createReadStream } from 'node:fs'
 import { KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
-import type { ZooKeeperClient } from '../source/connection.js'
+import type { ServerSession } from '../source/server-session.js'
 import { integerOf, isSet, textOf } from '../command.js'
 import type { Given } from '../command.js'
 import { withoutChroot } from '../connect-string.js'
@@ -66,7 +66,7 @@ export async function importTree(
   return EXIT.ok
 }
 
-function targetOf(given: Given, client: ZooKeeperClient | undefined): Target {
+function targetOf(given: Given, client: ServerSession | undefined): Target {
   if (client === undefined) return new DirectoryTarget(textOf(given, 'dir') ?? '', given)
   const onlyPrints = isSet(given, 'dry-run') && !isSet(given, 'exact')
   return onlyPrints ? UNASKED_TARGET : new ServerTarget(client)

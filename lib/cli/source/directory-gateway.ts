@@ -11,14 +11,16 @@ import { checkOptions } from '../../gateway/options.js'
 import { digestIdentity } from '../../app/api/auth.js'
 import { SESSION_TIMEOUT_MS_MAX } from '../../app/api/lease.js'
 import { remoteSessions } from '../../app/view/gateway-sessions.js'
-import type { Credential } from './connection.js'
+import type { Credential } from '../../client/link/link.js'
+import { channelOf } from '../../client/link/network.js'
+import type { Network } from '../../client/link/network.js'
 import type { Given } from '../command.js'
 import { visitDirectory } from './directory-session.js'
 
 export interface DirectoryGateway {
   /** The superuser's, because access to the directory gives access to all data. */
   readonly credential: Credential
-  readonly dial: () => Socket
+  readonly network: Network
   close(): Promise<void>
 }
 
@@ -38,10 +40,15 @@ export async function openDirectoryGateway(dir: string, given: Given): Promise<D
   const gateway = new Gateway(remoteSessions(session.replica), options)
   return {
     credential: { scheme: 'digest', auth: `super:${password}` },
-    dial: () => {
-      const [near, far] = socketPair()
-      gateway.acceptLocal(far)
-      return near
+    network: {
+      closedText: `the ensemble in ${dir} has no leader`,
+      resolve: (host, done) => done([host]),
+      dial: (_target, listener) => {
+        const [near, far] = socketPair()
+        gateway.acceptLocal(far)
+        process.nextTick(() => listener.onOpen())
+        return channelOf(near, listener)
+      },
     },
     close: async () => {
       await gateway.close()

@@ -1,17 +1,15 @@
 /** Sockets to the servers of `--connect`, with TLS if `--tls-ca` is given. */
 import { readFileSync } from 'node:fs'
-import { connect, isIP } from 'node:net'
+import { connect } from 'node:net'
 import type { Socket } from 'node:net'
-import { checkServerIdentity, connect as connectSecurely } from 'node:tls'
-import type { PeerCertificate } from 'node:tls'
+import type { ConnectString } from '../../client/link/connect-string.js'
+import { openSecureSocket } from '../../client/link/secure-network.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { trustAnchors } from '../../shell/tls/authorities.js'
 import { checkPair, pemText } from '../../shell/tls/credentials.js'
-import { hasWildcardFor } from '../../shell/tls/objections.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
 import { CONNECT_DEFAULT, parseConnectString } from '../connect-string.js'
-import type { ConnectString } from '../connect-string.js'
 import { usageFailure } from '../failure.js'
 
 const CERTIFICATE = /-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]*-----END [^-]*-----/g
@@ -40,15 +38,8 @@ export function openSocket(
   tls: ClientTls | undefined,
   onOpen: () => void,
 ): Socket {
-  const place = { host, port, noDelay: true }
-  if (tls === undefined) return connect(place, onOpen)
-  const name = isIP(host) === 0 ? { servername: host } : {}
-  const checks = { minVersion: 'TLSv1.2', checkServerIdentity: checkHost } as const
-  return connectSecurely({ ...place, ...tls, ...name, ...checks }, onOpen)
-}
-
-function checkHost(host: string, certificate: PeerCertificate): Error | undefined {
-  return hasWildcardFor(host, certificate) ? undefined : checkServerIdentity(host, certificate)
+  if (tls === undefined) return connect({ host, port, noDelay: true }, onOpen)
+  return openSecureSocket({ host, address: host, port }, tls, onOpen)
 }
 
 function tlsOf(given: Given): ClientTls | undefined {

@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { Socket } from 'node:net'
-import type { ConnectOptions } from '../../../lib/cli/source/connection.js'
+import type { ConnectOptions } from '../jute/one-connection.js'
 import type { Given } from '../../../lib/cli/command.js'
 import { Output } from '../../../lib/cli/output.js'
 import { watch } from '../../../lib/cli/commands/watch.js'

@@ -1,8 +1,8 @@
 // How a command finds a server, how long it tries, and what it does when the server is lost.
 import test from 'ava'
-import { ReconnectingClient } from '../../../lib/cli/source/reconnecting-client.js'
 import { openRemote } from '../../../lib/cli/source/server.js'
 import { FakeSessions } from '../gateway/fake-sessions.js'
+import { scriptedServer, welcome } from '../gateway/scripted-server.js'
 import { gatewayOver, until } from '../gateway/support.js'
 
 test('a command waits for the end of an election, but not longer than --timeout', async (t) => {
@@ -16,9 +16,9 @@ test('a command waits for the end of an election, but not longer than --timeout'
   await until(() => (gateway.refusals()['NOT_SERVING'] ?? 0) > before + 2)
   sessions.isServing = true
   const remote = await opening
-  t.teardown(() => remote.client.drop())
   // Attempts at servers that refused the client do not count as the end of the connection.
-  t.is(await Promise.race([remote.ended, remote.client.connected]), undefined)
+  await t.notThrowsAsync(remote.client.request({ kind: 'whoAmI' }))
+  await gateway.close()
 })
 
 test('if no server listens, a command fails at once', async (t) => {
@@ -30,15 +30,25 @@ test('if a command ends while no server is reachable, its session is closed at t
   const sessions = new FakeSessions()
   const gateway = await gatewayOver(t, sessions)
   const remote = await openRemote({ connect: `127.0.0.1:${gateway.port}` })
-  const lasting = new ReconnectingClient(remote, () => Promise.reject(new Error('nothing goes on')))
-  const lost = t.throwsAsync(lasting.lost(), { code: 'CONNECTION_LOSS' })
+  void remote.client.keep()
   sessions.isServing = false
   sessions.last.client.onEnd('failed')
   await until(() => (gateway.refusals()['NOT_SERVING'] ?? 0) > 0)
-  await lasting.end()
+  const closing = remote.close()
   sessions.isServing = true
   await until(() => sessions.last.writes.length === 1)
   t.deepEqual(sessions.last.writes[0]?.body, { kind: 'closeSession' })
   sessions.last.settle(1001)
-  await lost
+  await closing
 })
+
+// The handshake has the same short timeout, so no other test may block this thread meanwhile.
+test.serial(
+  'a command waits for the end of its session, but not longer than --timeout',
+  async (t) => {
+    const { port } = await scriptedServer(t, () => undefined, welcome(600_000))
+    const remote = await openRemote({ connect: `127.0.0.1:${port}`, timeout: '500' })
+    await remote.close()
+    await t.throwsAsync(remote.client.request({ kind: 'whoAmI' }), { code: 'CONNECTION_LOSS' })
+  },
+)

@@ -1,7 +1,7 @@
 /** Fills a server with znodes of all kinds by requests of all kinds, and reads its whole tree. */
 import { Random } from '../../../lib/core/base/random.js'
-import { ClientError, connect } from '../../../lib/cli/source/connection.js'
-import type { Askable, ZooKeeperClient } from '../../../lib/cli/source/connection.js'
+import { ClientError, connect } from '../jute/one-connection.js'
+import type { Askable, ZooKeeperClient } from '../jute/one-connection.js'
 import { CREATE_FLAGS } from '../../../lib/shell/jute/opcodes.js'
 import type { WireAcl, WireStat } from '../../../lib/shell/jute/records.js'
 import { OPEN_ACL } from '../../../lib/core/protocol/acl.js'

@@ -2,7 +2,7 @@
 import type { ExecutionContext } from 'ava'
 import { createServer } from 'node:net'
 import type { AddressInfo, Socket } from 'node:net'
-import type { ConnectOptions } from '../../../lib/cli/source/connection.js'
+import type { ConnectOptions } from '../jute/one-connection.js'
 import { encodeConnectResponse } from '../../../lib/shell/jute/connect.js'
 import { FrameCutter } from '../../../lib/shell/jute/frames.js'
 import { decodeRequest } from '../../../lib/shell/jute/requests.js'

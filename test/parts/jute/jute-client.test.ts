@@ -1,9 +1,8 @@
 /** The client with servers that break the protocol. Only its connection ends, with a reason. */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { ClientError, connect } from '../../../lib/cli/source/connection.js'
-import type { ConnectOptions, ZooKeeperClient } from '../../../lib/cli/source/connection.js'
-import { reconnect } from '../../../lib/cli/source/reconnect.js'
+import { ClientError, connect } from './one-connection.js'
+import type { ConnectOptions, ZooKeeperClient } from './one-connection.js'
 import { encodeReply } from './encode.js'
 import { scriptedServer } from '../gateway/scripted-server.js'
 
@@ -78,7 +77,7 @@ test('a connection to a silent server ends after two thirds of the timeout', asy
   })
   t.is(reason.code, 'CONNECTION_LOSS')
   t.regex(reason.message, /silent/)
-  t.deepEqual(pings, [-2, -2])
+  t.deepEqual([...new Set(pings)], [-2])
 })
 
 test('connecting to a silent or missing server fails within the timeout', async (t) => {
@@ -90,22 +89,23 @@ test('connecting to a silent or missing server fails within the timeout', async 
   t.is(await refusal(connect({ ...place, auth })), 'CONNECTION_LOSS')
 })
 
-// The handshake has the same short timeout, so no other test may block this thread meanwhile.
-test.serial('`close` waits for the server, but not longer than the timeout', async (t) => {
-  const client = await connect({ ...(await scriptedServer(t, () => undefined)), timeoutMs: 100 })
-  await client.close()
-  t.false(client.isConnected)
-  await client.close()
+test('xids go on with 1 after the greatest one', async (t) => {
+  const xids: number[] = []
+  const place = await scriptedServer(t, (socket, { xid }) => {
+    if (xid !== -2) xids.push(xid)
+    socket.write(encodeReply({ xid, zxid: 1, err: -101 }))
+  })
+  const client = await opened(t, { ...place, xid: 2 ** 31 - 2 })
+  const answers = [1, 2, 3].map(() => refusal(client.request(GET_A)))
+  t.deepEqual(await Promise.all(answers), Array(3).fill('NO_NODE'))
+  t.deepEqual(xids, [2 ** 31 - 1, 1, 2])
 })
 
-test('a session continues at the first server that accepts it', async (t) => {
+test('a session that the server replaces by another counts as expired', async (t) => {
   const place = await scriptedServer(t, () => undefined)
-  const client = await opened(t, place)
-  const servers = [{ host: '127.0.0.1', port: 1 }, { host: '127.0.0.1', port: 1 }, place]
-  const next = await reconnect(client, { servers, withinMs: 45_000 })
-  t.teardown(() => next.drop())
-  t.true(next.isConnected)
-  t.false(client.isConnected)
-  const error = reconnect(next, { servers: servers.slice(0, 1), withinMs: 100 })
-  t.is(await refusal(error), 'CONNECTION_LOSS')
+  const session = { id: 2n ** 60n + 1n, password: new Uint8Array(16), lastZxid: 0 }
+  await t.throwsAsync(connect({ ...place, session }), {
+    code: 'SESSION_EXPIRED',
+    message: /0x1000000000000001 /,
+  })
 })

@@ -4,9 +4,8 @@
  */
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { ClientError, connect } from '../../../lib/cli/source/connection.js'
-import type { ConnectOptions, ZooKeeperClient } from '../../../lib/cli/source/connection.js'
-import { reconnect } from '../../../lib/cli/source/reconnect.js'
+import { ClientError, connect, reconnect } from './one-connection.js'
+import type { ConnectOptions, ZooKeeperClient } from './one-connection.js'
 import type { WireAcl } from '../../../lib/shell/jute/records.js'
 import type { Notification } from '../../../lib/shell/jute/replies.js'
 import { startZooKeeper, zooKeeperMissing } from '../../system/interop/apache-zookeeper.js'

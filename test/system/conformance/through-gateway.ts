@@ -1,6 +1,6 @@
 /** Implements the table's client with ZooKeeper's client protocol. */
-import { connect } from '../../../lib/cli/source/connection.js'
-import type { ZooKeeperClient } from '../../../lib/cli/source/connection.js'
+import { connect } from '../../parts/jute/one-connection.js'
+import type { ZooKeeperClient } from '../../parts/jute/one-connection.js'
 import { serve } from '../../../lib/gateway/index.js'
 import {
   ADD_WATCH_MODE,

@@ -2,9 +2,8 @@
  * Clients that must move: the process they are connected to is killed, and they go on elsewhere with their session,
  * their ephemerals and their watches. One is node-zookeeper-client, the other ours.
  */
-import { ClientError, connect } from '../../../lib/cli/source/connection.js'
-import type { ZooKeeperClient } from '../../../lib/cli/source/connection.js'
-import { reconnect } from '../../../lib/cli/source/reconnect.js'
+import { ClientError, connect, reconnect } from '../../parts/jute/one-connection.js'
+import type { ZooKeeperClient } from '../../parts/jute/one-connection.js'
 import { hexOfLong } from '../../../lib/shell/jute/long.js'
 import { fourLetterWord } from './apache-zookeeper.js'
 import { MODE, NodeClient } from './node-client.js'
@@ -247,7 +246,7 @@ class OurMover implements Mover {
 
   async moved(): Promise<void> {
     await this.#lost
-    this.#client = await reconnect(this.#client, { servers: this.#servers })
+    this.#client = await reconnect(this.#client, this.#servers)
     const { lastZxid } = this.#client.session
     await this.#client.request({
       kind: 'setWatches2',

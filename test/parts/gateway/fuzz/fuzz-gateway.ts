@@ -3,8 +3,8 @@
  * the end, the memory, the connections and the sessions must be as at the beginning.
  */
 import { Random } from '../../../../lib/core/base/random.js'
-import { connect } from '../../../../lib/cli/source/connection.js'
-import type { ZooKeeperClient } from '../../../../lib/cli/source/connection.js'
+import { connect } from '../../jute/one-connection.js'
+import type { ZooKeeperClient } from '../../jute/one-connection.js'
 import type { Gateway } from '../../../../lib/gateway/index.js'
 import { serve } from '../../../../lib/gateway/index.js'
 import { remoteSessions } from '../../../../lib/app/view/gateway-sessions.js'

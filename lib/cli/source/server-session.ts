@@ -1,0 +1,208 @@
+/**
+ * The session of one command, with promises. It ends with its first connection, unless the command calls `keep`. Errors
+ * keep the server's own codes and numbers.
+ */
+import { ClientError, connectionLoss, refusalOf } from '../../client/link/client-error.js'
+import { LINK_CLOCK } from '../../client/link/clock.js'
+import type { Server } from '../../client/link/connect-string.js'
+import { Link } from '../../client/link/link.js'
+import type { Askable, Credential, LinkOptions } from '../../client/link/link.js'
+import type { LastingMode } from '../../client/link/server-watches.js'
+import type { Long } from '../../shell/jute/long.js'
+import { ADD_WATCH_MODE } from '../../shell/jute/opcodes.js'
+import type { Notification, ReplyBodyOf, ReplyHeader } from '../../shell/jute/replies.js'
+import type { RequestKind } from '../../shell/jute/requests.js'
+import type { Moment } from '../../app/api/lease.js'
+import { EXIT, Failure } from '../failure.js'
+import { now } from '../lock/lock-lease.js'
+
+/** The pause between two rounds of attempts. */
+export const PAUSE_MS = 50
+/** How long a command that has ended looks for a server to close its session. */
+const GIVE_UP_MS = 2000
+
+export interface ServerSessionOptions extends Pick<
+  LinkOptions,
+  'servers' | 'network' | 'credentials'
+> {
+  /** The longest wait for a session, and for its end. */
+  readonly timeoutMs: number
+  /** Default: `timeoutMs`. */
+  readonly sessionTimeoutMs?: number | undefined
+  readonly onEvent?: ((event: Notification) => void) | undefined
+}
+
+/** An answer whose header has no error code. This includes a failed multi, whose error is in its results. */
+export interface Answer<Kind extends RequestKind> extends ReplyHeader {
+  readonly body: ReplyBodyOf<Kind>
+}
+
+export class ServerSession {
+  /**
+   * Resolves when the first serving server has opened the session.
+   *
+   * @throws Failure (unreachable) with the error of each server, if none serves.
+   * @throws ClientError `AUTH_FAILED` if a server refuses a credential.
+   */
+  readonly opened: Promise<void>
+  readonly #options: ServerSessionOptions
+  readonly #link: Link
+  #openedAt: Moment = now()
+  /** The errors of the present round, while there is no session. */
+  #errors: ClientError[] = []
+  #giveUpMono: number
+  #isOpen: boolean = false
+  #onConnected: (() => void) | undefined
+  #onEnd: ((error: Error) => void) | undefined
+  #isKept: boolean = false
+  #end: Error | undefined
+
+  constructor(options: ServerSessionOptions) {
+    const { servers, network, credentials, timeoutMs, sessionTimeoutMs = timeoutMs } = options
+    this.#options = options
+    this.#giveUpMono = now().mono + timeoutMs
+    this.opened = new Promise((resolve, reject) => {
+      this.#onConnected = resolve
+      this.#onEnd = reject
+    })
+    const access = { servers, network, credentials, clock: LINK_CLOCK }
+    const times = {
+      sessionTimeoutMs,
+      openingMs: timeoutMs,
+      expiryMs: Infinity,
+      pauseMsMax: PAUSE_MS,
+    }
+    // The server decides about sizes, because its `jute.maxbuffer` may be greater than the default.
+    this.#link = new Link(
+      { ...access, ...times, silence: 'two thirds', requestBytesMax: Infinity },
+      {
+        onConnected: () => {
+          this.#isOpen = true
+          this.#onConnected?.()
+        },
+        onDisconnected: (reason) => this.#onDisconnected(reason),
+        onUnreachable: (_server, error) => this.#onUnreachable(error),
+        onEnd: (_why, error) => this.#fail(error),
+        onEvent: (event) => options.onEvent?.(event),
+      },
+    )
+  }
+
+  get id(): Long {
+    return this.#link.sessionId
+  }
+
+  /** The session timeout that the server has granted. */
+  get timeoutMs(): number {
+    return this.#link.timeoutMs
+  }
+
+  /** A moment before the session was requested. */
+  get openedAt(): Moment {
+    return this.#openedAt
+  }
+
+  /**
+   * @throws ClientError with the server's code if the server refuses the request.
+   * @throws ClientError `CONNECTION_LOSS` without a connection, or if it ends before the answer. The request may then
+   *   have taken effect.
+   */
+  request<R extends Askable>(request: R): Promise<Answer<R['kind']>> {
+    return new Promise((resolve, reject) => {
+      if (!this.#link.isConnected) return reject(this.#lossOf(''))
+      this.#link.send(request, (reply) => {
+        if (reply === undefined) reject(this.#lossOf(`${request.kind}: `))
+        else if (reply.err !== 0) reject(refusalOf(reply.err, request))
+        // The cast is safe, because the reply is decoded according to `request.kind`.
+        else resolve(reply as Answer<R['kind']>)
+      })
+    })
+  }
+
+  addAuth(credential: Credential): Promise<void> {
+    return this.#link.addAuth(credential)
+  }
+
+  /** Sets a watch, which each later connection gets too. */
+  watch(path: string, mode: LastingMode): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#link.watches.add(path, mode, (err) => {
+        if (err === 0) resolve()
+        else if (!this.#link.isConnected) reject(this.#lossOf('addWatch: '))
+        else reject(refusalOf(err, { kind: 'addWatch', path, mode: ADD_WATCH_MODE[mode] }))
+      })
+    })
+  }
+
+  /**
+   * From now on the session continues at another server after a lost connection. Rejects when a server refuses it, or
+   * none has accepted it for its whole timeout.
+   *
+   * @param onMoved Called with each new connection.
+   */
+  keep(onMoved?: () => void): Promise<never> {
+    this.#isKept = true
+    this.#onConnected = onMoved
+    return new Promise((_resolve, reject) => {
+      this.#onEnd = reject
+      if (this.#end !== undefined) reject(this.#end)
+    })
+  }
+
+  /** Leaves the present server. */
+  move(): void {
+    this.#link.move()
+  }
+
+  /** Resolves when the server has ended the session or the connection is lost, at the latest after `timeoutMs`. */
+  async close(): Promise<void> {
+    const link = this.#link
+    this.#isKept = false
+    if (!link.isConnected) return link.close(GIVE_UP_MS)
+    const timer = setTimeout(() => void link.close(0), this.#options.timeoutMs)
+    await new Promise((resolve) => link.send({ kind: 'closeSession' }, resolve))
+    clearTimeout(timer)
+    await link.close(0)
+  }
+
+  #lossOf(prefix: string): Error {
+    const reason = this.#end ?? this.#link.lastError
+    const isRefusal = reason instanceof ClientError && reason.code !== 'CONNECTION_LOSS'
+    return isRefusal ? reason : connectionLoss(prefix + (reason?.message ?? ''), reason)
+  }
+
+  #onDisconnected(reason: ClientError): void {
+    if (this.#isKept) this.#giveUpMono = now().mono + this.timeoutMs
+    else this.#fail(reason)
+  }
+
+  /**
+   * If a server runs but turns clients away, there is probably an election. Elections are short, so all servers are
+   * tried again. If no server runs, a command without a session fails at once.
+   */
+  #onUnreachable(error: ClientError): void {
+    const isLate = now().mono + PAUSE_MS > this.#giveUpMono
+    if (this.#isOpen) return isLate ? this.#fail(error) : undefined
+    if (this.id === 0) this.#openedAt = now()
+    const { servers } = this.#options
+    this.#errors.push(error)
+    if (this.#errors.length < servers.length) return
+    const errors = this.#errors.splice(0)
+    const isTurnedAway = errors.some(({ cause }) => cause === undefined)
+    if (isLate || !isTurnedAway) this.#fail(unreachable(servers, errors))
+  }
+
+  #fail(error: Error): void {
+    this.#end ??= error
+    void this.#link.close(0)
+    this.#onEnd?.(error)
+  }
+}
+
+function unreachable(servers: readonly Server[], errors: readonly ClientError[]): Failure {
+  const reasons = servers.map(({ name }, index) => {
+    const message = errors[index]?.message ?? ''
+    return message.includes(name) ? message : `${name}: ${message}`
+  })
+  return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', reasons.join('; '))
+}
