@@ -2,7 +2,16 @@
 import { spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 
-const ALL = ['host-cost', 'read-path', 'write-path', 'links', 'restart', 'recipes', 'redis']
+const ALL = [
+  'host-cost',
+  'read-path',
+  'write-path',
+  'links',
+  'restart',
+  'recipes',
+  'redis',
+  'recipes-beside-redis',
+]
 const given = process.argv.slice(2)
 const unknown = given.find((name) => !ALL.includes(name))
 if (unknown !== undefined) {

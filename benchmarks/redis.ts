@@ -4,9 +4,8 @@
  *
  *   node dist/benchmarks/redis.js [--seconds 1.5] [--rounds 3] [--size 1] [names of rows]
  */
-import { fork, spawn, spawnSync } from 'node:child_process'
+import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -15,6 +14,7 @@ import { parseArgs } from 'node:util'
 import '../test/guard.js'
 import { freePorts } from '../test/support.js'
 import type { Contender, Operation, Order } from './redis-process.js'
+import { answerOf, killAll, redisVersion, startRedis } from './redis-server.js'
 import { machineLine, median, printRow, printTable } from './report.js'
 
 const PROCESSES = 3
@@ -51,34 +51,9 @@ if (operations.length < positionals.length) {
   process.exit(2)
 }
 
-function answerOf(child: ChildProcess): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const fail = (code: number | null): void => reject(new Error(`a process ended with ${code}`))
-    child.once('exit', fail).once('message', (answer: number) => {
-      child.off('exit', fail)
-      resolve(answer)
-    })
-  })
-}
-
-async function startRedis(dir: string, port: number, appendfsync: string): Promise<ChildProcess> {
-  const settings = { bind: '127.0.0.1', port, dir, save: '', appendonly: 'yes', appendfsync }
-  const args = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)])
-  const server = spawn('redis-server', args, { stdio: ['ignore', 'pipe', 'inherit'] })
-  let log = ''
-  await new Promise((resolve, reject) => {
-    server.once('exit', () => reject(new Error(`redis-server has ended:\n${log}`)))
-    server.stdout.on('data', (chunk: Buffer) => {
-      log += chunk.toString()
-      if (log.includes('Ready to accept connections')) resolve(undefined)
-    })
-  })
-  return server
-}
-
 /** Returns the calls a second of all processes together. */
 async function rateOf(processes: readonly ChildProcess[], order: Order): Promise<number> {
-  const answers = processes.map(answerOf)
+  const answers = processes.map(answerOf<number>)
   for (const child of processes) child.send(order)
   return (await Promise.all(answers)).reduce((sum, rate) => sum + rate, 0)
 }
@@ -109,12 +84,12 @@ async function compare(parent: string, appendfsync: 'always' | 'no'): Promise<vo
   const running: ChildProcess[] = []
   try {
     const port = await freePorts(1)
-    running.push(await startRedis(dir, port, appendfsync))
+    running.push(await startRedis({ dir, bind: '127.0.0.1', port, appendfsync }))
     const args = [join(dir, 'vivarium'), values.size, String(port)]
     const program = new URL('redis-process.js', import.meta.url)
     const processes = Array.from({ length: PROCESSES }, () => fork(program, args))
     running.push(...processes)
-    await Promise.all(processes.map(answerOf))
+    await Promise.all(processes.map(answerOf<number>))
     const columns = appendfsync === 'always' ? [...COLUMNS, { title: 'wanted', width: 6 }] : COLUMNS
     printTable(columns, [])
     for (const operation of operations) {
@@ -122,18 +97,16 @@ async function compare(parent: string, appendfsync: 'always' | 'no'): Promise<vo
       printRow(columns, cells.slice(0, columns.length))
     }
   } finally {
-    await Promise.all(
-      running.flatMap((child) => (child.kill('SIGKILL') ? once(child, 'exit') : [])),
-    )
+    await killAll(running)
     await rm(dir, { recursive: true, force: true })
   }
 }
 
-const version = spawnSync('redis-server', ['--version'], { encoding: 'utf8' })
-if (version.error !== undefined) {
+const version = redisVersion()
+if (version === undefined) {
   console.log('Skipped the comparison with Redis: there is no redis-server on the path.')
 } else {
-  console.log(`${machineLine()}, Redis ${/v=(\S+)/.exec(version.stdout)?.[1]}`)
+  console.log(`${machineLine()}, Redis ${version}`)
   console.log(`\nWith fsync: size ${values.size}, and Redis with appendfsync always.`)
   console.log('Redis does not store what is published. vivarium writes it to its log.\n')
   await compare(tmpdir(), 'always')

@@ -1,0 +1,139 @@
+/** One process of recipes-beside-redis.ts: a replica and a client of Redis. Arguments: checkout, directory, the socket of Redis. */
+import { randomUUID } from 'node:crypto'
+import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { pathToFileURL } from 'node:url'
+import { Queue as BullQueue, Worker } from 'bullmq'
+import { Redis } from 'ioredis'
+import type * as Library from 'vivarium'
+import type * as Recipes from 'vivarium/recipes'
+
+export type Contender = 'vivarium' | 'redis'
+export type Work = 'add' | 'newLock' | 'oneLock' | 'queue'
+
+export interface Order {
+  readonly contender: Contender
+  readonly work: Work
+  /** 0 if this process only reports. */
+  readonly callers: number
+  readonly durationMs: number
+}
+
+export interface Report {
+  readonly calls: number
+  readonly tookMs: number
+  /** The processor time that this process has used since its start, and the last zxid that it has applied. */
+  readonly cpuMs: number
+  readonly zxid: number
+  readonly isLeader: boolean
+}
+
+/** Each process keeps this many items in the queue: it puts one for each that it has processed. */
+const BACKLOG = 100
+const ITEM = 'x'.repeat(100)
+const LOCK_TTL_MS = 30_000
+/** A lock of Redis has no queue, so a caller asks again after this time. */
+const LOCK_RETRY_MS = 1
+const UNLOCK = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
+return 0`
+
+const [, , checkout = '', dir = '', socket = ''] = process.argv
+process.on('disconnect', () => process.exit())
+
+const urlOf = (name: string): string => pathToFileURL(join(checkout, 'dist/module', name)).href
+const library = (await import(urlOf('index.js'))) as typeof Library
+const { Counter, Lock, Queue } = (await import(urlOf('recipes.js'))) as typeof Recipes
+const zk = await library.join({ dir, sessionTimeout: 60_000 })
+const counter = new Counter(zk, '/count')
+const queue = new Queue(zk, '/jobs')
+
+// With this option, ioredis sends the commands of one turn together, as vivarium does.
+const redis = new Redis({ path: socket, enableAutoPipelining: true })
+const unlock = String(await redis.script('LOAD', UNLOCK))
+const connection = new Redis({ path: socket, maxRetriesPerRequest: null })
+const bull = new BullQueue('jobs', { connection, defaultJobOptions: { removeOnComplete: true } })
+
+let names = 0
+const newName = (): string => `${process.pid}-${(names += 1)}`
+
+async function lockInRedis(name: string): Promise<void> {
+  const [key, token] = [`lock:${name}`, randomUUID()]
+  while ((await redis.set(key, token, 'PX', LOCK_TTL_MS, 'NX')) === null) await delay(LOCK_RETRY_MS)
+  await redis.evalsha(unlock, 1, key, token)
+}
+
+const lock = (name: string): Promise<void> => new Lock(zk, `/locks/${name}`).with(() => undefined)
+
+/** For the queue, the call is the put. */
+const CALLS: Record<Contender, Record<Work, () => Promise<unknown>>> = {
+  vivarium: {
+    add: () => counter.add(1),
+    newLock: () => lock(newName()),
+    oneLock: () => lock('one'),
+    queue: () => queue.put(ITEM),
+  },
+  redis: {
+    add: () => redis.incrby('count', 1),
+    newLock: () => lockInRedis(newName()),
+    oneLock: () => lockInRedis('one'),
+    queue: () => bull.add('job', ITEM),
+  },
+}
+
+/** Each starts a consumer, and returns the function that stops it. */
+const CONSUMERS: Record<Contender, (concurrency: number, run: () => void) => () => Promise<void>> =
+  {
+    vivarium: (concurrency, run) => {
+      const stopping = new AbortController()
+      const { signal } = stopping
+      const consuming = queue.consume(run, { concurrency, signal }).catch((error: unknown) => {
+        if (error !== signal.reason) throw error
+      })
+      return () => {
+        stopping.abort()
+        return consuming
+      }
+    },
+    redis: (concurrency, run) => {
+      const worker = new Worker('jobs', async () => run(), { connection, concurrency })
+      return () => worker.close()
+    },
+  }
+
+type Count = Pick<Report, 'calls' | 'tookMs'>
+
+/** Each caller waits for its call to end before it makes the next one. */
+async function countCalls({ contender, work, callers, durationMs }: Order): Promise<Count> {
+  const call = CALLS[contender][work]
+  const startMs = performance.now()
+  let calls = 0
+  const repeat = async (): Promise<void> => {
+    for (; performance.now() < startMs + durationMs; calls += 1) await call()
+  }
+  await Promise.all(Array.from({ length: callers }, repeat))
+  return { calls, tookMs: performance.now() - startMs }
+}
+
+async function countItems({ contender, callers, durationMs }: Order): Promise<Count> {
+  const puts: Promise<unknown>[] = []
+  const startMs = performance.now()
+  const stop = CONSUMERS[contender](callers, () => void puts.push(CALLS[contender].queue()))
+  await delay(durationMs)
+  const count = { calls: puts.length, tookMs: performance.now() - startMs }
+  await stop()
+  await Promise.all(puts)
+  return count
+}
+
+async function reportOf(order: Order): Promise<Report> {
+  const count = order.work === 'queue' && order.callers > 0 ? countItems : countCalls
+  const counted = await count(order)
+  const { user, system } = process.cpuUsage()
+  const { lastZxid: zxid, role } = zk.replica.status()
+  return { ...counted, cpuMs: (user + system) / 1000, zxid, isLeader: role === 'leading' }
+}
+
+for (const calls of Object.values(CALLS))
+  await Promise.all(Array.from({ length: BACKLOG }, calls.queue))
+process.on('message', (order: Order) => void reportOf(order).then((made) => process.send?.(made)))
+process.send?.(0)
