@@ -85,7 +85,7 @@ export function createBody(
   // The default ACL is omitted, to save bytes.
   const special = acl === undefined || isOpen(acl) ? undefined : acl
   if (special === undefined && retention === undefined) return body
-  return { ...body, acl: special, retention }
+  return Object.assign(body, { acl: special, retention })
 }
 
 /** Rejects the combinations of options that ZooKeeper does not allow. */

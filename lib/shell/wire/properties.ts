@@ -28,7 +28,7 @@ export function createFieldsOf(value: unknown, count: number): Fields {
   return fieldsOf(value, isPlain ? count : count + FIELDS)
 }
 
-/** Returns `create` with the ACL and retention added, if `fields` has them after its first `count` items. */
+/** Adds the ACL and retention to `create`, if `fields` has them after its first `count` items. */
 export function withProperties<T extends ZnodeProperties>(
   create: T,
   fields: Fields,
@@ -40,7 +40,7 @@ export function withProperties<T extends ZnodeProperties>(
   const retention = optionalOf(fields[count + 1], retentionOf)
   if (acl === undefined && retention === undefined)
     throw unexpected('an ACL, a TTL or a container flag in a create', undefined)
-  return { ...create, acl, retention }
+  return Object.assign(create, { acl, retention })
 }
 
 /** Encodes a znode's ACL, ACL version and retention as one snapshot field; `undefined` if all are the defaults. */

@@ -83,11 +83,10 @@ function prepareCreate(
     return 'QUOTA_EXCEEDED'
   const txn: CreateTxn = { kind: 'create', path, data, owner, parentCreated: parent.created + 1 }
   if (acl === OPEN_ACL && retention === KEPT) return txn
-  return {
-    ...txn,
+  return Object.assign(txn, {
     acl: acl === OPEN_ACL ? undefined : acl,
     retention: retention === KEPT ? undefined : retention,
-  }
+  })
 }
 
 function prepareDelete(
