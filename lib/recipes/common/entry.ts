@@ -8,12 +8,20 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { createContender } from './new-queues.js'
 import { withParent } from './parents.js'
 import { abortable } from './requests.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
+import { SharedWrites } from './shared-writes.js'
+
+const FLAGS = { ephemeral: true, sequential: true } as const
+const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
+
+const deletes = new SharedWrites()
 
 export interface Entry extends Contender {
   /** The czxid of the znode. It differs from that of any later znode with the same name. */
@@ -33,6 +41,8 @@ export interface EntryOptions {
   readonly data?: Data | undefined
   /** Data of the queue's znode. It is written if the queue is created here or has no data. */
   readonly queueData?: Data | undefined
+  /** Contenders of several new queues may share a write, and so their czxid (new-queues.ts). Excludes `queueData`. */
+  readonly sharesWrite?: boolean | undefined
 }
 
 /**
@@ -56,19 +66,18 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
   // and created again, its sequence numbers start from 0.
   const label = `${session.id}-${options.label}`
   const stem = joinPath(path, label)
-  const flags = { ephemeral: true, sequential: true, stat: true } as const
   try {
     const request = (): Promise<Created<Coordinator['id']>> =>
-      session.patient.create(stem, data, flags)
-    const made = await withParent(session, path, request, {
-      signal,
-      container: { data: queueData },
-    })
+      session.patient.create(stem, data, FLAGS_WITH_STAT)
+    const shared = options.sharesWrite === true ? op.create(stem, data, FLAGS) : undefined
+    const made = await createContender(session, path, shared, () =>
+      withParent(session, path, request, { signal, container: { data: queueData } }),
+    )
     const contender = parseContender(path, nameOf(made.path))
     if (contender === undefined)
       throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
     if (queueData !== undefined) await initQueueData(session, path, queueData)
-    return { ...contender, czxid: made.stat.czxid }
+    return Object.assign(contender, { czxid: made.stat.czxid })
   } catch (error) {
     throw session.endReason ?? error
   }
@@ -100,4 +109,13 @@ export async function leave(session: Coordinator, path: string): Promise<void> {
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
   }
+}
+
+/** Like `leave`, but the calls of one turn share a write. Later requests of the session may overtake it. */
+export function leaveTogether(session: Coordinator, path: string): Promise<void> {
+  return new Promise((resolve) => {
+    deletes.add(session, [op.delete(path)], (result) => {
+      resolve(result === undefined ? leave(session, path) : undefined)
+    })
+  })
 }

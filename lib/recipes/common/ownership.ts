@@ -5,7 +5,7 @@
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
-import { leave } from './entry.js'
+import { leave, leaveTogether } from './entry.js'
 import type { Entry } from './entry.js'
 import { onAliveChange } from './session-life.js'
 import type { LockHandle } from '../locks/lock-handle.js'
@@ -74,6 +74,12 @@ export class Ownership implements LockHandle<Coordinator> {
     return this.#leave()
   }
 
+  /** Like `release`, for a caller that sends nothing before the result. The calls of one turn share a write. */
+  releaseTogether(): Promise<void> {
+    this.surrender()
+    return this.#leave(leaveTogether)
+  }
+
   /**
    * Checks that the ownership is still held, and if so watches the znode again. This function is also the listener of
    * that watch. A change of the znode's data does not end the ownership.
@@ -110,8 +116,8 @@ export class Ownership implements LockHandle<Coordinator> {
   }
 
   /** Deletes the znode only if its czxid still matches, because another owner may have created the same path. */
-  #leave(): Promise<void> {
-    this.#releasing ??= this.#isThere ? leave(this.#session, this.#path) : Promise.resolve()
+  #leave(send = leave): Promise<void> {
+    this.#releasing ??= this.#isThere ? send(this.#session, this.#path) : Promise.resolve()
     return this.#releasing
   }
 

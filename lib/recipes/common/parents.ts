@@ -67,6 +67,16 @@ export function createScaffolds(
   )
 }
 
+/** True if the local state lacks the znode, and no create of it is on its way from here. A client cannot tell. */
+export function isUnborn(session: Coordinator, path: string): boolean {
+  if (!session.hasWholeTree) return false
+  try {
+    return session.local.existsSync(path) === null && creating.get(session, path) === undefined
+  } catch {
+    return false
+  }
+}
+
 /** Returns `path` and its ancestors as far as the local state lacks them, from the top down. */
 function missing(session: Coordinator, path: string): string[] {
   const paths: string[] = []

@@ -55,7 +55,10 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
   readonly #shape: Shape<Handle>
   /** The ownerships that were acquired through this object and not released yet. */
   readonly #held = new Set<Ownership>()
-  readonly #disposal = new AbortController()
+  /** One for each call that waits. */
+  readonly #waits = new Set<AbortController>()
+  /** The error for all calls after the disposal. */
+  #disposal: DOMException | undefined
 
   constructor(session: Coordinator, path: string, contest: Contest, shape: Shape<Handle>) {
     this.#session = session
@@ -114,12 +117,13 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
     const reason: unknown = handle.held ? undefined : handle.lost.reason
     if (reason !== undefined && codeOf(reason) !== 'SESSION_CLOSED')
       warn(`the lock ${this.path} was lost while its function ran: ${reasonOf(reason)}`)
-    return handle.release()
+    return handle instanceof Ownership ? handle.releaseTogether() : handle.release()
   }
 
   /** Releases everything that was acquired through this object. Its waiting and later calls of `acquire` reject. */
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#disposal.abort(new DOMException(`the lock ${this.path} was disposed of`, 'AbortError'))
+    this.#disposal ??= new DOMException(`the lock ${this.path} was disposed of`, 'AbortError')
+    for (const wait of this.#waits) wait.abort(this.#disposal)
     await Promise.all([...this.#held].map((ownership) => ownership.release()))
   }
 
@@ -132,7 +136,7 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
     const ownership: Ownership = new Ownership(own.session, own, onEnd, token)
     this.#held.add(ownership)
     // The lock object may have been disposed of while the request that created the znode was in flight.
-    if (this.#disposal.signal.aborted) ownership.release().catch(() => undefined)
+    if (this.#disposal !== undefined) ownership.release().catch(() => undefined)
     else ownership.check()
     return ownership
   }
@@ -145,18 +149,22 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
 
   async #acquire<T>(options: AcquireOptions | undefined, run: Acquiring<T>): Promise<T> {
     checkOptions(options, ['signal'])
-    checkSignal(options?.signal)
+    const given = options?.signal
+    checkSignal(given)
+    given?.throwIfAborted()
+    if (this.#disposal !== undefined) throw this.#disposal
     // `AbortSignal.any` is not used, because the memory that it attaches to a long-lived signal is freed late or never.
-    const either = new AbortController()
-    const signals = [options?.signal, this.#disposal.signal].filter((each) => each !== undefined)
-    for (const signal of signals) signal.throwIfAborted()
-    const stops = signals.map((signal) => onAbort(signal, () => either.abort(signal.reason)))
-    stops.push(this.#session.jobs.begin({ name: `the wait for the lock ${this.path}` }))
+    const wait = new AbortController()
+    const stopListening = given && onAbort(given, () => wait.abort(given.reason))
+    const endJob = this.#session.jobs.begin({ name: `the wait for the lock ${this.path}` })
+    this.#waits.add(wait)
     try {
-      const { signal } = either
+      const { signal } = wait
       return await inSessions(this.#session, { signal }, (session) => run(session, signal))
     } finally {
-      for (const stop of stops) stop()
+      this.#waits.delete(wait)
+      stopListening?.()
+      endJob()
     }
   }
 }
@@ -168,11 +176,13 @@ export function checkPlace(session: unknown, path: unknown): void {
 }
 
 export function queued(queue: Omit<TurnRules, 'session'>): Contest {
+  // Node.js 20 takes microseconds for a field that follows a spread.
+  const rulesIn = (session: Coordinator): TurnRules => ({ session, ...queue })
   return {
     contend: (session, signal, take) =>
-      contend({ ...queue, session }, signal, (entry) => take({ ...entry, session })),
+      contend(rulesIn(session), signal, ({ path, czxid }) => take({ path, czxid, session })),
     contendNow: (session, signal, take) =>
-      contendNow({ ...queue, session }, signal, (entry) => take({ ...entry, session })),
+      contendNow(rulesIn(session), signal, ({ path, czxid }) => take({ path, czxid, session })),
   }
 }
 

@@ -19,7 +19,7 @@ const RULE = oneAtATime(LABEL.lock)
  *
  * Not guaranteed: that work which a former holder began has ended. Use `lost` and `token` for that.
  *
- * A lock costs two writes. All sessions may read and change its znodes, because every contender must see the others.
+ * A lock costs two writes, which concurrent calls may share. All sessions may read and change its znodes, because every contender must see the others.
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator: InterProcessSemaphoreMutex
  */
@@ -27,6 +27,7 @@ export class Lock<S extends Coordinator = DefaultSession> extends LockBase<LockH
   /** Sends no request. */
   constructor(session: S, path: string) {
     checkPlace(session, path)
-    super(session, path, queued({ path, label: LABEL.lock, rule: RULE }), plainHandle)
+    const contest = queued({ path, label: LABEL.lock, rule: RULE, sharesWrite: true })
+    super(session, path, contest, plainHandle)
   }
 }

@@ -360,6 +360,40 @@ async function runSingleton(user: User, holders: Holders): Promise<void> {
   await user.sleep(dice.integer(100))
 }
 
+/** Each user takes several locks at once. Most are new, and other users ask for some of them at the same time. */
+const lockPerKey: Property = {
+  name: 'lock-per-key',
+  start: (trial): Subject => {
+    const all: Holders[] = []
+    const useKey = async (user: User, key: number): Promise<void> => {
+      while (all.length <= key) all.push(new Holders(trial))
+      await new Lock(user.session, `/keys/${key}`).with(async (handle) => {
+        const holding = { role: 'exclusive', process: user.process, handle } as const
+        all[key]?.add(holding)
+        user.achieved += 1
+        await user.sleep(20).finally(() => all[key]?.remove(holding))
+      })
+    }
+    return {
+      use: async (user) => {
+        while (user.goesOn()) {
+          const from = Math.max(all.length - 3, 0)
+          const keys = Array.from({ length: 5 }, () => from + user.dice.integer(8))
+          await Promise.all(keys.map((key) => useKey(user, key)))
+          await user.sleep(100 * user.dice.integer(6))
+        }
+      },
+      violation: () =>
+        all
+          .slice(-40)
+          .map((holders) => holders.violation())
+          .find(Boolean),
+      leftover: (session) =>
+        all.map((_, key) => contendersLeft(session, `/keys/${key}`)).find(Boolean),
+    }
+  },
+}
+
 export const LOCK_PROPERTIES: readonly Property[] = [
   lockProperty('lock', '/lock', (session) => new Lock(session, '/lock')),
   lockProperty('simple-lock', '/simple', (session) => new SimpleLock(session, '/simple/lock'), {
@@ -368,6 +402,7 @@ export const LOCK_PROPERTIES: readonly Property[] = [
   lockProperty('semaphore', '/semaphore', (session) => new Semaphore(session, '/semaphore', 3), {
     together: 3,
   }),
+  lockPerKey,
   readWriteLock,
   webLocks,
   leaderElection,
