@@ -5,15 +5,16 @@
  * @see org.apache.curator.framework.recipes.atomic.DistributedAtomicLong, …shared.SharedCount
  */
 import { codeOf } from '../../core/base/kind.js'
-import { badArguments, checkOptions, checkPath, describe } from '../../app/api/arguments.js'
+import { badArguments, checkPath, checkRequestOptions, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { inTurn } from '../common/per-path.js'
 import { createParents } from '../common/requests.js'
-import { writing } from '../common/endings.js'
+import { quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { addThroughQueue, isShared, unsafe } from './shared-number.js'
+import { callCounter } from './counter-calls.js'
+import type { Addition, Attempt, CounterZnode } from './counter-calls.js'
+import { addThroughQueue, isShared } from './shared-number.js'
 import type { Count } from './shared-number.js'
 
 /** An empty string counts as 0, because another program may create the znode without data. */
@@ -25,7 +26,7 @@ const DECIMAL = /^(-?\d+)?$/
  * Curator's `succeeded()`. The outcome is unknown (`OUTCOME_UNKNOWN`) only if `signal` was aborted, or the session or
  * the replica has ended.
  *
- * Processes that add at the same time use a queue below `/counters` and take turns.
+ * Concurrent calls of one session share a write. Processes that add at the same time use a queue below `/counters` and take turns.
  *
  * Not guaranteed: that `value` includes the latest writes of other processes; call `await session.patient.sync()` first. If the
  * znode is deleted, the count starts at 0 again.
@@ -33,12 +34,19 @@ const DECIMAL = /^(-?\d+)?$/
 export class Counter {
   readonly path: string
   readonly #session: Coordinator
+  readonly #znode: CounterZnode
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
     checkPath(path)
     this.path = path
     this.#session = session
+    this.#znode = {
+      session,
+      path,
+      tryAdd: (choose, last) => this.#tryAdd(choose, last),
+      overwrite: (value, signal) => this.#overwrite(value, signal),
+    }
   }
 
   /**
@@ -56,26 +64,26 @@ export class Counter {
    * @throws TypeError (`BAD_ARGUMENTS`) if `n` or the sum is not a safe integer; then the count is unchanged.
    */
   add(n: number, options?: RequestOptions): Promise<number> {
-    return writing(this.#session, this.path, options?.signal, this.#add(n, options))
-  }
-
-  async #add(n: number, options: RequestOptions | undefined): Promise<number> {
-    checkOptions(options, ['signal'])
-    checkCount('the number to add', n)
-    return inTurn(this.#session, this.path, options?.signal, () => this.#count(n, options?.signal))
+    return this.#call('add', n, options) as Promise<number>
   }
 
   /** Replaces the value. */
   set(value: number, options?: RequestOptions): Promise<void> {
-    return writing(this.#session, this.path, options?.signal, this.#set(value, options))
+    return this.#call('set', value, options) as Promise<void>
   }
 
-  async #set(value: number, options: RequestOptions | undefined): Promise<void> {
-    checkOptions(options, ['signal'])
-    checkCount('a count', value)
-    await inTurn(this.#session, this.path, options?.signal, () =>
-      this.#overwrite(value, options?.signal),
-    )
+  #call(
+    kind: 'add' | 'set',
+    amount: number,
+    options: RequestOptions | undefined,
+  ): Promise<unknown> {
+    try {
+      checkRequestOptions(options)
+      checkCount(kind === 'add' ? 'the number to add' : 'a count', amount)
+      return callCounter({ kind, amount, signal: options?.signal, znode: this.#znode })
+    } catch (error) {
+      return quiet(this.#session, options?.signal, Promise.reject(error))
+    }
   }
 
   async #overwrite(value: number, signal: AbortSignal | undefined): Promise<void> {
@@ -90,23 +98,22 @@ export class Counter {
     }
   }
 
-  async #count(n: number, signal: AbortSignal | undefined): Promise<number> {
+  async #tryAdd(choose: (value: number) => Addition, last: Attempt): Promise<Attempt> {
     const session = this.#session
-    for (;;) {
-      signal?.throwIfAborted()
-      const { value, stat } = this.#read()
-      const sum = value + n
-      if (!Number.isSafeInteger(sum)) throw unsafe(value, n)
-      if (stat === null) {
-        if (await this.#create(sum, signal)) return sum
-        continue
-      }
-      const { czxid } = stat
-      if (!isShared({ session, czxid }) && (await this.#replace(stat, sum, signal))) return sum
-      const tally = { session, path: this.path, czxid, read: () => this.#read() }
-      const counted = await addThroughQueue(tally, n, signal)
-      if (counted !== undefined) return counted
+    const { value, stat } = this.#read()
+    const { amount, signal } = choose(value)
+    const sum = value + amount
+    if (!Number.isSafeInteger(sum)) {
+      throw badArguments(
+        `cannot add ${amount} to the counter's value ${value}: the sum is not a safe integer`,
+      )
     }
+    if (stat === null) return (await this.#create(sum, signal)) ? sum : undefined
+    const { czxid } = stat
+    if (last !== 'overtaken' && !isShared({ session, czxid }))
+      return (await this.#replace(stat, sum, signal)) ? sum : 'overtaken'
+    const tally = { session, path: this.path, czxid, read: () => this.#read() }
+    return addThroughQueue(tally, amount, signal)
   }
 
   async #replace(

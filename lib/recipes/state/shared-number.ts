@@ -7,10 +7,10 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import { badArguments } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Clock } from '../../app/session/port.js'
 import { abortable } from '../common/requests.js'
 import { contendersOf } from '../common/contenders.js'
 import { enter, leave } from '../common/entry.js'
@@ -21,6 +21,8 @@ import { LABEL } from '../common/znode-names.js'
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
 const PATIENCE_ROUNDS = 3
+/** A round trip that took longer may have included an election, and says nothing about the next ones. */
+const ROUND_TRIP_MS_MAX = 50
 /** The greatest number of additions in one transaction. */
 const ADDITIONS_MAX = 500
 /**
@@ -58,9 +60,8 @@ export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czx
 }
 
 /**
- * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or the session may not write
- *   to the queue.
- * @throws TypeError (`BAD_ARGUMENTS`) if the sum is not a safe integer.
+ * @returns The sum; `undefined` if nothing was added, because the number's znode is gone, the sum was not a safe
+ *   integer, or the session may not write to the queue.
  * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session is closed or its end is learned from a
  *   snapshot, or the addition's znode is deleted. Another process may have applied the addition.
  */
@@ -92,18 +93,14 @@ export async function addThroughQueue(
   }
 }
 
-export function unsafe(value: number, n: number): Error {
-  return badArguments(
-    `cannot add ${n} to the counter's value ${value}: the sum is not a safe integer`,
-  )
-}
-
 async function add(tally: SharedNumber, n: number): Promise<number | undefined> {
   const { session, czxid } = tally
   const queue = queueOf(czxid)
   // The answer is deleted with the session. This watch keeps it, in case the session ends before the answer is read.
   const answers = new Map<string, string>()
+  const alarm = new Alarm(session.clock)
   const onEvent = ({ type, path }: WatchEvent): void => {
+    alarm.ring()
     if (type === 'NodeDeleted' || !path.startsWith(`${queue}/${session.id}-`)) return
     try {
       // After a snapshot even a new znode can have its answer.
@@ -112,17 +109,19 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
       answers.set(path, UNREAD)
     }
   }
-  const stop = observe(session, queue, 'persistentRecursive', { onEvent, onEnd: () => undefined })
+  const stop = observe(session, queue, 'persistentRecursive', { onEvent, onEnd: alarm.ring })
   let own: string | undefined
   try {
+    const sentMs = session.clock.mono()
     own = await writeAddition(session, queue, n)
-    return own === undefined ? undefined : await awaitSum(tally, own, n)
+    if (own === undefined) return undefined
+    const roundTripMs = Math.min(session.clock.mono() - sentMs, ROUND_TRIP_MS_MAX)
+    return await awaitSum(tally, own, PATIENCE_ROUNDS * roundTripMs, alarm)
   } catch (error) {
     const end = session.endReason
-    if (end === undefined || codeOf(error) === 'BAD_ARGUMENTS') throw error
+    if (end === undefined) throw error
     const answer = own === undefined ? undefined : answers.get(own)
-    const sum = sumIn(answer ?? '', n)
-    if (sum !== undefined) return sum
+    if (answer !== undefined && isAnswer(answer)) return sumIn(answer)
     // After a snapshot the error has a cause. The watch may then have missed the answer.
     const isCertain = codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined
     if (isCertain && answer === undefined) throw end
@@ -136,25 +135,69 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
   }
 }
 
-/** Waits until a process has applied the queued addition `own`. Returns `undefined` if the number's znode is gone. */
-async function awaitSum(tally: SharedNumber, own: string, n: number): Promise<number | undefined> {
+/**
+ * Waits until a process has answered the queued addition `own`.
+ *
+ * Normally the first process in the queue applies all additions. That process may be blocked, so this process applies
+ * them itself after `patienceMs` per addition ahead of its own.
+ *
+ * @returns `undefined` if the addition was refused, or the number's znode is gone.
+ */
+async function awaitSum(
+  tally: SharedNumber,
+  own: string,
+  patienceMs: number,
+  alarm: Alarm,
+): Promise<number | undefined> {
   const { session, czxid, read } = tally
-  for (let round = 0; ; round += 1) {
-    const sum = sumIn(answerTo(session, own), n)
-    if (sum !== undefined) return sum
-    const { value, stat } = read()
-    if (stat === null) return undefined
-    const before = additionsIn(session, queueOf(czxid)).findIndex(({ path }) => path === own)
-    // Normally the first process in the queue applies all additions. That process may be blocked, so this process
-    // applies them itself after `PATIENCE_ROUNDS` round trips per addition ahead of its own.
-    if (before * PATIENCE_ROUNDS <= round) await addAll(tally, value, stat.version)
-    else await session.patient.sync()
+  const startMs = session.clock.mono()
+  for (;;) {
+    try {
+      const answer = answerTo(session, own)
+      if (isAnswer(answer)) return sumIn(answer)
+      const { value, stat } = read()
+      if (stat === null) return undefined
+      const before = additionsIn(session, queueOf(czxid)).findIndex(({ path }) => path === own)
+      const restMs = before * patienceMs - (session.clock.mono() - startMs)
+      if (restMs > 0) await alarm.wait(Math.ceil(restMs))
+      else await addAll(tally, value, stat.version)
+    } catch (error) {
+      // CONNECTION_LOSS: the replica has diverged. The sync waits for its repair.
+      if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+      await session.patient.sync()
+    }
   }
 }
 
-/** @returns `undefined` if the addition of `n` has no answer yet. */
-function sumIn(answer: string, n: number): number | undefined {
-  if (answer.startsWith(REFUSED)) throw unsafe(Number(answer.slice(REFUSED.length)), n)
+/** Lets one caller wait for news, but not longer than a given time. */
+class Alarm {
+  readonly #clock: Clock
+  #ring: (() => void) | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  wait(delayMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#clock.setTimer(delayMs, this.ring)
+      this.#ring = () => {
+        this.#ring = undefined
+        this.#clock.clearTimer(timer)
+        resolve()
+      }
+    })
+  }
+
+  readonly ring = (): void => this.#ring?.()
+}
+
+function isAnswer(data: string): boolean {
+  return data.startsWith(SUM) || data.startsWith(REFUSED)
+}
+
+/** @returns `undefined` if the addition was refused. */
+function sumIn(answer: string): number | undefined {
   return answer.startsWith(SUM) ? Number(answer.slice(SUM.length)) : undefined
 }
 

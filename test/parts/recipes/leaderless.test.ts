@@ -23,6 +23,7 @@ test('an abort ends every waiting call at once, even without a leader', async (t
   await world.partition([1], [2], [3])
   const first = counter.add(1)
   first.catch(() => undefined)
+  await world.advance(1)
   for (const wait of [
     (signal: AbortSignal) => counter.add(1, { signal }),
     (signal: AbortSignal) => new Lock(one, '/lock').acquire({ signal }),
