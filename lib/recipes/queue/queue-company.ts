@@ -12,7 +12,6 @@ export class Company {
   readonly #forget: () => void
   #consumers = 0
   #running = 0
-  /** True while an item runs alone or waits for that. */
   #isReserved = false
   readonly #wakers: (() => void)[] = []
 
@@ -30,6 +29,11 @@ export class Company {
   /** The number of `consume` calls. */
   get consumers(): number {
     return this.#consumers
+  }
+
+  /** True while an item runs alone or waits for that. No other item may begin then. */
+  get isReserved(): boolean {
+    return this.#isReserved
   }
 
   leave(): void {

@@ -1,6 +1,7 @@
 /** One `consume` call in one session. It claims items while it has room, locks each, and gives it to the consumer. */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
+import { handled } from '../../app/api/deferred.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Company } from './queue-company.js'
 import { claimItem } from './queue-index.js'
@@ -8,7 +9,7 @@ import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
 import { lockItem } from './queue-taking.js'
 import { Retries } from './retries.js'
-import type { RetryRules } from './retries.js'
+import type { RetryRules, Step } from './retries.js'
 
 /** Processes an item. The item is removed when the returned promise has resolved. */
 export type Consumer<S extends Coordinator = DefaultSession> = (
@@ -46,6 +47,13 @@ export interface ConsumePlan {
   readonly resumes: boolean
   /** When one of these is aborted, no further item begins. */
   readonly signals: readonly AbortSignal[]
+}
+
+/** An item whose lock was requested. */
+interface Taking {
+  readonly claim: Claim
+  readonly isAlone: boolean
+  readonly locking: Promise<QueueItem<Coordinator> | undefined>
 }
 
 export class Consumption {
@@ -94,37 +102,80 @@ export class Consumption {
       claim.giveBack()
       throw reason
     })
-    const isAlone = step === 'runAlone' || (this.#plan.concurrency === 1 && company.consumers === 1)
     this.#running.begin()
-    void this.#process(claim, step === 'run' || step === 'runAlone', isAlone)
-      .catch((error: unknown) => {
-        if (!signal.aborted || error !== signal.reason) this.#failure ??= { error }
-        this.#ending.abort()
-      })
+    void this.#work(this.#lock(claim, step, company), company)
+      .catch((error: unknown) => this.#fail(error))
       .finally(() => {
         end()
         this.#running.end()
       })
   }
 
-  async #process(claim: Claim, isMarked: boolean, isAlone: boolean): Promise<void> {
+  #fail(error: unknown): void {
+    const { signal } = this.#ending
+    if (!signal.aborted || error !== signal.reason) this.#failure ??= { error }
+    this.#ending.abort()
+  }
+
+  /**
+   * Processes one item after the other, while items are free. The removal of an item and the lock of the next one share a
+   * round trip. They are two requests, because the removal must not fail if another process locks that item first.
+   */
+  async #work(first: Taking, company: Company): Promise<void> {
+    for (let taking: Taking | undefined = first; taking !== undefined;) {
+      const item = await taking.locking
+      const isProcessed = item !== undefined && (await this.#process(item, taking.isAlone))
+      const removal = isProcessed && item.held ? item.done() : undefined
+      taking = this.#lockNext(taking.claim, company)
+      try {
+        await removal
+      } catch (error) {
+        // NO_NODE: another client has deleted the item.
+        if (codeOf(error) === 'NO_NODE') continue
+        this.#fail(error)
+        await (await taking?.locking)?.requeue()
+        return
+      }
+    }
+  }
+
+  #lockNext(last: Claim, company: Company): Taking | undefined {
+    if (this.#ending.signal.aborted || company.isReserved) return undefined
+    const claim = last.next()
+    if (claim === undefined) return undefined
+    const step = this.#retries?.stepBeforeLock(claim)
+    if (step !== 'runAlone') return this.#lock(claim, step, company)
+    // `run` claims it again, and waits until the other items have ended.
+    claim.giveBack()
+    return undefined
+  }
+
+  #lock(claim: Claim, step: Step | undefined, company: Company): Taking {
+    const isAlone = step === 'runAlone' || (this.#plan.concurrency === 1 && company.consumers === 1)
+    const marking = step === 'run' || step === 'runAlone' ? { isAlone } : undefined
+    return { claim, isAlone, locking: handled(lockItem(claim, this.#ending.signal, marking)) }
+  }
+
+  /** @returns true if the consumer has resolved. */
+  async #process(item: QueueItem<Coordinator>, isAlone: boolean): Promise<boolean> {
     const retries = this.#retries
-    const item = await lockItem(claim, this.#ending.signal, isMarked ? { isAlone } : undefined)
-    if (item === undefined) return
-    if (retries !== undefined && !(await retries.prepare(item, isAlone))) return
-    if (!item.held) return
+    if (retries !== undefined && !(await retries.prepare(item, isAlone))) return false
+    if (!item.held) return false
     try {
       await this.#callConsumer(item)
+      return true
     } catch (error) {
-      if (retries !== undefined) return retries.fail(item, error)
+      if (retries !== undefined) {
+        await retries.fail(item, error)
+        return false
+      }
       // To throw is a normal way to stop the work on a lost item.
-      if (this.#plan.resumes && !item.held && item.lost.aborted) return
+      if (this.#plan.resumes && !item.held && item.lost.aborted) return false
       // This `consume` must not claim the item that it gives back.
       this.#ending.abort()
       await item.requeue()
       throw error
     }
-    if (item.held) await item.done().catch(unlessDeleted)
   }
 
   /** After the timeout it rejects without waiting for the consumer, because that may never end. */
@@ -148,11 +199,6 @@ export class Consumption {
         .finally(() => clock.clearTimer(timer))
     })
   }
-}
-
-/** Ignores that another client has deleted the item. */
-function unlessDeleted(error: unknown): void {
-  if (codeOf(error) !== 'NO_NODE') throw error
 }
 
 function timeoutError(timeoutMs: number): Error {

@@ -47,6 +47,8 @@ export interface Claim {
   readonly marks: () => string[]
   /** Ends the claim. Call it once, also if the item was processed or could not be locked. */
   readonly giveBack: () => void
+  /** Claims another item, if one is free at once. */
+  readonly next: () => Claim | undefined
 }
 
 interface Waiter {
@@ -271,18 +273,28 @@ class QueueIndex {
   /** Gives the first free items to the waiting claims. The claim that has waited longest comes first. */
   #serve(): void {
     while (this.#waiters.size > 0) {
-      const item = this.#free.shift()
-      if (item === undefined) return
-      this.#claimed.add(item.name)
-      this.#waiters.shift()?.take({
-        session: this.#session,
-        queue: this.#queue,
-        item,
-        marks: () => this.#marksOf(item.name),
-        giveBack: () => this.#giveBack(item.name),
-      })
+      const claim = this.#claimFirst()
+      if (claim === undefined) return
+      this.#waiters.shift()?.take(claim)
     }
   }
+
+  #claimFirst(): Claim | undefined {
+    const item = this.#free.shift()
+    if (item === undefined) return undefined
+    this.#claimed.add(item.name)
+    return {
+      session: this.#session,
+      queue: this.#queue,
+      item,
+      marks: () => this.#marksOf(item.name),
+      giveBack: () => this.#giveBack(item.name),
+      next: this.#next,
+    }
+  }
+
+  /** It overtakes nobody, because claims wait only while no item is free. */
+  readonly #next = (): Claim | undefined => (this.#isClosed ? undefined : this.#claimFirst())
 
   #giveBack(name: string): void {
     this.#claimed.delete(name)

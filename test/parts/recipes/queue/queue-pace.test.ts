@@ -1,0 +1,37 @@
+// `consume` removes an item and locks the next one in one round trip.
+import test from 'ava'
+import { acl } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { codeOf, namesIn, scene } from '../support.js'
+
+test('an item costs one round trip, and begins only when the one before it is gone', async (t) => {
+  const { world, sessions } = await scene(t)
+  const zk = sessions.find((_, index) => index + 1 !== world.leader)!
+  const queue = new Queue(zk, '/queue')
+  const items = Array.from({ length: 40 }, (_, index) => String(index))
+  const putAt = world.now
+  for (const item of items) await queue.put(item)
+  const consumeAt = world.now
+  const seen: string[] = []
+  const abort = new AbortController()
+  const consumer = (data: Buffer): void => {
+    t.is(namesIn(zk, '/queue/items').length, items.length - seen.length)
+    if (seen.push(String(data)) === items.length) abort.abort('enough')
+  }
+  t.is(await codeOf(queue.consume(consumer, { signal: abort.signal })), 'enough')
+  t.deepEqual(seen, items)
+  t.true(world.now - consumeAt < 1.5 * (consumeAt - putAt))
+})
+
+test('if an item cannot be removed, `consume` rejects, and the next item neither begins nor stays locked', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [zk] = sessions
+  const queue = new Queue(zk, '/queue')
+  for (const item of ['a', 'b']) await queue.put(item)
+  await zk.setACL('/queue/items', acl.readOnly)
+  const seen: string[] = []
+  const consuming = queue.consume((data) => void seen.push(String(data)), { attempts: 2 })
+  t.is(await codeOf(consuming), 'NO_AUTH')
+  await world.advance(100)
+  t.deepEqual([seen, namesIn(zk, '/queue/locks'), namesIn(zk, '/queue/begun')], [['a'], [], []])
+})
