@@ -114,6 +114,7 @@ type ReplicaMessage = Extract<
       | 'snapEnd'
       | 'divergence'
       | 'oldCopy'
+      | 'watching'
   }
 >
 
@@ -137,6 +138,8 @@ function describeReplicaMessage(message: ReplicaMessage): string {
       return `DIVERGED at ${formatZxid(message.zxid)}`
     case 'oldCopy':
       return `OLDCOPY the newest opening is ${message.newest.incarnation}`
+    case 'watching':
+      return `WATCHING ${message.added.length} more keys, ${message.removed.length} fewer`
   }
 }
 
@@ -237,6 +240,8 @@ function describeOutput(output: ViewOutput): string {
       return `nothing; has applied ${formatZxid(output.lastZxid)}`
     case 'diverged':
       return `for a snapshot: diverged at ${formatZxid(output.zxid)}`
+    case 'watching':
+      return `for the txns of ${output.added.length} more keys, ${output.removed.length} fewer`
     case 'trace':
       return `for traces of ${output.on.join(', ')}`
   }

@@ -10,6 +10,8 @@ import { unreachable } from '../../core/base/assert.js'
 import { isError } from '../../core/base/kind.js'
 import { SESSIONS_PER_VIEW_MAX, SESSIONS_RESERVED } from '../../core/base/limits.js'
 import type { Attachment } from '../../core/protocol/request.js'
+import { KeyCounts, keyOfWatch } from '../../core/protocol/watch-keys.js'
+import type { KeyChange } from '../../core/protocol/watch-keys.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
@@ -95,6 +97,8 @@ export class View implements SessionHost {
   readonly #heartbeats: Heartbeats
   readonly #outbox: Outbox
   readonly #traces = new ReplicaTraces()
+  /** The keys of all watches. The leader may delay the txns that have none of them. */
+  readonly #watchKeys = new KeyCounts()
   #status: ReplicaStatus | undefined
   #statusAt = 0
   /** True while a leader serves the replica, even if this View has not applied all committed txns yet. */
@@ -119,7 +123,12 @@ export class View implements SessionHost {
     )
     this.#heartbeats = new Heartbeats(options.clock, this.#sessions.own, (heartbeat, sessions) => {
       this.#outbox.push({ kind: 'heartbeat', heartbeat, sessions })
+      // Keys are removed only now, because most watches are set again soon after they have fired.
+      this.#tellWatches(this.#watchKeys.take())
     })
+    this.localState.watches.onScope = (path, scope, by) => {
+      if (this.#watchKeys.count(keyOfWatch(path, scope), by)) this.flushLater()
+    }
     options.port.receive((inputs) => this.#onInputs(inputs))
   }
 
@@ -270,6 +279,7 @@ export class View implements SessionHost {
     const { lastZxid, digest } = this.localState.tree
     outbox.giveCredit(lastZxid, digest)
     this.#reportTraceSubscribers()
+    this.#tellWatches(this.#watchKeys.takeAdded())
     for (const core of this.#unsent) outbox.request(core.takeRequests())
     this.#unsent.clear()
     // Sessions are requested only when there is a leader. A session's first lease starts when the request is sent, so
@@ -286,6 +296,10 @@ export class View implements SessionHost {
   #reportTraceSubscribers(): void {
     const on = this.#traces.change()
     if (on !== undefined) this.#outbox.push({ kind: 'trace', on })
+  }
+
+  #tellWatches(change: KeyChange | undefined): void {
+    if (change !== undefined) this.#outbox.push({ kind: 'watching', ...change })
   }
 
   #onInputs(inputs: readonly ViewInput[]): void {

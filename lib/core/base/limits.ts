@@ -63,6 +63,10 @@ export const FRAME_BYTES_MAX: number = 16 * MIB
 export const PROPOSAL_BYTES_MAX: number = MIB
 /** Bytes of proposals that were sent to one learner and not acknowledged yet. */
 export const LEARNER_WINDOW_BYTES: number = 16 * MIB
+/** Txns that a leader delays for a batch. A larger batch would save nothing, and block its receiver for longer. */
+export const PACED_BYTES_MAX: number = 64 * 1024
+/** Txns that an observer collects for one transaction on its disk. */
+export const UNSTORED_BYTES_MAX: number = 256 * 1024
 /** Smaller requests of other sessions may overtake a request of at least this size on the way to the leader. */
 export const LARGE_REQUEST_BYTES: number = 16 * KIB
 /** Guests of one replica: linked members that are not in its list of peers. */

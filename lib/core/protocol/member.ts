@@ -66,6 +66,8 @@ export const MEMBER_CHANGES_PROTOCOL = 4
 export const COMMIT_IF_DURABLE_PROTOCOL = 5
 /** From this version on, leaders understand observers and second ports in a change of the members. */
 export const LISTED_OBSERVERS_PROTOCOL = 6
+/** From this version on, leaders understand the message `watching`. */
+export const WATCHING_PROTOCOL = 6
 
 /** The versions that a member supports. */
 export type Versions = Pick<Member, 'protocol' | 'oldestProtocol'>

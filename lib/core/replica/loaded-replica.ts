@@ -7,10 +7,11 @@
 import { assert, unreachable } from '../base/assert.js'
 import { REPLACED_BYTES_MAX } from '../base/limits.js'
 import type { Random } from '../base/random.js'
-import { PROTOCOL_VERSION } from '../protocol/member.js'
+import { PROTOCOL_VERSION, WATCHING_PROTOCOL } from '../protocol/member.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Request } from '../protocol/request.js'
 import { CONFIG_PATH, isListedObserver } from '../protocol/voter-list.js'
+import type { KeyChange } from '../protocol/watch-keys.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { sizeOfTxn } from '../tree/size.js'
 import { Tree } from '../tree/tree.js'
@@ -24,14 +25,15 @@ import { Leading } from '../zab/leading.js'
 import type { ZabMessage } from '../zab/message.js'
 import { quietTickMs } from '../zab/options.js'
 import { ZabMember } from '../zab/member.js'
-import { isOldCopy } from '../zab/registry-log.js'
 import { applyDecided, verifyUnappliedLog } from './apply-decided.js'
 import type { ReplicaCounter } from './counters.js'
+import { DiskBatches } from './disk-batches.js'
 import type { Effect, Write } from './effect.js'
 import { hasEnded } from './ended-session.js'
 import { Forwards } from './forward.js'
 import type { Instant, LinkNumber, Ticket } from './input.js'
 import { LeaderState } from './leader/leader-state.js'
+import { ownerOf } from './leader/waiters.js'
 import { loadTree } from './load.js'
 import type { Recovered } from './load.js'
 import type { Message, SessionReport, SnapEndMessage, SnapNodesMessage } from './message.js'
@@ -48,6 +50,7 @@ export class LoadedReplica {
   readonly #options: ReplicaOptions
   readonly #journal = new Journal<Write>()
   readonly #zab: ZabMember<Txn>
+  readonly #diskBatches: DiskBatches
   readonly #views: Views
   readonly #pendingRequests: PendingRequests
   readonly #snapshots: Snapshots
@@ -88,6 +91,7 @@ export class LoadedReplica {
       journal,
       random.fork('zab'),
     )
+    this.#diskBatches = new DiskBatches(this.#zab, journal)
     this.#traces = new Traces(now, views)
     this.#snapshots = new Snapshots(
       this.#zab,
@@ -105,7 +109,12 @@ export class LoadedReplica {
   }
 
   get deadline(): number {
-    return Math.min(this.#zab.deadline, this.#tickAt)
+    return Math.min(this.#zab.deadline, this.#tickAt, this.#batchAt)
+  }
+
+  /** The time at which `finish` will send or store delayed txns. */
+  get #batchAt(): number {
+    return Math.min(this.#leader.waiters?.deadline ?? Infinity, this.#diskBatches.deadline)
   }
 
   get tree(): Tree {
@@ -145,7 +154,8 @@ export class LoadedReplica {
   }
 
   onTimeout(now: Instant): void {
-    const lateMs = now.mono - this.deadline
+    const lateMs = now.mono - Math.min(this.#zab.deadline, this.#tickAt)
+    if (lateMs < 0 && now.mono >= this.#batchAt) return
     // A late timer means that this replica was paused and could receive no heartbeats, so the leases are extended.
     if (lateMs > this.#options.timing.tickMs) this.#leader.proposer?.extend(lateMs)
     this.#zab.onTimeout(now.mono)
@@ -198,16 +208,18 @@ export class LoadedReplica {
   onForward(now: Instant, link: LinkNumber, requests: readonly Request[]): void {
     this.#zab.onHeard(now.mono, link)
     this.count('forwardsReceived', requests.length)
-    // In a shared directory, followers wait for COMMIT. Saving that round trip gains no time on one machine, and the
-    // writer would get further ahead of the other processes.
-    if (this.#zab.role instanceof Leading && this.#options.areVotersSlots !== true)
-      this.#zab.role.onForward(link)
+    if (this.#zab.role instanceof Leading) this.#zab.role.onForward(link)
     this.#leader.over(link)?.receive(now.mono, requests)
   }
 
   onReport(now: Instant, link: LinkNumber, sessions: SessionReport): void {
     this.#zab.onHeard(now.mono, link)
     this.#leader.over(link)?.report(now.mono, sessions, link)
+  }
+
+  onWatching(now: Instant, link: LinkNumber, change: KeyChange): void {
+    this.#zab.onHeard(now.mono, link)
+    this.#leader.waiters?.onWatching(link, change)
   }
 
   onLease(now: Instant, link: LinkNumber, sessions: SessionReport): void {
@@ -254,8 +266,7 @@ export class LoadedReplica {
   /** Called when another member knows a newer incarnation of this database. */
   onOldCopy(now: Instant, link: LinkNumber, newest: Incarnation): void {
     this.#zab.onHeard(now.mono, link)
-    if (!renounceIfOld(this.#zab, newest, `database ${now.wall} ${link}`)) return
-    this.count('oldCopies', 1)
+    if (this.#zab.renounceIfOld(newest, `database ${now.wall} ${link}`)) this.count('oldCopies', 1)
   }
 
   /** True if this replica was removed from the voters, and has stored the loss of its vote on disk. */
@@ -275,15 +286,16 @@ export class LoadedReplica {
   finish(now: Instant): Effect[] {
     this.carryOut(now)
     this.#report(now)
+    this.#tellWatches(this.#views.watched.take())
     this.#submit(now)
-    this.#lead(now)
-    this.#zab.flush()
+    this.#leader.propose(now, this.#reports)
+    this.#zab.flush(now.mono)
     this.carryOut(now)
-    this.#snapshots.advance(now, this.#tree, Math.min(this.#views.pinned, this.#zab.pinned))
-    this.#feedViews()
-    const batch = this.#journal.take()
-    if (batch !== undefined)
-      this.#effects.push({ kind: 'persist', ticket: batch.ticket, writes: batch.writes })
+    const released = this.#leader.waiters?.releaseToViews(now.mono) ?? Infinity
+    const pinned = Math.min(this.#views.pinned, this.#zab.pinned, released)
+    this.#snapshots.advance(now, this.#tree, pinned)
+    this.#feedViews(released)
+    for (const effect of this.#diskBatches.takeDue(now.mono)) this.#effects.push(effect)
     for (const effect of this.#traces.take()) this.#effects.push(effect)
     for (const effect of this.#reports.due(now.mono, this.#tree)) this.#effects.push(effect)
     const effects = this.#effects
@@ -291,8 +303,13 @@ export class LoadedReplica {
     return effects
   }
 
-  #feedViews(): void {
-    for (const effect of this.#views.feed(this.#tree, this.history)) {
+  /** Returns the last effects of a replica that closes: the txns that an observer has not stored yet. */
+  close(): readonly Effect[] {
+    return this.#diskBatches.takeWaiting()
+  }
+
+  #feedViews(released: Zxid): void {
+    for (const effect of this.#views.feed(this.#tree, this.history, released)) {
       this.#effects.push(effect)
       const isCaughtUp = effect.input.kind === 'snapshotEnd'
       if (isCaughtUp) this.#pendingRequests.reopen(effect.view, this.#tree)
@@ -337,7 +354,7 @@ export class LoadedReplica {
         this.#snapshots.stopSending(effect.link)
         return this.#leader.watchDeaths()
       case 'pingQuorum':
-        return this.#confirm(effect.number)
+        return this.#leader.confirm(effect.number, this.#views, this.#tree)
       case 'logCheckWanted':
         return verifyUnappliedLog(this.#tree, this.history)
       case 'snapshotWanted':
@@ -354,7 +371,10 @@ export class LoadedReplica {
   }
 
   #apply(now: Instant, entry: Entry<Txn>): void {
+    const { waiters } = this.#leader
+    const owner = waiters && ownerOf(entry.txn, this.#tree)
     const { changes } = applyDecided(this.#tree, entry)
+    waiters?.applied(entry.zxid, owner, changes)
     this.#pendingRequests.applied(entry.zxid, entry.txn, this.#tree)
     this.#leader.proposer?.applied(now.mono, entry, changes)
   }
@@ -362,9 +382,10 @@ export class LoadedReplica {
   #onServing(now: Instant, leader: number): void {
     const { role } = this.#zab
     if (role instanceof Leading) {
-      this.#leader.begin(now, role, this.#tree)
+      this.#leader.begin(now, role, this.#tree, this.#views)
     } else if (role instanceof Following) {
       this.#leaderLink = role.link.link
+      this.#tellWatches({ added: this.#views.watched.keys, removed: [] })
     }
     assert(
       leader === this.#options.id || this.#leaderLink !== undefined,
@@ -410,11 +431,15 @@ export class LoadedReplica {
     this.#send(this.#leaderLink, { kind: 'report', sessions: this.#views.takeHeartbeats() })
   }
 
-  #confirm(ping: number): void {
-    for (const { source, sessions } of this.#leader.proposer?.confirm(ping) ?? []) {
-      if (source === 'self') this.#effects.push(...this.#views.lease(sessions, this.#tree))
-      else this.#send(source, { kind: 'lease', sessions })
-    }
+  #tellWatches(change: KeyChange | undefined): void {
+    if (change === undefined || this.#options.timing.pace === undefined) return
+    this.#leader.waiters?.onViewsWatching(change)
+    const link = this.#leaderLink
+    if (
+      link !== undefined &&
+      (this.#zab.links.get(link)?.member.protocol ?? 0) >= WATCHING_PROTOCOL
+    )
+      this.#send(link, { kind: 'watching', ...change })
   }
 
   /** Sends new requests of the Views to the leader. Without a leader they are kept. */
@@ -433,22 +458,6 @@ export class LoadedReplica {
     const leader = this.#zab.links.get(link)?.member.protocol ?? PROTOCOL_VERSION
     for (const message of this.#forwards.messages(requests, this.#tree, leader))
       this.#send(link, message)
-  }
-
-  #lead(now: Instant): void {
-    const { proposer } = this.#leader
-    if (proposer === undefined) return
-    const { length } = this.history
-    const isDone = proposer.propose(now)
-    const cleaned = proposer.cleaner.takeCleaned()
-    this.count('containersDeleted', cleaned.containersDeleted)
-    this.count('ttlDeleted', cleaned.ttlDeleted)
-    if (this.history.length > length) this.count('proposals', this.history.length - length)
-    if (isDone) return
-    const { role } = this.#zab
-    assert(role instanceof Leading, 'only a leader may propose txns')
-    this.count('rollovers', 1)
-    role.resign('the counter of its epoch is used up')
   }
 
   /** Begins to receive a leader's snapshot. A starting replica drops a large tree first: it may lack memory for both. */
@@ -479,19 +488,4 @@ export class LoadedReplica {
   #send(link: LinkNumber, message: Message): void {
     this.#effects.push({ kind: 'send', link, message })
   }
-}
-
-/**
- * A database restored from an old copy has forgotten its promises, so it must give up its vote. It takes a new database
- * id, and waits until a leader grants the vote to the new id.
- *
- * @param newest  The newest incarnation of this database that another member knows.
- * @param seed  Makes the new id unique.
- * @returns False if `newest` does not prove an old copy. Then the database keeps its vote.
- */
-function renounceIfOld(zab: ZabMember<Txn>, newest: Incarnation, seed: string): boolean {
-  const own = zab.incarnation()
-  if (newest.databaseId !== own.databaseId || !isOldCopy(newest, own)) return false
-  zab.renounceVote(seed, 'restored from an old copy')
-  return true
 }

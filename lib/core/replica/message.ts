@@ -1,6 +1,7 @@
-/** Messages between members besides Zab's own: forwarded requests, leases, and the slices of a snapshot. */
+/** Messages between members besides Zab's own: forwarded requests, leases, watches, and the slices of a snapshot. */
 import type { Incarnation } from '../protocol/member.js'
 import type { Request, SessionId } from '../protocol/request.js'
+import type { KeyChange } from '../protocol/watch-keys.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { SessionRecord, SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Txn } from '../tree/txn.js'
@@ -71,6 +72,14 @@ export interface OldCopyMessage {
   readonly newest: Incarnation
 }
 
+/**
+ * Learner → leader: the keys of its Views' watches have changed. The first one after UPTODATE has all keys, and allows
+ * the leader to delay the txns that the learner does not wait for.
+ */
+export interface WatchingMessage extends KeyChange {
+  readonly kind: 'watching'
+}
+
 export type Message =
   | ZabMessage<Txn>
   | ForwardMessage
@@ -81,3 +90,4 @@ export type Message =
   | SnapEndMessage
   | DivergenceMessage
   | OldCopyMessage
+  | WatchingMessage

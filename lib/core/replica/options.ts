@@ -75,10 +75,13 @@ export const DEFAULT_BOUNDS: ReplicaBounds = {
   containerIntervalMs: CLEANER_INTERVAL_MS,
 }
 
-/** Times of elections, pings and synchronization. */
+/** Times of elections, pings, synchronization and batches. */
 export type ReplicaTiming = ZabTiming
 
-export const DEFAULT_REPLICA_TIMING: ReplicaTiming = DEFAULT_TIMING
+export const DEFAULT_REPLICA_TIMING: ReplicaTiming = {
+  ...DEFAULT_TIMING,
+  pace: { batchMs: 5, observerMsMax: 50, diskMs: 200 },
+}
 
 /** The options of the consensus core, from the replica's options and its disk. */
 export function zabOptionsOf(options: ReplicaOptions, recovered: Recovered): ZabOptions<Txn> {
@@ -92,5 +95,7 @@ export function zabOptionsOf(options: ReplicaOptions, recovered: Recovered): Zab
     incarnation: { incarnation, incarnationKey },
     counterMax: bounds.counterMax,
     windowBytes: bounds.learnerWindowBytes,
+    // Saving that round trip gains no time on one machine, and the writer would get further ahead of the other processes.
+    awaitsCommit: options.areVotersSlots,
   }
 }

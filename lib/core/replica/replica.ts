@@ -151,9 +151,9 @@ export class Replica {
     return NO_EFFECTS
   }
 
-  #close(): Effect[] {
+  #close(): readonly Effect[] {
     this.#isOver = true
-    return []
+    return this.#loaded?.close() ?? []
   }
 
   #route(
@@ -205,6 +205,8 @@ export class Replica {
         return this.#onDivergence(loaded, now, link, message.zxid)
       case 'oldCopy':
         return loaded.onOldCopy(now, link, message.newest)
+      case 'watching':
+        return loaded.onWatching(now, link, message)
       default:
         return loaded.onZabMessage(now, link, message)
     }
@@ -227,6 +229,8 @@ export class Replica {
       case 'diverged':
         loaded.count('viewDivergences', 1)
         return this.#views.restart(view)
+      case 'watching':
+        return this.#views.watching(view, output)
       case 'trace':
         return this.#views.listen(view, output.on)
       default:
@@ -255,6 +259,7 @@ export class Replica {
       this.#views.credit(input.view, input.output.messages)
     }
     if (input.output.kind === 'diverged') this.#views.restart(input.view)
+    if (input.output.kind === 'watching') this.#views.watching(input.view, input.output)
     if (input.output.kind === 'trace') this.#views.listen(input.view, input.output.on)
     return []
   }

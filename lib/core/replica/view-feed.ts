@@ -31,6 +31,8 @@ export class ViewFeed {
   #inFlightBytes = 0
   #isCreditWanted = false
   snapshots = 0
+  /** The keys of the View's watches. */
+  readonly watched: Set<number> = new Set()
 
   constructor(view: number, bounds: ReplicaBounds) {
     this.view = view
@@ -88,9 +90,10 @@ export class ViewFeed {
    * Yields the messages that the View may get now. The caller must send all of them. The tree must hold exactly the
    * committed txns.
    *
+   * @param released A View that has the txns up to this zxid gets no further ones yet.
    * @throws DivergenceError if a bit of a znode has flipped.
    */
-  *next(tree: Tree, history: History<Txn>): Generator<ViewInput> {
+  *next(tree: Tree, history: History<Txn>, released: Zxid = Infinity): Generator<ViewInput> {
     if (this.#walk !== undefined && this.#walk.tree !== tree) this.restart()
     // A View that is blocked in the middle of a snapshot must not prevent the log from being trimmed forever.
     if (
@@ -102,7 +105,7 @@ export class ViewFeed {
     // After a reload from disk, the tree may be older than the txns already sent. A View never goes back to an older
     // state, so nothing is sent until the tree has caught up.
     if (tree.lastZxid < this.#sent) return
-    while (this.#hasCredit()) {
+    while (this.#hasCredit() && (this.#needsSnapshot || this.#sent < released)) {
       const input = this.#needsSnapshot ? this.#nextSlice(tree, history) : this.#nextTxns(history)
       if (input === undefined) break
       yield input

@@ -3,6 +3,7 @@
  * the simulator and in memory they are direct calls.
  */
 import type { Request, SessionId } from '../protocol/request.js'
+import type { KeyChange } from '../protocol/watch-keys.js'
 import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { SnapshotTail, ZnodeRecord } from '../tree/record.js'
 import type { Digest, Txn } from '../tree/txn.js'
@@ -197,5 +198,7 @@ export type ViewOutput =
     }
   /** The View's state does not match the digest in a txn. The View needs a snapshot. */
   | { readonly kind: 'diverged'; readonly zxid: Zxid }
+  /** The keys of the View's watches have changed. */
+  | ({ readonly kind: 'watching' } & KeyChange)
   /** From now on the View wants only these kinds of traces. */
   | { readonly kind: 'trace'; readonly on: readonly TraceKind[] }

@@ -1,10 +1,12 @@
 /**
- * The Views attached to this replica, the traces that they want, and their heartbeats since the last report.
+ * The Views attached to this replica, their watches, the traces that they want, and their latest heartbeats.
  *
  * Until the replica first has a leader, the Views of a pending `join` are *waiting*: nobody reads them. They get a
  * snapshot that the replica is loading anyway, from its disk or its leader. But no snapshot is made for them.
  */
 import type { SessionId } from '../protocol/request.js'
+import { KeyCounts, applyKeyChange } from '../protocol/watch-keys.js'
+import type { KeyChange } from '../protocol/watch-keys.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Tree } from '../tree/tree.js'
 import type { Txn } from '../tree/txn.js'
@@ -22,6 +24,8 @@ export type SendToViewNow = (view: number, input: ViewInput) => void
 const NOBODY: readonly number[] = []
 
 export class Views {
+  /** The keys of the watches of all Views. */
+  readonly watched: KeyCounts = new KeyCounts()
   readonly #bounds: ReplicaBounds
   readonly #sendToViewNow: SendToViewNow | undefined
   readonly #feeds = new Map<number, ViewFeed>()
@@ -99,6 +103,7 @@ export class Views {
 
   detach(view: number): void {
     this.#formerSnapshots += this.#feeds.get(view)?.snapshots ?? 0
+    for (const key of this.#feeds.get(view)?.watched ?? []) this.watched.count(key, -1)
     this.#feeds.delete(view)
     this.#smallWindowViews.delete(view)
     this.listen(view, [])
@@ -116,6 +121,14 @@ export class Views {
 
   listening(kind: TraceKind): readonly number[] {
     return this.#listening.get(kind) ?? NOBODY
+  }
+
+  watching(view: number, change: KeyChange): void {
+    const feed = this.#feeds.get(view)
+    if (feed === undefined) return
+    applyKeyChange(feed.watched, change)
+    for (const key of change.added) this.watched.count(key, 1)
+    for (const key of change.removed) this.watched.count(key, -1)
   }
 
   credit(view: number, messages: number): void {
@@ -171,14 +184,20 @@ export class Views {
   /**
    * Yields the messages that each View may get now. The caller must send all of them.
    *
+   * @param released A View that has the txns up to this zxid gets no further ones yet.
    * @throws DivergenceError if a znode that is read for a snapshot no longer matches its hash.
    */
-  *feed(tree: Tree, history: History<Txn>): Generator<Effect & { readonly kind: 'view' }> {
+  *feed(
+    tree: Tree,
+    history: History<Txn>,
+    released: Zxid,
+  ): Generator<Effect & { readonly kind: 'view' }> {
     // This replica's state is wrong until a leader's snapshot has arrived.
     if (history.needsSnapshot) return
     for (const feed of this.#feeds.values()) {
       if (this.#isWaiting(feed)) continue
-      for (const input of feed.next(tree, history)) yield { kind: 'view', view: feed.view, input }
+      for (const input of feed.next(tree, history, released))
+        yield { kind: 'view', view: feed.view, input }
     }
   }
 

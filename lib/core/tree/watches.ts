@@ -9,6 +9,7 @@ import { assert, unreachable } from '../base/assert.js'
 import type { Acl } from '../protocol/acl.js'
 import { parentOf } from '../protocol/path.js'
 import type { WatchEvent, WatchEventType, WatchKind } from '../protocol/watch-event.js'
+import type { WatchScope } from '../protocol/watch-keys.js'
 import { ZooKeeperError } from '../protocol/zookeeper-error.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { Change } from './change.js'
@@ -45,6 +46,8 @@ export class WatchTable<W> {
   readonly #limitBytes: () => number
   /** Approximate memory of all entries in `#data` and `#child`. */
   #entryBytes = 0
+  /** Gets the changes of a count for each path and scope. The count is above 0 exactly while that scope is watched. */
+  onScope: ((path: string, scope: WatchScope, by: 1 | -1) => void) | undefined
 
   /** @param limitBytes Returns the memory that the watches may take. */
   constructor(limitBytes: () => number = () => Infinity) {
@@ -231,6 +234,7 @@ export class WatchTable<W> {
     if (watchers === undefined) {
       watchers = new Map()
       table.set(path, watchers)
+      this.onScope?.(path, table === this.#data ? 'znode' : 'children', 1)
     }
     const modes = watchers.get(watcher) ?? 0
     if (mode === RECURSIVE && (modes & RECURSIVE) === 0) this.#countRecursive(path, 1)
@@ -253,7 +257,10 @@ export class WatchTable<W> {
     }
     watchers.delete(watcher)
     this.#entryBytes -= WATCH_BYTES + path.length
-    if (watchers.size === 0) table.delete(path)
+    if (watchers.size === 0) {
+      table.delete(path)
+      this.onScope?.(path, table === this.#data ? 'znode' : 'children', -1)
+    }
     this.#forgetPath(path, watcher)
   }
 
@@ -270,6 +277,7 @@ export class WatchTable<W> {
   #countRecursive(path: string, change: 1 | -1): void {
     const count = (this.#recursive.get(path) ?? 0) + change
     assert(count >= 0, 'the number of recursive watches at a path must not be negative')
+    this.onScope?.(path, 'descendants', change)
     if (count === 0) this.#recursive.delete(path)
     else this.#recursive.set(path, count)
   }

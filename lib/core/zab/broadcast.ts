@@ -13,6 +13,7 @@ import type { Epoch, Zxid } from '../protocol/zxid.js'
 import type { Learner, Learners } from './learners.js'
 import type { ZabMember } from './member.js'
 import type { CommitMessage, ProposalMessage } from './message.js'
+import { Pacing } from './pacing.js'
 
 /**
  * The leader keeps the log for a learner that lacks at most this many send windows. A learner that lacks more needs a
@@ -23,6 +24,7 @@ const WINDOWS_KEPT = 4
 export class Broadcast<T> {
   readonly #zab: ZabMember<T>
   readonly #learners: Learners<T>
+  readonly #pacing: Pacing<T>
   /**
    * The newest message of each kind. Learners that need the same message get the same object, so that it is encoded
    * once.
@@ -37,22 +39,32 @@ export class Broadcast<T> {
   constructor(zab: ZabMember<T>, learners: Learners<T>) {
     this.#zab = zab
     this.#learners = learners
+    this.#pacing = new Pacing(zab, learners)
+  }
+
+  /** The time at which `flush` will send delayed txns; `Infinity` if there are none. */
+  get batchAt(): number {
+    return this.#pacing.deadline
   }
 
   /**
-   * Sends every learner the proposals it lacks, as far as its window allows, and the newest commit.
+   * Sends every learner the proposals it lacks, and the newest commit, as far as its window and `Pacing` allow.
    *
    * @returns Learners that need entries which were trimmed from the log. Their links must be closed.
    */
   flush(): readonly Learner[] {
     const lost: Learner[] = []
+    this.#pacing.begin()
     for (const learner of this.#learners.all()) {
       if (learner.getsProposals && learner.sent < this.#zab.history.base) {
         lost.push(learner)
         continue
       }
-      if (learner.getsProposals) this.#feed(learner)
-      if (learner.phase !== 'serving') continue
+      if (learner.hasForwarded) learner.awaited = this.#zab.history.lastZxid
+      learner.hasForwarded = false
+      const share = this.#pacing.shareOf(learner)
+      if (learner.getsProposals && share !== 'nothing') this.#feed(learner)
+      if (learner.phase !== 'serving' || share !== 'all') continue
       this.#sendCommit(learner)
       this.#sendCommitIfDurable(learner)
     }
@@ -144,8 +156,7 @@ export class Broadcast<T> {
 
   #sendCommitIfDurable(learner: Learner): void {
     const { history } = this.#zab
-    if (learner.hasForwarded) learner.awaited = history.lastZxid
-    learner.hasForwarded = false
+    if (this.#zab.options.awaitsCommit === true) return
     const known = Math.max(history.committed, learner.commitIfDurableSent)
     if (learner.awaited <= known) return
     if (learner.link.member.protocol < COMMIT_IF_DURABLE_PROTOCOL) return

@@ -1,7 +1,7 @@
 /**
  * The journal records which writes were requested from the disk, and which of them are durable.
  *
- * All writes of one step form one batch, with one ticket and one transaction. Code that must wait for the disk keeps
+ * All writes of one step are in one batch, with one ticket and one transaction. Code that must wait for the disk keeps
  * the ticket of its write and asks `isDurable`. A zxid would not do: an entry can be truncated and written again while
  * the older write is still in progress (etcd-io/raft, `newStorageAppendRespMsg`).
  */
@@ -52,6 +52,11 @@ export class Journal<W> implements JournalWriter<W> {
   write(write: W): Ticket {
     this.#writes.push(write)
     return this.#next
+  }
+
+  /** The writes of the batch that has not ended yet. */
+  get writes(): readonly W[] {
+    return this.#writes
   }
 
   /** Ends the batch of this step; `undefined` if nothing was written. */

@@ -55,6 +55,7 @@ export class Leading<T> implements Role<T> {
   #isBootstrap = false
   #pingedAt: number
   #pingAt: number
+  #acks = 0
 
   /** @param early  FOLLOWERINFOs that arrived before this member knew that it was elected. */
   constructor(zab: ZabMember<T>, early: ReadonlyMap<LinkNumber, FollowerInfoMessage>) {
@@ -81,6 +82,11 @@ export class Leading<T> implements Role<T> {
 
   get deadline(): number {
     return this.#pingAt
+  }
+
+  /** The time at which `flush` will send delayed txns; `Infinity` if there are none. */
+  get batchAt(): number {
+    return this.#broadcast.batchAt
   }
 
   enter(): void {
@@ -388,6 +394,7 @@ export class Leading<T> implements Role<T> {
         'the learner acknowledged an older zxid than in its previous ACK',
       )
     learner.acked = message.zxid
+    learner.ackNumber = ++this.#acks
     learner.voter = message.voter
     this.#advance()
   }

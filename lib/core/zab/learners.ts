@@ -42,8 +42,14 @@ export class Learner {
   hasForwarded = false
   /** The learner's requests wait for the txns up to this zxid. This is an estimate, and affects only the speed. */
   awaited: Zxid = 0
+  /** The keys of the learner's watches (core/protocol/watch-keys.ts). Until it tells them, it gets every txn at once. */
+  watched: Set<number> | undefined
+  /** The newest decided txn that a session or a watch of the learner waits for. */
+  needed: Zxid = 0
   /** Newest zxid on the learner's disk. */
   acked: Zxid = 0
+  /** The position of the learner's newest ack among all acks that the leader has received. */
+  ackNumber = 0
   /** Number of the latest ping that the learner has answered. */
   ponged = 0
 

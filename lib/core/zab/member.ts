@@ -19,7 +19,7 @@ import { Leading } from './leading.js'
 import { Links } from './links.js'
 import type { LinkNumber, LinkState } from './links.js'
 import { Looking } from './looking.js'
-import { isVoterChange } from './registry-log.js'
+import { isOldCopy, isVoterChange } from './registry-log.js'
 import type { FollowerInfoMessage, ZabMessage } from './message.js'
 import type { ZabOptions } from './options.js'
 
@@ -148,7 +148,8 @@ export class ZabMember<T> {
   }
 
   /** Sends the leader's new proposals and commits since the last flush. */
-  flush(): void {
+  flush(now: number = this.now): void {
+    this.now = now
     if (this.#role instanceof Leading) this.#role.flush()
   }
 
@@ -286,6 +287,21 @@ export class ZabMember<T> {
     this.history.setMeta({ databaseId, clusterId, voter: false })
     for (const link of this.links.all()) this.closeLink(link, reason)
     this.look()
+  }
+
+  /**
+   * A database restored from an old copy has forgotten its promises, so it must give up its vote. It takes a new database
+   * id, and waits until a leader grants the vote to the new id.
+   *
+   * @param newest  The newest incarnation of this database that another member knows.
+   * @param seed  Makes the new id unique.
+   * @returns False if `newest` does not prove an old copy. Then the database keeps its vote.
+   */
+  renounceIfOld(newest: Incarnation, seed: string): boolean {
+    const own = this.incarnation()
+    if (newest.databaseId !== own.databaseId || !isOldCopy(newest, own)) return false
+    this.renounceVote(seed, 'restored from an old copy')
+    return true
   }
 
   /** Each change of the role creates a new object, so no state of the old role remains. */

@@ -12,6 +12,8 @@ export interface ZabOptions<T> {
   readonly counterMax: number
   /** The send window: the limit of unacknowledged proposal bytes per learner. Further proposals wait in the log. */
   readonly windowBytes: number
+  /** True if the followers of this member always wait for COMMIT, and so get no `commitIfDurable`. */
+  readonly awaitsCommit?: boolean | undefined
 }
 
 export interface ZabTiming {
@@ -26,6 +28,21 @@ export interface ZabTiming {
   /** Interval at which a looking member repeats its vote. It doubles each time, up to `notificationMaxMs`. */
   readonly notificationMs: number
   readonly notificationMaxMs: number
+  /** Absent: every txn is sent and stored at once. */
+  readonly pace?: Pace | undefined
+}
+
+/** The longest delays of txns that nobody waits for. They apply only while txns are more frequent than that. */
+export interface Pace {
+  /**
+   * Until a leader sends them to a voter or to its own Views. A write takes this much longer if a voter of the quickest
+   * quorum stalls.
+   */
+  readonly batchMs: number
+  /** Observers wait `batchMs` times their number, so that more of them cause no more messages. This is the limit. */
+  readonly observerMsMax: number
+  /** Until an observer stores them. */
+  readonly diskMs: number
 }
 
 /** Ping interval of an idle leader: a sixth of the silence timeout, but at least one tick. */

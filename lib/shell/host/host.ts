@@ -35,7 +35,6 @@ import type { HostOptions } from './host-options.js'
 import { databaseIdentityOf, identityOf } from './identity.js'
 import type { DatabaseIdentity } from './identity.js'
 import { KnownVoters, misaddressOf, voterAddressesOf } from './known-voters.js'
-import { PACE_MS, Pacing } from './pacing.js'
 import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
@@ -63,8 +62,7 @@ export class Host {
   )
   readonly #disk: Disk
   readonly #traffic = new Traffic()
-  readonly #pacing = new Pacing()
-  readonly #peers = new Peers(this.#traffic, this.#pacing)
+  readonly #peers = new Peers(this.#traffic)
   /** Kept only until `start`. Otherwise the log of the start would stay in memory for ever. */
   #recovered: Recovered | undefined
   #inbox: Input[] = []
@@ -75,7 +73,6 @@ export class Host {
     this.#isDue = true
     this.#scheduleTurn()
   })
-  #paceTimer: NodeJS.Timeout | undefined
   /** True if the deadline's timer has fired, and no turn has handled that yet. */
   #isDue = false
   /** True if there has been a leader since this host started. */
@@ -158,7 +155,6 @@ export class Host {
   }
 
   #onOutput(view: number, output: ViewOutput): void {
-    if (output.kind === 'requests') this.#pacing.requested(mono(), 'views')
     if (output.kind === 'trace') {
       this.#views.traceFsyncs(view, output.on.includes('fsync'))
       this.#disk.listener = this.#views.fsyncListener
@@ -168,6 +164,7 @@ export class Host {
 
   /** Releases the database synchronously. Used when the process is about to exit. */
   release(): void {
+    this.#storeLastWrites()
     this.#stop()
     this.#closeDiskAndReleaseSlot(true)
   }
@@ -175,9 +172,21 @@ export class Host {
   /** Closes everything. Resolves when no socket, timer or file is open any more. */
   async close(): Promise<void> {
     if (!this.#isOver) this.#flush()
+    this.#storeLastWrites()
     this.#stop()
     this.#closeDiskAndReleaseSlot()
     await this.#transport.close()
+  }
+
+  /** Stores the txns that an observer has collected. If that fails, it gets them from the leader at its next start. */
+  #storeLastWrites(): void {
+    if (this.#isOver || !this.#disk.isOpen) return
+    try {
+      for (const effect of this.#replica.accept(instant(), { kind: 'close' })) this.#execute(effect)
+      this.#disk.flush()
+    } catch (error) {
+      log('storing the last txns: %o', error)
+    }
   }
 
   #closeDiskAndReleaseSlot(isExit = false): void {
@@ -189,7 +198,6 @@ export class Host {
     this.#isOver = true
     clearImmediate(this.#turn)
     this.#timer.set(Infinity)
-    clearTimeout(this.#paceTimer)
     this.#processes.close()
   }
 
@@ -213,14 +221,6 @@ export class Host {
     }
   }
 
-  readonly #onPaceTimer = (): void => {
-    try {
-      this.#flush()
-    } catch (error) {
-      this.#onError(error)
-    }
-  }
-
   /**
    * Runs one turn, with at most one transaction. If the completed transaction causes further writes, they wait for the
    * next turn. So the event loop reads its sockets between two transactions.
@@ -233,27 +233,15 @@ export class Host {
     if (this.#isDue) this.#timeout()
     if (this.#isOver) return
     // The frames are sent before the write, so that the peers' disks and the local disk work in parallel.
-    this.#flushUrgent()
+    this.#flush()
     this.#flushWrites()
-    this.#flushUrgent()
-    if (!this.#isOver && (this.#views.hasUnsent || this.#peers.hasUnsent))
-      this.#paceTimer ??= setTimeout(this.#onPaceTimer, PACE_MS)
+    this.#flush()
     if (this.#hasWork()) this.#scheduleTurn()
     if (!this.#isOver) this.#timer.set(this.#replica.deadline)
   }
 
-  /** Sends the messages that must not wait. Views come before peers, because the application awaits decided txns. */
-  #flushUrgent(): void {
-    const views = this.#views
-    if (views.hasUnsent && !this.#pacing.mayWait(mono(), 'views', views))
-      views.flush(this.#options.toView)
-    this.#peers.flushUrgent()
-  }
-
-  /** Sends all queued messages to Views and peers, including the messages that `Pacing` has delayed. */
+  /** Sends the queued messages. Views come before peers, because the application awaits decided txns. */
   #flush(): void {
-    clearTimeout(this.#paceTimer)
-    this.#paceTimer = undefined
     this.#views.flush(this.#options.toView)
     this.#peers.flush()
   }
@@ -298,7 +286,6 @@ export class Host {
         return this.#peers.close(effect.link, effect.reason)
       case 'status':
         this.#hasServed ||= effect.status.established
-        this.#pacing.voters = effect.status.voters.length
         this.#options.status(effect.status)
         if (!effect.status.established) this.#lookForVoters()
         log('%s', effect.status.waitingFor ?? `replica ${effect.status.leader ?? 0} leads`)
@@ -416,10 +403,8 @@ export class Host {
   #onFrame(link: Link, frame: Uint8Array): void {
     this.#traffic.received(frame)
     try {
-      for (const message of decodeMessages(frame)) {
-        this.#pacing.received(mono(), link.number, message)
+      for (const message of decodeMessages(frame))
         this.#enqueue({ kind: 'message', link: link.number, message })
-      }
     } catch (error) {
       log('replica %d sent a frame that cannot be decoded: %o', link.peer.replicaId, error)
       this.#traffic.refused('BAD_MESSAGE')

@@ -4,8 +4,6 @@ import type { LinkNumber } from '../../core/replica/input.js'
 import type { Message } from '../../core/replica/message.js'
 import type { Link } from '../transport/transport.js'
 import { encodeFrames } from '../wire/message.js'
-import { mono } from './clock.js'
-import type { Pacing } from './pacing.js'
 import { PeerBatch } from './peer-batch.js'
 import type { Run } from './peer-batch.js'
 import type { Traffic } from './traffic.js'
@@ -19,16 +17,14 @@ interface Peer {
 
 export class Peers {
   readonly #traffic: Traffic
-  readonly #pacing: Pacing
   readonly #peers = new Map<LinkNumber, Peer>()
   /** The messages that were encoded last in this turn, and their frames. */
   #encoded:
     | { readonly messages: readonly Message[]; readonly frames: readonly Uint8Array[] }
     | undefined
 
-  constructor(traffic: Traffic, pacing: Pacing) {
+  constructor(traffic: Traffic) {
     this.#traffic = traffic
-    this.#pacing = pacing
   }
 
   get links(): Link[] {
@@ -43,29 +39,15 @@ export class Peers {
   down(link: Link): void {
     this.#traffic.down()
     this.#peers.delete(link.number)
-    this.#pacing.linkDown(link.number)
   }
 
   push(link: LinkNumber, message: Message): void {
-    this.#pacing.queued(mono(), message)
     this.#peers.get(link)?.batch.push(message)
   }
 
-  get hasUnsent(): boolean {
-    for (const { batch } of this.#peers.values()) if (!batch.isEmpty) return true
-    return false
-  }
-
-  /** Sends the queued messages, except those that `Pacing` delays for batching. */
-  flushUrgent(): void {
-    for (const { link, batch } of this.#peers.values()) {
-      if (!batch.isEmpty) this.#send(link, this.#pacing.takeUrgent(mono(), link.number, batch))
-    }
-    this.#encoded = undefined
-  }
-
   flush(): void {
-    for (const { link, batch } of this.#peers.values()) this.#send(link, batch.take())
+    for (const { link, batch } of this.#peers.values())
+      if (!batch.isEmpty) this.#send(link, batch.take())
     this.#encoded = undefined
   }
 

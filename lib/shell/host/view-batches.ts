@@ -5,10 +5,6 @@ import type { FsyncTrace, ViewInput } from '../../core/replica/view-message.js'
 export const FIRST_BACKUP_VIEW: number = 2 ** 40
 
 export class ViewBatches {
-  /** The number of unsent txns, for all Views together. */
-  txns = 0
-  /** True if all unsent inputs are txns. */
-  isBroadcast = true
   readonly #batches = new Map<number, ViewInput[]>()
   readonly #fsyncListeners = new Set<number>()
 
@@ -25,13 +21,7 @@ export class ViewBatches {
     return [...this.#batches.keys()]
   }
 
-  get hasUnsent(): boolean {
-    return this.txns > 0 || !this.isBroadcast
-  }
-
   push(view: number, input: ViewInput): void {
-    if (input.kind === 'txns') this.txns += input.entries.length
-    else this.isBroadcast = false
     this.#batches.get(view)?.push(input)
   }
 
@@ -50,8 +40,6 @@ export class ViewBatches {
 
   /** Sends one batch to each View that has inputs. */
   flush(toView: (view: number, inputs: readonly ViewInput[]) => void): void {
-    this.txns = 0
-    this.isBroadcast = true
     for (const [view, inputs] of this.#batches) {
       if (inputs.length === 0) continue
       this.#batches.set(view, [])

@@ -8,6 +8,7 @@
 import { Buffer } from 'node:buffer'
 import { assert } from '../../core/base/assert.js'
 import { FRAME_BYTES_MAX, SESSIONS_PER_VIEW_MAX } from '../../core/base/limits.js'
+import { WATCH_KEYS } from '../../core/protocol/watch-keys.js'
 import type { Message, SessionReport } from '../../core/replica/message.js'
 import { BatchWriter, readBatch } from './batch.js'
 import type { BatchFormat } from './batch.js'
@@ -38,6 +39,12 @@ export const SESSION_REPORT: Codec<SessionReport> = list(
   SESSIONS_PER_REPORT_MAX,
 )
 
+export const WATCH_KEY_LIST: Codec<readonly number[]> = list((value) => {
+  const key = countOf(value)
+  if (key >= WATCH_KEYS) throw unexpected(`the key of a watch, below ${WATCH_KEYS}`, key)
+  return key
+}, WATCH_KEYS)
+
 const FORWARD = 15
 const SNAP_NODES = 18
 const SESSIONS = list(SESSION)
@@ -51,6 +58,7 @@ const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>
   snapEnd: [20, { tail: SNAPSHOT_TAIL }],
   divergence: [21, { zxid: zxidOf }],
   oldCopy: [22, { newest: INCARNATION }],
+  watching: [24, { added: WATCH_KEY_LIST, removed: WATCH_KEY_LIST }],
 })
 
 /**

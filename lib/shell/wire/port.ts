@@ -33,7 +33,7 @@ import {
   uint32Of,
   zxidOf,
 } from './field.js'
-import { SESSION_REPORT } from './message.js'
+import { SESSION_REPORT, WATCH_KEY_LIST } from './message.js'
 import { SNAPSHOT_TAIL, packZnodes, readZnodes } from './snapshot.js'
 import { decodePart } from './txn.js'
 
@@ -151,6 +151,7 @@ const OTHER_OUTPUT = union<Exclude<ViewOutput, { readonly kind: 'requests' | 'cr
   heartbeat: [2, { heartbeat: countOf, sessions: list(zxidOf) }],
   diverged: [4, { zxid: zxidOf }],
   trace: [5, { on: list(TRACE_KIND) }],
+  watching: [6, { added: WATCH_KEY_LIST, removed: WATCH_KEY_LIST }],
 })
 
 const OUTPUTS: BatchFormat<ViewOutput> = {

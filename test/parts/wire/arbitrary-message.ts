@@ -101,6 +101,13 @@ export const MESSAGES: Makers<Message> = {
   snapEnd: (random) => ({ kind: 'snapEnd', tail: tail(random) }),
   divergence: (random) => ({ kind: 'divergence', zxid: zxid(random) }),
   oldCopy: (random) => ({ kind: 'oldCopy', newest: incarnation(random) }),
+  watching,
+}
+
+function watching(random: Random): Extract<Message, { kind: 'watching' }> {
+  const keys = (): number[] =>
+    Array.from({ length: random.integer(4) }, () => random.integer(2 ** 16))
+  return { kind: 'watching', added: keys(), removed: keys() }
 }
 
 /** Any message. */
@@ -231,6 +238,7 @@ export const VIEW_OUTPUTS: Makers<ViewOutput> = {
     lastZxid: zxid(random),
     digest: random.integer(2 ** 52),
   }),
+  watching,
   diverged: (random) => ({ kind: 'diverged', zxid: zxid(random) }),
   trace: (random) => ({ kind: 'trace', on: TRACE_KINDS.filter(() => bool(random)) }),
 }

@@ -105,6 +105,7 @@ const GOLDEN: readonly (readonly [hex: string, message: Message])[] = [
   ],
   ['91921509', { kind: 'divergence', zxid: 9 }],
   ['91921693a264620304', { kind: 'oldCopy', newest: incarnation }],
+  ['9193189201cdffff9102', { kind: 'watching', added: [1, 65_535], removed: [2] }],
 ]
 
 for (const [hex, message] of GOLDEN) {

@@ -170,6 +170,8 @@ export function describeMessage(message: Message): string {
       return `divergence at ${formatZxid(message.zxid)}`
     case 'oldCopy':
       return `oldCopy: incarnation ${message.newest.incarnation} is known`
+    case 'watching':
+      return 'watching'
     default:
       return unreachable(message)
   }

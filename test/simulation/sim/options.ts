@@ -3,6 +3,7 @@ import { CLEANER_INTERVAL_MS } from '../../../lib/core/base/limits.js'
 import { Random } from '../../../lib/core/base/random.js'
 import type { ReplicaBounds } from '../../../lib/core/replica/options.js'
 import { COUNTER_MAX } from '../../../lib/core/protocol/zxid.js'
+import type { Pace } from '../../../lib/core/zab/options.js'
 import type { WorldOptions } from '../../../lib/testing/world.js'
 import { drawFaults } from './faults/kinds.js'
 import type { FaultRates } from './faults/kinds.js'
@@ -131,6 +132,7 @@ export function drawOptions(seed: number): SimOptions {
       finalizeMs: tickMs,
       notificationMs: tickMs,
       notificationMaxMs: tickMs * 8,
+      pace: drawPace(random.fork('pace'), tickMs),
     },
     bounds,
     faults: drawFaults(random.fork('faults')),
@@ -157,6 +159,16 @@ export function drawOptions(seed: number): SimOptions {
     workload: drawWorkload(random.fork('workload')),
     remotes: drawRemotes(random.fork('remotes'), voterChanges > 0),
     ...(isCalm ? CALM : {}),
+  }
+}
+
+/** Long delays let faults strike while txns wait for their batch. */
+function drawPace(random: Random, tickMs: number): Pace | undefined {
+  if (random.chance(0.3)) return undefined
+  return {
+    batchMs: random.pick([5, tickMs / 2]),
+    observerMsMax: random.pick([50, tickMs]),
+    diskMs: random.pick([50, 200]),
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The state that this replica has only while it leads: the proposer, the watched processes, and the voters that report
- * a different state. While the replica does not lead, the methods do nothing.
+ * The state that this replica has only while it leads: the proposer, the waiters, the watched processes, and the voters
+ * that report a different state. While the replica does not lead, the methods do nothing.
  */
 import { assert } from '../../base/assert.js'
 import type { Zxid } from '../../protocol/zxid.js'
@@ -16,7 +16,10 @@ import type { Effect } from '../effect.js'
 import type { Instant } from '../input.js'
 import { Proposer } from './proposer.js'
 import type { ReplicaOptions } from '../options.js'
+import type { Reports } from '../status.js'
+import type { Views } from '../views.js'
 import { VoterChanges } from './voter-change.js'
+import { Waiters } from './waiters.js'
 
 export class LeaderState {
   readonly #options: ReplicaOptions
@@ -26,6 +29,8 @@ export class LeaderState {
   /** Learners that reported a different state, with the zxid of their last report. */
   readonly #divergent = new Map<number, Zxid>()
   #proposer: Proposer | undefined
+  /** `undefined` unless this replica leads and paces its txns. */
+  waiters: Waiters | undefined
 
   constructor(options: ReplicaOptions, zab: ZabMember<Txn>, emit: (effect: Effect) => void) {
     this.#options = options
@@ -47,10 +52,11 @@ export class LeaderState {
     return this.#proposer?.leads(link) === true ? this.#proposer : undefined
   }
 
-  begin(now: Instant, role: Leading<Txn>, tree: Tree): void {
+  begin(now: Instant, role: Leading<Txn>, tree: Tree, views: Views): void {
     assert(this.#proposer === undefined, 'a replica must stop leading before it leads again')
     checkDigest(tree, this.#zab.history)
-    const { id, process } = this.#options
+    const { id, process, timing } = this.#options
+    this.waiters = timing.pace && new Waiters(this.#zab, role, views.watched, timing.pace)
     const voterChanges = new VoterChanges(this.#zab, role, this.#options)
     this.#proposer = new Proposer(
       now.mono,
@@ -66,8 +72,35 @@ export class LeaderState {
 
   end(): void {
     this.#proposer = undefined
+    this.waiters = undefined
     this.#divergent.clear()
     for (const effect of this.#deaths.stop()) this.#emit(effect)
+  }
+
+  /** Proposes the waiting tasks, and resigns if the epoch has run out of zxids. */
+  propose(now: Instant, reports: Reports): void {
+    const proposer = this.#proposer
+    if (proposer === undefined) return
+    const { history } = this.#zab
+    const { length } = history
+    const isDone = proposer.propose(now)
+    const cleaned = proposer.cleaner.takeCleaned()
+    reports.count('containersDeleted', cleaned.containersDeleted)
+    reports.count('ttlDeleted', cleaned.ttlDeleted)
+    if (history.length > length) reports.count('proposals', history.length - length)
+    if (isDone) return
+    const { role } = this.#zab
+    assert(role instanceof Leading, 'only a leader may propose txns')
+    reports.count('rollovers', 1)
+    role.resign('the counter of its epoch is used up')
+  }
+
+  /** Sends the leases that a quorum's answers to this ping have confirmed. */
+  confirm(ping: number, views: Views, tree: Tree): void {
+    for (const { source, sessions } of this.#proposer?.confirm(ping) ?? []) {
+      if (source === 'self') for (const effect of views.lease(sessions, tree)) this.#emit(effect)
+      else this.#emit({ kind: 'send', link: source, message: { kind: 'lease', sessions } })
+    }
   }
 
   linkUp(replica: number): void {

@@ -12,6 +12,8 @@ const HEARTBEATS: ReadonlyMap<string, number> = new Map([
   ['pong', 1],
   ['report', 1],
   ['lease', 1],
+  // A View gives up the keys of its former watches with a heartbeat.
+  ['watching', 1],
 ])
 /** The maximum number of each kind of message, per write and link. A follower's write is forwarded once. */
 const BROADCAST: ReadonlyMap<string, number> = new Map([

@@ -1,0 +1,122 @@
+/**
+ * Finds the replicas that wait for a decided txn, so that a leader sends it to them at once (core/zab/pacing.ts). A
+ * replica waits for the txns of its own sessions, and for those that can fire one of its watches.
+ *
+ * The leader's own Views are paced too. A learner passes all txns to its Views at once, because they have
+ * waited already.
+ */
+import { PACED_BYTES_MAX } from '../../base/limits.js'
+import { Throttle } from '../../base/throttle.js'
+import { addKeysOfChange, applyKeyChange } from '../../protocol/watch-keys.js'
+import type { KeyChange } from '../../protocol/watch-keys.js'
+import type { Zxid } from '../../protocol/zxid.js'
+import type { Change } from '../../tree/change.js'
+import type { Tree } from '../../tree/tree.js'
+import type { Txn } from '../../tree/txn.js'
+import type { Leading } from '../../zab/leading.js'
+import type { LinkNumber } from '../../zab/links.js'
+import type { ZabMember } from '../../zab/member.js'
+import type { Pace } from '../../zab/options.js'
+
+/** The id of the replica whose session a txn concerns. */
+export type Owner = number | 'all' | undefined
+
+type Watched = Pick<ReadonlySet<number>, 'has'>
+
+/** Must be called before the txn is applied, because it may end the session. */
+export function ownerOf({ body, origin }: Txn, tree: Tree): Owner {
+  switch (body.kind) {
+    case 'register':
+    case 'reconfigure':
+    case 'attachSession':
+      return 'all'
+    case 'createSession':
+      return body.origin.replica
+    case 'closeSession': {
+      const session = tree.sessions.get(body.session)
+      // The end of a process's session may be the last txn of a leader that closes.
+      return session?.isRemote === true ? session.origin.replica : 'all'
+    }
+    default:
+      return origin && tree.sessions.get(origin.session)?.origin.replica
+  }
+}
+
+export class Waiters {
+  readonly #zab: ZabMember<Txn>
+  readonly #leading: Leading<Txn>
+  readonly #viewKeys: Watched
+  readonly #viewThrottle = new Throttle()
+  readonly #batchMs: number
+  /** The leader's Views may get the txns up to this zxid. */
+  #released: Zxid
+  #areViewsDue = true
+  /** The keys of the txn in `applied`; `undefined` until they are needed. */
+  #keys: number[] | undefined
+
+  /** @param viewKeys The keys of the watches of the leader's own Views. */
+  constructor(zab: ZabMember<Txn>, leading: Leading<Txn>, viewKeys: Watched, { batchMs }: Pace) {
+    this.#zab = zab
+    this.#leading = leading
+    this.#viewKeys = viewKeys
+    this.#batchMs = batchMs
+    this.#released = zab.history.committed
+  }
+
+  /** The time of the next batch for a learner or the Views; `Infinity` if nothing is delayed. */
+  get deadline(): number {
+    const areViewsHeld = this.#released < this.#zab.history.committed
+    return Math.min(this.#leading.batchAt, areViewsHeld ? this.#viewThrottle.opensAt : Infinity)
+  }
+
+  /** Called with each txn that this leader has applied. */
+  applied(zxid: Zxid, owner: Owner, changes: readonly Change[]): void {
+    this.#keys = undefined
+    this.#areViewsDue ||=
+      owner === 'all' || owner === this.#zab.options.id || this.#fires(changes, this.#viewKeys)
+    for (const learner of this.#leading.learners) {
+      const { watched } = learner
+      if (watched === undefined) continue
+      const isDue = owner === 'all' || owner === learner.id || learner.needed > learner.commitSent
+      if (isDue || (watched.size > 0 && this.#fires(changes, watched))) learner.needed = zxid
+    }
+  }
+
+  /** Called when a learner reports its watches. A delayed txn may fire a new watch, so the learner gets all txns. */
+  onWatching(link: LinkNumber, change: KeyChange): void {
+    const learner = this.#leading.learners.find((each) => each.link.link === link)
+    if (learner?.phase !== 'serving') return
+    if (learner.watched === undefined || change.added.length > 0)
+      learner.needed = this.#zab.history.committed
+    learner.watched ??= new Set()
+    applyKeyChange(learner.watched, change)
+  }
+
+  /** Like `onWatching`, for the leader's own Views. */
+  onViewsWatching({ added }: KeyChange): void {
+    this.#areViewsDue ||= added.length > 0
+  }
+
+  /** Returns the zxid up to which the leader's Views may get txns; `Infinity` if they may get all. */
+  releaseToViews(now: number): Zxid {
+    const { history } = this.#zab
+    const isHeld =
+      this.#released < history.committed &&
+      !this.#areViewsDue &&
+      history.bytesBetween(this.#released, history.committed) < PACED_BYTES_MAX &&
+      !this.#viewThrottle.take(now, this.#batchMs)
+    if (isHeld) return this.#released
+    this.#areViewsDue = false
+    this.#released = history.committed
+    return Infinity
+  }
+
+  #fires(changes: readonly Change[], watched: Watched): boolean {
+    if (this.#keys === undefined) {
+      this.#keys = []
+      for (const { path, kind } of changes) addKeysOfChange(this.#keys, path, kind)
+    }
+    for (const key of this.#keys) if (watched.has(key)) return true
+    return false
+  }
+}
