@@ -15,7 +15,8 @@ import org.apache.zookeeper.ZooKeeper;
 
 /**
  * The other side of the write benchmark: ZooKeeper's own client, connected to one server. Reads runs from its input
- * ("outstanding bytes durationMs isRead"), and prints how each went ("requests tookMs medianMs p99Ms longestMs").
+ * ("outstanding bytes durationMs isRead readsPerWrite"), and prints how each went
+ * ("requests tookMs medianMs p99Ms longestMs").
  * "fill znodes" creates that many znodes, and "load znodes" writes to them until the process is killed.
  */
 public final class ZooKeeperClient {
@@ -36,9 +37,9 @@ public final class ZooKeeperClient {
     for (String line = input.readLine(); line != null; line = input.readLine()) {
       String[] run = line.split(" ");
       if (run[0].equals("fill")) fill(client, Integer.parseInt(run[1]));
-      else if (run[0].equals("load")) new Run(client, "/many/", Integer.parseInt(run[1]), 100, false).run(1000, Integer.MAX_VALUE);
-      else System.out.println(new Run(client, prefix, ZNODES, Integer.parseInt(run[1]), Boolean.parseBoolean(run[3])).run(
-          Integer.parseInt(run[0]), Integer.parseInt(run[2])));
+      else if (run[0].equals("load")) new Run(client, "/many/", Integer.parseInt(run[1]), 100, false, 0).run(1000, Integer.MAX_VALUE);
+      else System.out.println(new Run(client, prefix, ZNODES, Integer.parseInt(run[1]), Boolean.parseBoolean(run[3]),
+          Integer.parseInt(run[4])).run(Integer.parseInt(run[0]), Integer.parseInt(run[2])));
     }
     client.close();
   }
@@ -60,13 +61,15 @@ public final class ZooKeeperClient {
     private final int znodes;
     private final byte[] data;
     private final boolean isRead;
+    private final int readsPerWrite;
     private final AtomicInteger open = new AtomicInteger();
     private final CountDownLatch done = new CountDownLatch(1);
     private double[] latencies = new double[1 << 16];
     private int settled = 0;
     private long end;
 
-    Run(ZooKeeper client, String prefix, int znodes, int bytes, boolean isRead) {
+    Run(ZooKeeper client, String prefix, int znodes, int bytes, boolean isRead, int readsPerWrite) {
+      this.readsPerWrite = readsPerWrite;
       this.isRead = isRead;
       this.client = client;
       this.prefix = prefix;
@@ -90,7 +93,7 @@ public final class ZooKeeperClient {
     private void send(int number, long issuedAt) {
       String path = prefix + number % znodes;
       long[] issued = {number, issuedAt};
-      if (isRead) client.getData(path, false, (code, at, context, bytes, stat) -> processResult(code, at, context, stat), issued);
+      if (isRead || number % (readsPerWrite + 1) > 0) client.getData(path, false, (code, at, context, bytes, stat) -> processResult(code, at, context, stat), issued);
       else client.setData(path, data, -1, this, issued);
     }
 

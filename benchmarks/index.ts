@@ -6,6 +6,8 @@ const ALL = [
   'host-cost',
   'read-path',
   'write-path',
+  'many-processes',
+  'read-write-mix',
   'links',
   'restart',
   'recipes',
@@ -13,6 +15,9 @@ const ALL = [
   'recipes-beside-redis',
 ]
 const given = process.argv.slice(2)
+const firstOption = given.findIndex((word) => word.startsWith('--'))
+/** The options follow the names, and each benchmark gets them. */
+const options = firstOption < 0 ? [] : given.splice(firstOption)
 const unknown = given.find((name) => !ALL.includes(name))
 if (unknown !== undefined) {
   console.error(`expected some of ${ALL.join(', ')}, found ${unknown}`)
@@ -22,7 +27,7 @@ if (unknown !== undefined) {
 for (const name of given.length > 0 ? given : ALL) {
   const entry = fileURLToPath(new URL(`./${name}.js`, import.meta.url))
   const code = await new Promise((resolve) => {
-    spawn(process.execPath, [entry], { stdio: 'inherit' }).once('exit', resolve)
+    spawn(process.execPath, [entry, ...options], { stdio: 'inherit' }).once('exit', resolve)
   })
   if (code !== 0) {
     process.exitCode = 1

@@ -11,9 +11,10 @@ export class Member implements Writer {
   readonly #child: ChildProcess
   #joined: Joined = { id: 0, leader: 0 }
 
-  constructor(options: JoinOptions) {
+  /** @param checkout A built checkout whose package the process uses. */
+  constructor(options: JoinOptions, checkout?: string) {
     const entry = fileURLToPath(new URL('./replica-process.js', import.meta.url))
-    this.#child = fork(entry, [JSON.stringify(options)])
+    this.#child = fork(entry, [JSON.stringify(options), ...(checkout ? [checkout] : [])])
   }
 
   get isLeader(): boolean {

@@ -10,6 +10,8 @@ export interface Run {
   readonly durationMs: number
   /** Reads the data of the last run instead of writing. */
   readonly isRead?: boolean
+  /** Each caller makes this many reads between two writes. Default: 0. */
+  readonly readsPerWrite?: number
 }
 
 export interface RunResult {
@@ -30,14 +32,15 @@ export interface Writer {
 
 export async function drive(
   run: Run,
-  request: (znode: number) => Promise<unknown>,
+  request: (znode: number, isRead: boolean) => Promise<unknown>,
 ): Promise<RunResult> {
+  const { isRead = false, readsPerWrite = 0 } = run
   const latencies: number[] = []
   const start = performance.now()
   const repeat = async (from: number): Promise<void> => {
     let issued = performance.now()
     for (let number = from; issued < start + run.durationMs; number += 1) {
-      await request(number % ZNODES)
+      await request(number % ZNODES, isRead || number % (readsPerWrite + 1) > 0)
       const settled = performance.now()
       latencies.push(settled - issued)
       issued = settled

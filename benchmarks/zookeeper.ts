@@ -97,8 +97,9 @@ export class ZooKeeperMember {
     return performance.now() - begun
   }
 
-  async run({ outstanding, bytes, durationMs, isRead = false }: Run): Promise<RunResult> {
-    this.#client.stdin?.write(`${outstanding} ${bytes} ${durationMs} ${isRead}\n`)
+  async run(run: Run): Promise<RunResult> {
+    const { outstanding, bytes, durationMs, isRead = false, readsPerWrite = 0 } = run
+    this.#client.stdin?.write(`${outstanding} ${bytes} ${durationMs} ${isRead} ${readsPerWrite}\n`)
     const [line] = (await once(this.#lines, 'line')) as [string]
     const [requests = 0, tookMs = 0, medianMs = 0, p99Ms = 0, longestMs = 0] = line
       .split(' ')
