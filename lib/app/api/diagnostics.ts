@@ -5,6 +5,7 @@
  */
 import { tracingChannel } from 'node:diagnostics_channel'
 import type { RequestBody, SessionId } from '../../core/protocol/request.js'
+import type { AnySessionId } from '../../core/protocol/stat.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 
 const requests = tracingChannel<RequestContext, RequestContext>('vivarium:request')
@@ -14,13 +15,13 @@ const requests = tracingChannel<RequestContext, RequestContext>('vivarium:reques
  * `start`, then `end` when the call returns. When the request is settled, `error` follows if it failed, then
  * `asyncStart` and `asyncEnd`. Their order is the same if an asynchronous read is settled during the call.
  */
-export interface RequestContext {
+export interface RequestContext<Id extends AnySessionId = SessionId> {
   /** The session's method: 'create', 'getData', 'multi' … */
   readonly operation: string
   /** `undefined` for operations without a path: 'multi', 'sync'. */
   readonly path: string | undefined
   /** Id of the session; 0 if the request is made before the session is committed, which only `readOnly` allows. */
-  readonly session: SessionId
+  readonly session: Id
   /**
    * For a write: the zxid of the txn that decided it, also if the write failed. For a read: the zxid of the state that
    * was read.

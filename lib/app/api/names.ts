@@ -39,3 +39,9 @@ export function decodeName(name: string): string {
   }
   throw badArguments(`a name to decode must be a result of encodeName(), not ${describe(name)}`)
 }
+
+/**
+ * Takes the place of the number in the result of a client's sequential create, if the answer was lost and the znode was
+ * deleted before the client could look for it. The create has taken effect. No znode has this name.
+ */
+export const UNKNOWN_NUMBER = '??????????'

@@ -24,10 +24,7 @@ const NO_CHANGES: readonly Change[] = []
 export class LocalState {
   /** The state for reads. Only `endSnapshot` replaces it. */
   tree: Tree = new Tree()
-  readonly watches: WatchTable<Watcher> = new WatchTable<Watcher>(() => {
-    const freeBytes = this.heapBytes - (this.tree.bytes - this.tree.dataBytes)
-    return Math.min(Math.max(freeBytes, WATCH_BYTES_MIN), WATCH_BYTES_MAX)
-  })
+  readonly watches: WatchTable<Watcher>
   /** The bytes of this thread's heap that the state and the watches can take. */
   heapBytes: number = Infinity
   /** The changes of the txn whose watches are firing. */
@@ -42,6 +39,14 @@ export class LocalState {
   #isNextValid = true
   /** True once `#next` has loaded its tail. */
   #hasTail = false
+
+  constructor(watches?: WatchTable<Watcher>) {
+    const limitBytes = (): number => {
+      const freeBytes = this.heapBytes - (this.tree.bytes - this.tree.dataBytes)
+      return Math.min(Math.max(freeBytes, WATCH_BYTES_MIN), WATCH_BYTES_MAX)
+    }
+    this.watches = watches ?? new WatchTable<Watcher>(limitBytes)
+  }
 
   /**
    * @param isOwn True if the txn answers a request of this View.

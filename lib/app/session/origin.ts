@@ -20,7 +20,7 @@ export interface SessionOpener<S extends Coordinator = Coordinator> {
   openSession(options?: SessionOptions): Promise<S>
 }
 
-/** The replica or the servers behind a session. */
+/** The replica or the servers behind a session. Further sessions get its namespace and its identities. */
 export interface Origin extends SessionOpener {
   /** The same object for all sessions of this thread with this origin. */
   readonly identity: object

@@ -11,7 +11,7 @@ import type { Operation } from '../../core/protocol/request.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { NO_LIMITS, parseLimits } from '../../core/tree/quotas.js'
 import { QUOTA_PATH } from '../../core/tree/system-nodes.js'
-import type { Tree } from '../../core/tree/tree.js'
+import type { Znode } from '../../core/tree/znode.js'
 import { badArguments, checkOptions, describe } from '../api/arguments.js'
 import { nothing } from '../api/outcome.js'
 import { refusalError } from '../api/refusal.js'
@@ -32,6 +32,22 @@ export interface Quota extends QuotaLimits {
   readonly used: { readonly count: number; readonly bytes: number }
 }
 
+/** The znodes below `/zookeeper/quota`, as far as they concern one path. */
+export interface QuotaZnodes {
+  get(path: string): Pick<Znode, 'data' | 'version' | 'numChildren'> | undefined
+  /** The paths that have a quota. */
+  readonly roots: Iterable<string>
+}
+
+/** @param at The path whose quota will change, in the whole tree. */
+export type ReadQuotas = (whole: Namespace, at: string) => QuotaZnodes | Promise<QuotaZnodes>
+
+const fromLocalTree: ReadQuotas = ({ core }) => {
+  if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
+  const { tree } = core.localState
+  return { get: (path) => tree.get(path), roots: tree.quotas.all.keys() }
+}
+
 const NAMES = ['count', 'bytes', 'hardCount', 'hardBytes'] as const
 const FIELDS = {
   count: 'count',
@@ -49,10 +65,11 @@ export async function setQuota(
   path: string,
   limits: QuotaLimits,
   signal: AbortSignal | undefined,
+  read: ReadQuotas = fromLocalTree,
 ): Promise<void> {
   const at = toQuotaTarget(namespace, path)
   const given = checkLimits(limits)
-  await commit(namespace, path, signal, (tree) => {
+  await commit(namespace, path, signal, read, (tree) => {
     refuseNested(tree, at, path)
     return [{ kind: 'check', path: at, version: -1 }, ...settingOf(tree, at, given)]
   })
@@ -92,33 +109,35 @@ export async function removeQuota(
   namespace: Namespace,
   path: string,
   signal: AbortSignal | undefined,
+  read: ReadQuotas = fromLocalTree,
 ): Promise<void> {
   const at = namespace.toTreePath(path)
   // The sync is needed because this replica may not know a new quota yet.
   await namespace.submit({ kind: 'sync' }, signal, nothing)
-  await commit(namespace, path, signal, (tree) => {
+  await commit(namespace, path, signal, read, (tree) => {
     if (tree.get(limitsPath(at)) !== undefined) return removalOf(tree, at)
     throw new ZooKeeperError('NO_NODE', `${path} has no quota`, { path })
   })
 }
 
 /**
- * Calls `plan` on the local tree and sends the operations as one multi. Tries again if a concurrent change of quotas
+ * Calls `plan` on the quotas' znodes and sends the operations as one multi. Tries again if a concurrent change of quotas
  * makes the multi fail. That change is applied here before the failure is reported, so the next plan sees it.
  *
  * @throws ZooKeeperError with the code of the failed operation, unless a concurrent change caused the failure.
  */
 async function commit(
-  { target, isPatient }: Namespace,
+  namespace: Namespace,
   path: string,
   signal: AbortSignal | undefined,
-  plan: (tree: Tree) => Operation[],
+  read: ReadQuotas,
+  plan: (tree: QuotaZnodes) => Operation[],
 ): Promise<void> {
-  const whole = new Namespace(target, '', isPatient)
+  const whole = new Namespace(namespace.target, '', namespace.isPatient)
   for (;;) {
-    const { core } = target
-    if (core.syncRefusal !== undefined) throw refusalError(core.syncRefusal)
-    const { tree } = core.localState
+    const reading = read(whole, namespace.toTreePath(path))
+    // A replica sends its multi before the call returns, so the multi keeps its place among the session's requests.
+    const tree = 'roots' in reading ? reading : await reading
     const operations = [...plan(tree), guard(tree)]
     try {
       return await whole.submit({ kind: 'multi', operations }, signal, nothing)
@@ -136,13 +155,13 @@ async function commit(
 }
 
 /** Returns an operation that makes the multi fail if another session has changed a quota since `tree` was read. */
-function guard(tree: Tree): Operation {
+function guard(tree: QuotaZnodes): Operation {
   const znode = tree.get(QUOTA_PATH)
   assert(znode !== undefined, '/zookeeper/quota must exist')
   return { kind: 'setData', path: QUOTA_PATH, data: znode.data, version: znode.version }
 }
 
-function settingOf(tree: Tree, at: string, given: QuotaLimits): Operation[] {
+function settingOf(tree: QuotaZnodes, at: string, given: QuotaLimits): Operation[] {
   const limits = { ...limitsOfData(tree.get(limitsPath(at))?.data) }
   for (const name of NAMES) limits[name] = given[name] ?? limits[name]
   const data = dataOfLimits(limits)
@@ -162,7 +181,7 @@ function settingOf(tree: Tree, at: string, given: QuotaLimits): Operation[] {
 }
 
 /** Returns the operations that delete the quota's znodes, and any ancestors below `/zookeeper/quota` left empty. */
-function removalOf(tree: Tree, at: string): Operation[] {
+function removalOf(tree: QuotaZnodes, at: string): Operation[] {
   const operations: Operation[] = [remove(limitsPath(at))]
   if (tree.get(statsPath(at)) !== undefined) operations.push(remove(statsPath(at)))
   let left = (tree.get(QUOTA_PATH + at)?.numChildren ?? 0) - operations.length
@@ -175,8 +194,8 @@ function removalOf(tree: Tree, at: string): Operation[] {
 }
 
 /** ZooKeeper checks only the quota of a znode's nearest ancestor that has one, so quotas must not be nested. */
-function refuseNested(tree: Tree, at: string, path: string): void {
-  for (const other of tree.quotas.all.keys()) {
+function refuseNested(tree: QuotaZnodes, at: string, path: string): void {
+  for (const other of tree.roots) {
     if (!other.startsWith(`${at}/`) && !at.startsWith(`${other}/`)) continue
     const message = `${path} cannot have a quota: it would be nested with that of ${other}`
     throw new ZooKeeperError('BAD_ARGUMENTS', message, { path })
@@ -184,7 +203,7 @@ function refuseNested(tree: Tree, at: string, path: string): void {
 }
 
 /** Returns the missing znodes from the top down to `path`. */
-function missing(tree: Tree, path: string): string[] {
+function missing(tree: QuotaZnodes, path: string): string[] {
   const paths: string[] = []
   for (let at = path; tree.get(at) === undefined; at = parentOf(at)) paths.unshift(at)
   return paths
@@ -198,11 +217,11 @@ function remove(path: string): Operation {
   return { kind: 'delete', path, version: -1 }
 }
 
-function limitsPath(at: string): string {
+export function limitsPath(at: string): string {
   return `${QUOTA_PATH}${at}/zookeeper_limits`
 }
 
-function statsPath(at: string): string {
+export function statsPath(at: string): string {
   return `${QUOTA_PATH}${at}/zookeeper_stats`
 }
 

@@ -139,20 +139,42 @@ export class RequestQueue {
     const settled = this.#lastSettledCxid
     const owner = attached === session ? undefined : attached
     const requests: SessionRequest[] = []
-    for (let entry; (entry = this.#firstUnsent) !== undefined && this.#sent.length < sentMax;) {
-      const { body, auth, bytes, isPatient } = entry.request
-      if (isPatient === true) {
-        // With nothing in flight, no outcome would start another attempt. So the first request is always sent.
-        if (this.#sent.length > 0 && this.#budget.bytesInFlight + bytes > PATIENT_BYTES_MAX) break
-        this.#budget.bytesInFlight += bytes
-      }
-      this.#unlink(entry)
-      this.#sent.push(entry)
-      this.#lastCxid += 1
+    for (let next; (next = this.takeNext(sentMax)) !== undefined;) {
+      const { body, auth } = next
       const cxid = this.#lastCxid
       requests.push({ kind: 'request', session, cxid, settled, body, auth, attached: owner })
     }
     return requests
+  }
+
+  /** Marks the first unsent request as sent, and returns it. Returns `undefined` if there is none, or it has no room. */
+  takeNext(sentMax: number): PendingRequest | undefined {
+    const entry = this.#firstUnsent
+    if (entry === undefined || this.#sent.length >= sentMax) return undefined
+    const { bytes, isPatient } = entry.request
+    if (isPatient === true) {
+      // With nothing in flight, no outcome would start another attempt. So the first request is always sent.
+      const isFull = this.#budget.bytesInFlight + bytes > PATIENT_BYTES_MAX
+      if (this.#sent.length > 0 && isFull) return undefined
+      this.#budget.bytesInFlight += bytes
+    }
+    this.#unlink(entry)
+    this.#sent.push(entry)
+    this.#lastCxid += 1
+    return entry.request
+  }
+
+  /** Removes the oldest sent request. The caller settles it. */
+  shift(): Entry {
+    const entry = this.#sent.shift()
+    assert(entry !== undefined, 'a request must be sent before it is settled')
+    this.#forget(entry)
+    return entry
+  }
+
+  /** All requests, in their order. */
+  get requests(): PendingRequest[] {
+    return this.#entries().map(({ request }) => request)
   }
 
   /**
@@ -162,9 +184,7 @@ export class RequestQueue {
   settle(cxid: number, outcome: Outcome): void {
     if (cxid < this.#oldestCxid) return
     assert(cxid === this.#oldestCxid, 'requests must be settled in cxid order')
-    const entry = this.#sent.shift()
-    assert(entry !== undefined, 'a request must be sent before it is settled')
-    this.#forget(entry)
+    const entry = this.shift()
     entry.request.settle(outcome)
     for (const read of entry.reads) read.evaluate()
   }

@@ -60,6 +60,8 @@ export interface ChainOptions {
   readonly onClose: OnClose | undefined
   /** Called by the first `drain`. Returns true if all sessions of the View will end with this chain. */
   readonly onLeave: (() => boolean) | undefined
+  /** Default: a `SessionCore`. */
+  readonly createCore?: (heir: Heir | undefined, queue: RequestQueue | undefined) => SessionCore
 }
 
 export class SessionChain {
@@ -144,8 +146,9 @@ export class SessionChain {
   }
 
   #plain(queue: RequestQueue | undefined): SessionTarget {
-    const { timeoutMs, resumes } = this.#options
-    const core = new SessionCore(this.#host, timeoutMs, resumes ? this.#heir() : undefined, queue)
+    const { timeoutMs, resumes, createCore } = this.#options
+    const heir = resumes ? this.#heir() : undefined
+    const core = createCore?.(heir, queue) ?? new SessionCore(this.#host, timeoutMs, heir, queue)
     const { watches, listeners } = core
     return { chain: this, resumes: false, core, watches, listeners, closing: undefined }
   }

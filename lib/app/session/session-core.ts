@@ -1,6 +1,6 @@
 /**
  * One session inside its View: its identity, lease, unsettled requests and waiting reads. session.ts wraps it for the
- * application, checks arguments and converts results.
+ * application, checks arguments and converts results. A client's session extends it (lib/client/session/client-core.ts).
  */
 import { assert } from '../../core/base/assert.js'
 import { REQUEST_BYTES_IN_FLIGHT_MAX, REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
@@ -66,9 +66,9 @@ const OWN: Requester = {
 }
 
 export class SessionCore implements ViewSession, WatchOwner {
-  readonly timeoutMs: number
+  timeoutMs: number
   readonly localState: LocalState
-  readonly lease: Lease
+  lease: Lease
   readonly listeners: Listeners<SessionEvents> = new Listeners<SessionEvents>(SESSION_EVENTS)
   readonly watches: SessionWatches
   readonly held: HeldWrites = new HeldWrites()
@@ -130,6 +130,14 @@ export class SessionCore implements ViewSession, WatchOwner {
   /** 0 until the txn that creates the session is applied. */
   get id(): SessionId {
     return this.#id
+  }
+
+  protected get tracedId(): SessionId {
+    return this.#id
+  }
+
+  protected get queue(): RequestQueue {
+    return this.#queue
   }
 
   /** The number of unsettled requests. */
@@ -255,7 +263,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   ): Promise<T> {
     this.#submitEarlier()
     if (trace === undefined && isTracing())
-      return traced(contextOf(body, this.#id), (started) =>
+      return traced(contextOf(body, this.tracedId), (started) =>
         this.submit(body, bytes, signal, convert, owner, started),
       )
     if (this.#refusal !== undefined) return rejection(refusalError(this.#refusal), trace)

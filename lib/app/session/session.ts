@@ -98,7 +98,11 @@ export class Session extends Coordinator<SessionId> {
     const { localState } = this.#target.core
     return {
       identity: replica,
-      openSession: (options) => replica.openSession(options),
+      openSession: async (options) => {
+        const opened = await replica.openSession(options)
+        opened.#target.core.auth = this.#target.core.auth
+        return this.#prefix === '' ? opened : opened.namespace(this.#prefix)
+      },
       stateLimitBytes: () => replica.status().bytesLimit,
       position: () => localState.tree.lastZxid,
     }

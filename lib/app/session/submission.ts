@@ -57,6 +57,10 @@ export class Submission<T> implements PendingRequest {
     return this.#owner.isPatient
   }
 
+  get isSettled(): boolean {
+    return !this.#answer.isOpen
+  }
+
   settle(outcome: Outcome): void {
     this.#trace?.at(outcome.zxid)
     const { body } = this
@@ -66,6 +70,11 @@ export class Submission<T> implements PendingRequest {
     this.#answer.reject(requestError(body, outcome, toClientPath, this.#state.tree.bytes))
   }
 
+  reject(error: unknown): void {
+    this.#answer.reject(error)
+  }
+
+  /** Like `reject`, but a dropped promise causes no unhandled rejection. */
   fail(error: unknown): void {
     this.#answer.rejectQuietly(error)
   }

@@ -15,6 +15,19 @@ import { createBody } from '../api/request-body.js'
 import { keep } from './scaffolds.js'
 import type { Namespace } from './namespace.js'
 
+/** What a session knows of the tree without asking. */
+export interface Knowledge {
+  /** True if the znode probably exists. */
+  has(namespace: Namespace, path: string): boolean
+  /** Keeps an existing znode if it is a scaffold. Returns false if the znode is gone. */
+  keep(namespace: Namespace, path: string): boolean | Promise<boolean>
+}
+
+const LOCAL_TREE: Knowledge = {
+  has: ({ core }, path) => core.localState.tree.get(path) !== undefined,
+  keep,
+}
+
 /**
  * Sends all creates at once, in order. Other sessions may change the same znodes in between.
  *
@@ -26,11 +39,12 @@ export async function createPath(
   data: unknown,
   options: CreateOpOptions | undefined,
   signal: AbortSignal | undefined,
+  known: Knowledge = LOCAL_TREE,
 ): Promise<string> {
   const body = createBody(namespace, path, data, options)
   const mayExist = !body.ephemeral && !body.sequential
   for (;;) {
-    const missing = missingAncestors(namespace, body.path)
+    const missing = missingAncestors(namespace, body.path, known)
     const all = [...missing.map((ancestor) => ancestorBody(body, ancestor)), body]
     const settled = await Promise.allSettled(
       all.map((create) => namespace.submit(create, signal, created(namespace))),
@@ -40,7 +54,7 @@ export async function createPath(
     const error: unknown = last?.reason
     if (mayExist && hasCode(error, 'NODE_EXISTS')) {
       // The znode may be a scaffold that the leader is about to delete.
-      if (await keep(namespace, body.path)) return namespace.toClientPath(body.path)
+      if (await known.keep(namespace, body.path)) return namespace.toClientPath(body.path)
       continue
     }
     if (!hasCode(error, 'NO_NODE')) throw error
@@ -61,11 +75,11 @@ export async function createPath(
  * Returns the ancestors of `path` that are missing in the local tree, from the top down. The local tree may be stale,
  * so the caller must expect NODE_EXISTS or NO_NODE when it creates them.
  */
-function missingAncestors({ core, prefix }: Namespace, path: string): string[] {
+function missingAncestors(namespace: Namespace, path: string, known: Knowledge): string[] {
   const missing: string[] = []
-  for (let ancestor = path; ancestor !== prefix && ancestor !== '/';) {
+  for (let ancestor = path; ancestor !== namespace.prefix && ancestor !== '/';) {
     ancestor = parentOf(ancestor)
-    if (core.localState.tree.get(ancestor) !== undefined) break
+    if (ancestor === '/' || known.has(namespace, ancestor)) break
     missing.unshift(ancestor)
   }
   return missing
@@ -82,14 +96,20 @@ function reasonOf(settled: PromiseSettledResult<string> | undefined): unknown {
 /** The number of deletions that are sent at once. */
 const BATCH_MAX = 1000
 
+/** Returns the path in the whole tree. */
+export function deletableRoot(namespace: Namespace, path: string): string {
+  const root = namespace.toTreePath(path)
+  if (isSystemPath(root)) throw badArguments(`${path} is a system znode and cannot be deleted`)
+  return root
+}
+
 /** Deletes children before their parents, in batches. */
 export async function deleteRecursive(
   namespace: Namespace,
   path: string,
   signal: AbortSignal | undefined,
 ): Promise<void> {
-  const root = namespace.toTreePath(path)
-  if (isSystemPath(root)) throw badArguments(`${path} is a system znode and cannot be deleted`)
+  const root = deletableRoot(namespace, path)
   let hasBegun = false
   for (;;) {
     const { core } = namespace
@@ -115,7 +135,7 @@ export async function deleteRecursive(
 }
 
 /** The errors of the deletions; `undefined` for each that succeeded. */
-async function deleteAll(
+export async function deleteAll(
   namespace: Namespace,
   paths: readonly string[],
   signal: AbortSignal | undefined,

@@ -31,4 +31,9 @@ export interface WatchEvent {
    * removed: zxid of the last txn that the View had applied.
    */
   readonly zxid: Zxid
+  /**
+   * Only at a client: the event stands for changes that may have happened while there was no connection. Read the znode
+   * again, or the subtree of a recursive watch.
+   */
+  readonly missed?: true
 }

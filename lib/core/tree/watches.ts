@@ -94,6 +94,12 @@ export class WatchTable<W> {
     return this.#recursive.keys()
   }
 
+  /** The watchers that have a watch of that kind at the path. */
+  watchersOf(path: string, kind: WatchKind): W[] {
+    const watchers = (kind === 'child' ? this.#child : this.#data).get(path)?.keys() ?? []
+    return [...watchers].filter((watcher) => this.has(path, kind, watcher))
+  }
+
   /** Whether the watcher has any watch. */
   isWatching(watcher: W): boolean {
     return this.#pathsOf.has(watcher)

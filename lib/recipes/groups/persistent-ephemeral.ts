@@ -65,7 +65,8 @@ export class PersistentEphemeral<S extends Coordinator = DefaultSession> {
   /**
    * Starts to create the znode at once.
    *
-   * @param source The handle of a replica, or any session. The object opens its own sessions at the same ensemble.
+   * @param source The handle of a replica, or any session. The object opens its own sessions, with the namespace and the
+   *   identities of that one.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or the data is invalid, or an option is unknown.
    * @throws TypeError (`DATA_TOO_LARGE`) if the data exceeds the size limit of a znode.
    */

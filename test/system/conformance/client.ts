@@ -1,5 +1,6 @@
-/** The session interface for the rows of the table. It is implemented in process and through the gateway. */
+/** The session interface for the rows of the table. It is implemented with the public API, and with ZooKeeper's protocol. */
 import type { Acl } from '../../../lib/core/protocol/acl.js'
+import type { AnySessionId } from '../../../lib/core/protocol/stat.js'
 
 export interface CreateFlags {
   readonly ephemeral?: boolean
@@ -11,15 +12,15 @@ export interface CreateFlags {
 }
 
 export interface Stat {
-  readonly czxid: number
-  readonly mzxid: number
-  readonly pzxid: number
+  readonly czxid: AnySessionId
+  readonly mzxid: AnySessionId
+  readonly pzxid: AnySessionId
   readonly ctime: number
   readonly mtime: number
   readonly version: number
   readonly cversion: number
   readonly aversion: number
-  readonly ephemeralOwner: number
+  readonly ephemeralOwner: AnySessionId
   readonly dataLength: number
   readonly numChildren: number
 }
@@ -42,7 +43,7 @@ export type WatchType = 'data' | 'child' | 'persistent' | 'persistentRecursive' 
 
 /** One session. Everything rejects with an error that has a `code`. */
 export interface Client {
-  readonly id: number
+  readonly id: AnySessionId
   /** `NodeCreated /path`, in the order in which they came. */
   readonly events: readonly string[]
   create(path: string, data?: string, flags?: CreateFlags): Promise<{ path: string; stat: Stat }>
@@ -64,9 +65,8 @@ export interface Client {
   close(): Promise<void>
 }
 
-/** One way to open sessions: in process or through the gateway. */
+/** One way to open sessions. */
 export interface Access {
-  readonly name: 'in process' | 'through the gateway'
   open(): Promise<Client>
   close(): Promise<void>
 }

@@ -1,7 +1,11 @@
-// Checks ZooKeeper's rules, one per row, both in process and through the gateway.
+// Checks ZooKeeper's rules, one per row, in process, through the gateway, and with `connect` at the gateway and at Apache
+// ZooKeeper.
 import test from 'ava'
 import { ensemble } from '../../../lib/testing/index.js'
+import type { Ensemble } from '../../../lib/testing/index.js'
+import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import type { Access, Client } from './client.js'
+import { connectedToApache, connectedToGateway } from './connected.js'
 import { inProcess } from './in-process.js'
 import { MULTI_ROWS } from './rows-multi.js'
 import { ORDER_ROWS } from './rows-order.js'
@@ -15,15 +19,43 @@ const ROWS: readonly Row[] = [...ORDER_ROWS, ...STATE_ROWS, ...MULTI_ROWS, ...WA
 const PATIENCE_MS = 60_000
 const PAUSE_MS = 20
 
-const accesses = new Map<Access['name'], Promise<Access>>()
+interface Way {
+  readonly name: string
+  readonly open: () => Promise<Access>
+  readonly expected: (row: Row) => unknown
+  /** Why it cannot run here. */
+  readonly missing?: string | undefined
+}
 
-function accessTo(name: Access['name']): Promise<Access> {
-  const known = accesses.get(name)
-  if (known !== undefined) return known
-  const make = name === 'in process' ? inProcess : throughGateway
-  const made = ensemble({ size: 1, time: 'real', sessionTimeout: 60_000 }).then(make)
-  accesses.set(name, made)
-  return made
+const one = (): Promise<Ensemble> => ensemble({ size: 1, time: 'real', sessionTimeout: 60_000 })
+const ofLibrary = (row: Row): unknown => ('inProcess' in row ? row.inProcess : row.expect)
+
+const WAYS: readonly Way[] = [
+  { name: 'in process', open: () => one().then(inProcess), expected: ofLibrary },
+  {
+    name: 'through the gateway',
+    open: () => one().then(throughGateway),
+    expected: (row) => row.expect,
+  },
+  {
+    name: 'connected to the gateway',
+    open: () => one().then(connectedToGateway),
+    expected: ofLibrary,
+  },
+  {
+    name: 'connected to ZooKeeper',
+    open: connectedToApache,
+    expected: (row) => ('atApache' in row ? row.atApache : ofLibrary(row)),
+    missing: zooKeeperMissing(),
+  },
+]
+
+const accesses = new Map<Way, Promise<Access>>()
+
+function accessTo(way: Way): Promise<Access> {
+  const access = accesses.get(way) ?? way.open()
+  accesses.set(way, access)
+  return access
 }
 
 test.after.always(async () => {
@@ -63,11 +95,11 @@ async function runRow(row: Row, access: Access, base: string): Promise<unknown> 
   }
 }
 
-for (const name of ['in process', 'through the gateway'] as const) {
+for (const way of WAYS) {
+  const run = way.missing === undefined ? test : test.skip
   for (const [index, row] of ROWS.entries()) {
-    test(`${name}: ${row.rule}`, async (t) => {
-      const expected = name === 'in process' && 'inProcess' in row ? row.inProcess : row.expect
-      t.deepEqual(await runRow(row, await accessTo(name), `/row${index}`), expected)
+    run(`${way.name}: ${row.rule}`, async (t) => {
+      t.deepEqual(await runRow(row, await accessTo(way), `/row${index}`), way.expected(row))
     })
   }
 }

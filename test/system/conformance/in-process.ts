@@ -1,30 +1,29 @@
 /** Implements the table's client with the public API. */
 import { op } from '../../../lib/index.js'
-import type { Acl, OpResult, Session, WatchEvent } from '../../../lib/index.js'
+import type { Acl, AnySessionId, Coordinator, OpResult, WatchEvent } from '../../../lib/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import type { Access, Client, CreateFlags, MultiOperation, MultiResult, Stat } from './client.js'
 
 export async function inProcess(ensemble: Ensemble): Promise<Access> {
   const first = await ensemble.join(1)
   return {
-    name: 'in process',
-    open: async () => new InProcess(await first.replica.openSession({ timeout: 60_000 })),
+    open: async () => new OfSession(await first.replica.openSession({ timeout: 60_000 })),
     close: () => first.close(),
   }
 }
 
-class InProcess implements Client {
+export class OfSession implements Client {
   readonly events: string[] = []
-  readonly #session: Session
+  readonly #session: Coordinator
   readonly #listen = (event: WatchEvent): void => {
     this.events.push(`${event.type} ${event.path}`)
   }
 
-  constructor(session: Session) {
+  constructor(session: Coordinator) {
     this.#session = session
   }
 
-  get id(): number {
+  get id(): AnySessionId {
     return this.#session.id
   }
 
@@ -129,7 +128,7 @@ function opOf(
   }
 }
 
-function shown(result: OpResult): MultiResult {
+function shown(result: OpResult<AnySessionId>): MultiResult {
   if (result.kind === 'create') return result.path
   return result.kind === 'error' ? result.errno : result.kind
 }

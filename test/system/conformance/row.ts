@@ -18,8 +18,10 @@ export interface Row {
   readonly rule: string
   readonly run: (scene: Scene) => Promise<unknown>
   readonly expect: unknown
-  /** The expected result in process, if the library refuses the argument before it sends a request. */
+  /** The expected result with the public API, if the library refuses the argument before it sends a request. */
   readonly inProcess?: unknown
+  /** The result at Debian's ZooKeeper 3.8.0, where that server differs. docs/client.md names each case. */
+  readonly atApache?: unknown
 }
 
 /** The code that a promise rejects with; 'OK' if it does not. */

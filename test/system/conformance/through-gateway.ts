@@ -28,7 +28,6 @@ export async function throughGateway(ensemble: Ensemble): Promise<Access> {
     maxClientConnections: 0,
   })
   return {
-    name: 'through the gateway',
     open: async () => {
       const events: string[] = []
       const client = await connect({

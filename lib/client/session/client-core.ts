@@ -1,0 +1,236 @@
+/**
+ * One session of a client. `SessionCore` has its queue, its lease and its states. This class connects them with a link.
+ * The `id` of the core only orders the sessions of this thread. The ensemble's id is `sessionId`.
+ */
+import type { OutcomeResult } from '../../core/protocol/request.js'
+import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { rejection } from '../../app/api/deferred.js'
+import { isTracing, traced } from '../../app/api/diagnostics.js'
+import type { RequestTrace } from '../../app/api/diagnostics.js'
+import { Lease } from '../../app/api/lease.js'
+import type { Moment } from '../../app/api/lease.js'
+import { microtask } from '../../app/api/microtask.js'
+import { CLOSED, EXPIRED, refusalError } from '../../app/api/refusal.js'
+import type { Refusal } from '../../app/api/refusal.js'
+import { warn } from '../../app/api/warning.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import type { RequestQueue } from '../../app/session/request-queue.js'
+import { TIMEOUT_MS_MAX } from '../../app/session/session-chain.js'
+import { SessionCore } from '../../app/session/session-core.js'
+import type { Heir } from '../../app/session/session-core.js'
+import type { Caller, SessionEnd } from '../../app/session/session-host.js'
+import type { Requester } from '../../app/session/submission.js'
+import type { Long } from '../../shell/jute/long.js'
+import type { Reply } from '../../shell/jute/replies.js'
+import type { ClientError } from '../link/client-error.js'
+import { Link } from '../link/link.js'
+import type { Askable } from '../link/link.js'
+import { nextPosition } from './client-host.js'
+import type { ClientHost } from './client-host.js'
+import type { ReadBody, ReadResult } from './flights.js'
+import { connectionLoss, Pipeline } from './pipeline.js'
+import { codeOfErr } from './wire.js'
+
+/** A server that restarts is no reason for a warning. */
+const PATIENCE_MS = 2000
+
+export interface Read<T> {
+  /** The session's method, for tracing. */
+  readonly operation: string
+  readonly request: Askable
+  /** Runs in the order of answers and events. It may throw. */
+  readonly convert: (reply: Reply) => T
+}
+
+export class ClientCore extends SessionCore {
+  readonly #host: ClientHost
+  #link!: Link
+  #pipeline!: Pipeline
+  #caller: Caller | undefined
+  /** The first confirmation of the lease. It comes before the session is open. */
+  #confirmed: Moment | undefined
+  #leaseTimer: TimerHandle
+  /** Why each server has failed since the last connection. */
+  readonly #failures = new Map<string, string>()
+  #lostMono = 0
+  #hasWarned = false
+  #isFlushDue = false
+  #isEnded = false
+
+  constructor(host: ClientHost, heir: Heir | undefined, queue: RequestQueue | undefined) {
+    super(host, host.settings.sessionTimeoutMs, heir, queue)
+    this.#host = host
+  }
+
+  get link(): Link {
+    return this.#link
+  }
+
+  /** 0 until the session is open. */
+  get sessionId(): Long {
+    return this.id === 0 ? 0 : this.#link.sessionId
+  }
+
+  protected override get tracedId(): number {
+    return this.sessionId as number
+  }
+
+  /** Begins to look for a server. */
+  open(caller: Caller): void {
+    const { settings, clock, copy, watches } = this.#host
+    this.#caller = caller
+    this.#lostMono = clock.mono()
+    const link = new Link(settings, {
+      onConnected: () => this.#onConnected(),
+      onDisconnected: (reason) => this.#onDisconnected(reason),
+      onEnd: (why, error) => this.#onEnd(why, error),
+      onLease: (sent) => this.#onLease(sent),
+      onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),
+      onEvent: (event) => {
+        copy.onEvent(event)
+        watches.onEvent(event)
+      },
+    })
+    this.#link = link
+    this.#pipeline = new Pipeline({
+      link,
+      clock,
+      queue: this.queue,
+      chroot: settings.chroot,
+      whenCurrent: (callback) => copy.whenCurrent(callback),
+      // The timer of `close` ends the wait.
+      close: () => {
+        void link.close(TIMEOUT_MS_MAX).then(() => this.end('closed', CLOSED))
+      },
+    })
+    watches.attach({ link, flights: this.#pipeline.flights })
+    copy.attach(link)
+  }
+
+  flushLater(): void {
+    if (this.#isFlushDue) return
+    this.#isFlushDue = true
+    microtask(() => {
+      this.#isFlushDue = false
+      this.#pipeline.send()
+    })
+  }
+
+  /** Queues a read behind the session's earlier requests. Without a connection it waits while the lease lasts. */
+  ask<T>(
+    read: Read<T>,
+    signal: AbortSignal | undefined,
+    owner: Requester,
+    trace?: RequestTrace,
+  ): Promise<T> {
+    const { operation, request, convert } = read
+    if (trace === undefined && isTracing()) {
+      const path = 'path' in request ? request.path : undefined
+      return traced({ operation, path, session: this.tracedId }, (started) =>
+        this.ask(read, signal, owner, started),
+      )
+    }
+    if (this.#isCutOff && !owner.resumes && !owner.isPatient && signal?.aborted !== true)
+      return rejection(this.#noServer(), trace)
+    const body: ReadBody = { kind: 'sync', read: request }
+    const fromResult = (result: OutcomeResult): T => convert((result as ReadResult).reply)
+    return this.submit(body, 0, signal, fromResult, owner, trace)
+  }
+
+  /** Warns with the reasons why no server has answered, once for each time without a connection. */
+  warnOfFailures(): void {
+    if (this.#hasWarned || this.#failures.size === 0) return
+    this.#hasWarned = true
+    warn(`this client reaches no server: ${[...this.#failures.values()].join('; ')}`)
+  }
+
+  /** The pipeline rejects the writes that are in doubt. So the other requests get the error of the end itself. */
+  override end(why: SessionEnd, refusal: Refusal): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    const { clock, copy, watches } = this.#host
+    if (this.#leaseTimer !== undefined) clock.clearTimer(this.#leaseTimer)
+    void this.#link.close(0)
+    if (this.id !== 0) watches.onDisconnected()
+    copy.onDisconnected()
+    this.#pipeline.end(`the session has ${why === 'closed' ? 'been closed' : why} meanwhile`)
+    this.#caller?.rejectQuietly(refusalError(refusal))
+    super.end(why, refusal, refusalError(refusal))
+  }
+
+  get #isCutOff(): boolean {
+    return !this.#link.isConnected && this.refusal === undefined && !this.alive
+  }
+
+  #noServer(): ZooKeeperError {
+    return connectionLoss('no server answers', this.#link.lastError)
+  }
+
+  #onLease(sent: Moment): void {
+    const { timeoutMs } = this.#link
+    // Each server grants a timeout of its own. The lease relies on the shortest.
+    if (this.id === 0 || timeoutMs < this.timeoutMs) {
+      this.timeoutMs = timeoutMs
+      this.lease = new Lease(timeoutMs)
+    }
+    if (this.id === 0) this.#confirmed = sent
+    else this.confirm(sent)
+    this.#watchLease()
+  }
+
+  #watchLease(): void {
+    const { clock } = this.#host
+    const leftMs = Math.ceil(this.leaseUntil - clock.mono())
+    if (this.#isEnded) return
+    if (this.#leaseTimer !== undefined) clock.clearTimer(this.#leaseTimer)
+    this.#leaseTimer = undefined
+    if (leftMs <= 0) return
+    this.#leaseTimer = clock.setTimer(leftMs, () => {
+      this.#leaseTimer = undefined
+      this.#watchLease()
+      this.#review()
+    })
+  }
+
+  #review(): void {
+    if (this.#isCutOff) this.#pipeline.failReads(() => this.#noServer())
+    this.refresh()
+  }
+
+  #onConnected(): void {
+    this.#failures.clear()
+    this.#hasWarned = false
+    this.#host.copy.onConnected()
+    this.#host.watches.onConnected()
+    if (this.#isEnded) return
+    this.#pipeline.onConnected()
+    if (this.id !== 0) return this.refresh()
+    const position = nextPosition()
+    this.#caller?.resolve()
+    this.opened(position, position, this.#confirmed!)
+    this.#watchLease()
+  }
+
+  #onDisconnected(reason: ClientError): void {
+    this.#lostMono = this.#host.clock.mono()
+    this.#host.copy.onDisconnected()
+    this.#host.watches.onDisconnected()
+    this.#pipeline.onDisconnected(reason)
+    this.#review()
+  }
+
+  #onUnreachable(server: string, { message }: ClientError): void {
+    this.#failures.set(server, message)
+    const { clock, settings } = this.#host
+    const hasTriedAll = settings.servers.every(({ name }) => this.#failures.has(name))
+    if (hasTriedAll && clock.mono() - this.#lostMono >= PATIENCE_MS) this.warnOfFailures()
+  }
+
+  #onEnd(why: 'expired' | 'refused', cause: ClientError): void {
+    if (this.id !== 0) this.#pipeline.onDisconnected(cause)
+    if (why === 'expired') return this.end('expired', { ...EXPIRED, cause })
+    const known = codeOfErr(cause.errno)
+    const code = known === 'RUNTIME_INCONSISTENCY' ? 'AUTH_FAILED' : known
+    this.end('failed', { code, message: cause.message, cause })
+  }
+}

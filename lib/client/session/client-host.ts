@@ -1,0 +1,62 @@
+/** What the sessions of one client share, from one expiry to the next. For them it takes the place of a View. */
+import { Jobs } from '../../app/session/jobs.js'
+import { LocalState } from '../../app/session/local-state.js'
+import type { Clock } from '../../app/session/port.js'
+import type { Caller, SessionHost, ViewSession } from '../../app/session/session-host.js'
+import { Copy } from '../copy/copy.js'
+import type { Credential, LinkOptions } from '../link/link.js'
+import type { ClientCore } from './client-core.js'
+import { ClientWatches } from './client-watches.js'
+
+export interface ClientSettings extends LinkOptions {
+  /** Empty for none. */
+  readonly chroot: string
+  readonly credentials: readonly Credential[]
+}
+
+/** Orders the openings of sessions and other moments of this thread. */
+let position = 1
+
+export function nextPosition(): number {
+  position += 1
+  return position
+}
+
+export class ClientHost implements SessionHost {
+  /** Replaced when a server has accepted a further credential. */
+  settings: ClientSettings
+  readonly clock: Clock
+  readonly watches: ClientWatches = new ClientWatches()
+  readonly localState: LocalState = new LocalState(this.watches)
+  readonly copy: Copy
+  readonly jobs: Jobs
+  readonly isDiverged = false
+  readonly isReadOnly = false
+  readonly isGone = false
+  readonly superDigest: undefined = undefined
+  bytesInFlight = 0
+  #newest: ClientCore | undefined
+
+  constructor(settings: ClientSettings, jobs: Jobs = new Jobs()) {
+    this.settings = settings
+    this.clock = settings.clock
+    this.copy = new Copy(settings.clock)
+    this.jobs = jobs
+  }
+
+  get isEstablished(): boolean {
+    return this.#newest?.link.isConnected === true
+  }
+
+  request(core: ViewSession, caller: Caller): void {
+    this.#newest = core as ClientCore
+    this.#newest.open(caller)
+  }
+
+  flushLater(core: ViewSession): void {
+    ;(core as ClientCore).flushLater()
+  }
+
+  /** A client's session releases its link by itself. */
+  forget(): void {}
+}

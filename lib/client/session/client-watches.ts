@@ -1,0 +1,183 @@
+/**
+ * The watches of the application at a client. The table tells the link which ones the server must have, and turns the
+ * server's events into those of the watchers.
+ *
+ * Apache ZooKeeper does not repeat what a persistent watch has missed between two connections, and no server does so
+ * between two sessions. So the client reads the watched znodes, and reports their changes with `missed: true`. It does
+ * not search a subtree: a recursive watch always gets one such `NodeChildrenChanged` for its root.
+ */
+import { WATCH_BYTES_MAX } from '../../core/base/limits.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import type { WatchEventType, WatchKind } from '../../core/protocol/watch-event.js'
+import { WatchTable } from '../../core/tree/watches.js'
+import type { Firing } from '../../core/tree/watches.js'
+import { warn } from '../../app/api/warning.js'
+import { notifyWatchers } from '../../app/session/session-watches.js'
+import type { Watcher, WatchMode } from '../../app/session/session-watches.js'
+import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { Notification } from '../../shell/jute/replies.js'
+import type { Link } from '../link/link.js'
+import type { Flights } from './flights.js'
+import { isGateway, serverError, statIn } from './wire.js'
+
+const KINDS: readonly WatchKind[] = ['data', 'child', 'persistent', 'persistentRecursive']
+
+/** The present session. */
+interface Carrier {
+  readonly link: Link
+  readonly flights: Flights
+}
+
+/** What the watches have not been told yet. */
+interface Gap {
+  /** All events up to this zxid were delivered. */
+  readonly since: number
+  /** True if the server has never had the watches. */
+  isNewSession: boolean
+}
+
+export class ClientWatches extends WatchTable<Watcher> {
+  #carrier: Carrier | undefined
+  #gap: Gap | undefined
+  /** The watched paths that had no znode when the client last looked. */
+  readonly #absent = new Set<string>()
+
+  constructor() {
+    super(() => WATCH_BYTES_MAX)
+  }
+
+  /** Moves the watches that resume to a new session. */
+  attach(carrier: Carrier): void {
+    this.#carrier = carrier
+    if (this.#gap !== undefined) this.#gap.isNewSession = true
+    for (const path of this.paths()) {
+      for (const mode of ['persistent', 'persistentRecursive'] as const)
+        this.watchersOf(path, mode).forEach(() => this.#addLasting(path, mode))
+    }
+  }
+
+  override add(path: string, kind: WatchKind, watcher: Watcher): void {
+    if (this.has(path, kind, watcher)) return
+    super.add(path, kind, watcher)
+    if (kind === 'data' || kind === 'child') return
+    this.#addLasting(path, kind)
+    const link = this.#carrier?.link
+    if (kind === 'persistentRecursive' || link?.isConnected !== true) return
+    link.send({ kind: 'exists', path, watch: false }, (reply) => {
+      if (reply !== undefined) this.noteAbsent(path, reply.err === WIRE_ERROR.NO_NODE)
+    })
+  }
+
+  override remove(path: string, kind: WatchKind | 'any', watcher: Watcher): boolean {
+    const kinds = KINDS.filter(
+      (one) => (kind === 'any' || kind === one) && this.has(path, one, watcher),
+    )
+    super.remove(path, kind, watcher)
+    for (const one of kinds) {
+      // While an event is on its way to this table, the link's one-shot watch may already be that of a later read.
+      const isLasting = one !== 'data' && one !== 'child'
+      if (isLasting || this.#carrier?.flights.isCaughtUp === true)
+        this.#carrier?.link.watches.remove(path, one)
+    }
+    this.noteAbsent(path, this.#absent.has(path))
+    return kinds.length > 0
+  }
+
+  /** Resolves with 0 when the server has the watch, or with the server's error. */
+  confirmed(path: string, mode: WatchMode): Promise<number> {
+    const { watches } = this.#carrier!.link
+    return new Promise((resolve) => {
+      watches.add(path, mode, (err) => {
+        if (err === 0) watches.remove(path, mode)
+        resolve(err)
+      })
+    })
+  }
+
+  noteAbsent(path: string, isAbsent: boolean): void {
+    const isWatched = (kind: WatchKind): boolean => this.watchersOf(path, kind).length > 0
+    if (isAbsent && (isWatched('data') || isWatched('persistent'))) this.#absent.add(path)
+    else this.#absent.delete(path)
+  }
+
+  onEvent({ type, path, zxid: told }: Notification): void {
+    const { link, flights } = this.#carrier!
+    const zxid = Number(told < 0 ? link.lastZxid : told)
+    flights.inOrder(() => {
+      const firings: Firing<Watcher>[] = []
+      if (type === 'NodeDeleted') this.fireDeleted(path, zxid, undefined, firings)
+      else if (type === 'NodeChildrenChanged') this.fireChildren(path, zxid, undefined, firings)
+      else if (type === 'NodeCreated' || type === 'NodeDataChanged')
+        this.fireData(type, path, zxid, undefined, firings)
+      if (firings.length === 0) return
+      this.noteAbsent(path, type === 'NodeDeleted')
+      notifyWatchers(firings)
+    })
+  }
+
+  onDisconnected(): void {
+    this.#gap ??= { since: Number(this.#carrier!.link.lastZxid), isNewSession: false }
+  }
+
+  /** Call it before the session's requests are sent. The events then come before their answers. */
+  onConnected(): void {
+    const { link, flights } = this.#carrier!
+    const gap = this.#gap
+    if (gap === undefined) return
+    // After a restore the zxids may begin again.
+    const since = gap.since > link.lastZxid ? 0 : gap.since
+    const kinds: WatchKind[] = gap.isNewSession ? ['data', 'child', 'persistent'] : ['persistent']
+    let awaited = 1
+    const onRead = (): void => {
+      awaited -= 1
+      if (awaited === 0) this.#gap = undefined
+    }
+    for (const path of gap.isNewSession || !isGateway(link) ? this.paths() : []) {
+      for (const kind of kinds.filter((one) => this.watchersOf(path, one).length > 0)) {
+        awaited += 1
+        const watch = kind !== 'persistent'
+        link.send({ kind: kind === 'child' ? 'getChildren2' : 'exists', path, watch }, (reply) => {
+          if (reply === undefined) return
+          onRead()
+          if (reply.err !== 0 && reply.err !== WIRE_ERROR.NO_NODE) return
+          flights.inOrder(() => this.#compare(path, kind, statIn(reply), since))
+        })
+      }
+    }
+    onRead()
+    const roots = [...this.recursivePaths()]
+    flights.inOrder(() => {
+      for (const path of roots) this.#report(path, 'persistentRecursive', 'NodeChildrenChanged')
+    })
+  }
+
+  #addLasting(path: string, mode: WatchMode): void {
+    this.#carrier?.link.watches.add(path, mode, (err) => {
+      if (err === 0 || err === WIRE_ERROR.CONNECTION_LOSS) return
+      warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
+    })
+  }
+
+  #compare(path: string, kind: WatchKind, stat: Stat | undefined, since: number): void {
+    const wasAbsent = kind !== 'child' && this.#absent.has(path)
+    const types: WatchEventType[] = []
+    const isNew = stat !== undefined && (wasAbsent || stat.czxid > since)
+    if (!wasAbsent && (stat === undefined || isNew)) types.push('NodeDeleted')
+    if (isNew) types.push('NodeCreated')
+    else if (stat !== undefined && kind !== 'child' && stat.mzxid > since)
+      types.push('NodeDataChanged')
+    if (stat !== undefined && kind !== 'data' && stat.pzxid > Math.max(since, stat.czxid))
+      types.push('NodeChildrenChanged')
+    for (const type of types) this.#report(path, kind, type)
+    if (kind === 'persistent') this.noteAbsent(path, stat === undefined)
+  }
+
+  #report(path: string, kind: WatchKind, type: WatchEventType): void {
+    const zxid = Number(this.#carrier!.link.lastZxid)
+    const event = Object.freeze({ type, path, zxid, missed: true } as const)
+    const watchers = this.watchersOf(path, kind)
+    if (kind === 'data' || kind === 'child')
+      for (const watcher of watchers) this.remove(path, kind, watcher)
+    notifyWatchers(watchers.map((watcher) => [watcher, event]))
+  }
+}

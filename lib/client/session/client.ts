@@ -1,0 +1,326 @@
+/**
+ * The session object of a client, or a namespace of it. `Coordinator` has the writes and the methods of a session's life.
+ * This class has the reads, which go to a server in order with the writes.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import type { Acl, Identity } from '../../core/protocol/acl.js'
+import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { checkDuration, checkRequestOptions } from '../../app/api/arguments.js'
+import type { RequestOptions, WatchListener } from '../../app/api/arguments.js'
+import { shownIdentity } from '../../app/api/auth.js'
+import type { Decoded, Encoding } from '../../app/api/data.js'
+import { attempt, Deferred, handledOnAbort } from '../../app/api/deferred.js'
+import {
+  SESSION_TIMEOUT_MS_DEFAULT,
+  SESSION_TIMEOUT_MS_MAX,
+  SESSION_TIMEOUT_MS_MIN,
+} from '../../app/api/lease.js'
+import type { ReadOp } from '../../app/api/op.js'
+import { checkCreatePathOptions } from '../../app/api/request-body.js'
+import type { CreatePathOptions } from '../../app/api/request-body.js'
+import { Coordinator } from '../../app/session/coordinator.js'
+import type { Data } from '../../app/session/coordinator.js'
+import type { SessionOptions } from '../../app/session/handle.js'
+import type { Extent, Mirror, MirrorListener } from '../../app/session/mirror.js'
+import { Namespace } from '../../app/session/namespace.js'
+import type { LocalReads, Origin } from '../../app/session/origin.js'
+import { callerFor } from '../../app/session/pending-sessions.js'
+import type { Clock } from '../../app/session/port.js'
+import { removeQuota, setQuota } from '../../app/session/quota.js'
+import type { Quota, QuotaLimits } from '../../app/session/quota.js'
+import { checkReadOptions } from '../../app/session/read.js'
+import type { ReadOptions, ReadResults } from '../../app/session/read.js'
+import { SessionChain } from '../../app/session/session-chain.js'
+import type { WatchMode } from '../../app/session/session-watches.js'
+import { createPath } from '../../app/session/subtrees.js'
+import type { Knowledge } from '../../app/session/subtrees.js'
+import { addWatch } from '../../app/session/watch-calls.js'
+import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import { CopyReads } from '../copy/copy-reads.js'
+import { ClientCore } from './client-core.js'
+import type { Read } from './client-core.js'
+import { ClientHost, nextPosition } from './client-host.js'
+import type { ClientSettings } from './client-host.js'
+import { checkCredential, withCredential } from './identities.js'
+import * as reads from './reads.js'
+import * as walks from './walks.js'
+import { serverError } from './wire.js'
+
+/** The protocol does not tell whether a znode is a scaffold. */
+const NO_KNOWLEDGE: Knowledge = { has: () => false, keep: () => true }
+
+/** One object for each list of servers. The simulated world has a clock for each process. */
+const identities = new WeakMap<Clock, Map<string, object>>()
+
+/** The clients that recipes have opened through a client. They end with it, as the sessions of a replica do. */
+const dependants = new WeakMap<ClientHost, Set<SessionChain>>()
+
+export class Client extends Coordinator {
+  readonly #host: ClientHost
+  readonly #namespace: Namespace
+  readonly #copied: CopyReads
+
+  /** Internal. Applications get clients from `connect`. */
+  constructor(namespace: Namespace, host: ClientHost) {
+    super(namespace)
+    this.#host = host
+    this.#namespace = namespace
+    this.#copied = new CopyReads(host.copy, namespace)
+  }
+
+  /** A bigint if a number cannot hold the id, as at Apache ZooKeeper. With `resume` it is 0 between two sessions. */
+  get id(): AnySessionId {
+    return this.#core.sessionId
+  }
+
+  get local(): LocalReads {
+    return this.#copied
+  }
+
+  get hasWholeTree(): boolean {
+    return false
+  }
+
+  mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror {
+    return this.#copied.mirror(path, extent, listener)
+  }
+
+  get origin(): Origin {
+    const { clock, servers } = this.#host.settings
+    const known = identities.get(clock) ?? new Map<string, object>()
+    const key = String(servers.map(({ name }) => name).sort())
+    const identity = known.get(key) ?? {}
+    identities.set(clock, known.set(key, identity))
+    return {
+      identity,
+      openSession: (options) => this.#openSession(options),
+      stateLimitBytes: () => Infinity,
+      position: nextPosition,
+    }
+  }
+
+  protected objectFor(namespace: Namespace): this {
+    return new Client(namespace, this.#host) as this
+  }
+
+  createPath(path: string, data?: Data, options?: CreatePathOptions): Promise<string> {
+    return attempt(() => {
+      checkCreatePathOptions(options)
+      const signal = options?.signal
+      const creating = createPath(this.#namespace, path, data, options, signal, NO_KNOWLEDGE)
+      return handledOnAbort(creating, signal)
+    })
+  }
+
+  deleteRecursive(path: string, options?: RequestOptions): Promise<void> {
+    return this.inSteps(options, (signal) => walks.deleteRecursive(this.#namespace, path, signal))
+  }
+
+  setQuota(path: string, limits: QuotaLimits, options?: RequestOptions): Promise<void> {
+    return this.inSteps(options, (signal) =>
+      setQuota(this.#namespace, path, limits, signal, (whole, at) =>
+        walks.readQuotas(whole, at, signal),
+      ),
+    )
+  }
+
+  removeQuota(path: string, options?: RequestOptions): Promise<void> {
+    return this.inSteps(options, (signal) =>
+      removeQuota(this.#namespace, path, signal, (whole, at) =>
+        walks.readQuotas(whole, at, signal),
+      ),
+    )
+  }
+
+  getQuota(path: string, options?: RequestOptions): Promise<Quota | undefined> {
+    return this.#read(options, checkRequestOptions, () => walks.getQuota(this.#namespace, path))
+  }
+
+  /**
+   * Resolves when a server has accepted the credential. The client keeps it for later connections and sessions. A server
+   * closes the connection when it refuses one. The call then rejects with `AUTH_FAILED`, and the session stays open.
+   */
+  async addAuth(scheme: string, auth: string | Uint8Array): Promise<void> {
+    this.#namespace.checkOpen()
+    const credential = checkCredential(scheme, auth)
+    for (;;) {
+      const core = this.#core
+      withCredential(core.auth, credential)
+      try {
+        await core.link.addAuth(credential)
+        break
+      } catch (cause) {
+        const message = `the server does not accept these credentials with scheme '${scheme}'`
+        if (codeOf(cause) === 'AUTH_FAILED')
+          throw new ZooKeeperError('AUTH_FAILED', message, { cause })
+        this.#namespace.checkOpen()
+        if (core === this.#core) throw cause
+      }
+    }
+    const { settings, copy } = this.#host
+    const { length } = this.#core.auth
+    this.#core.auth = withCredential(this.#core.auth, credential)
+    if (scheme === 'digest' && this.#core.auth.length === length) return
+    this.#host.settings = { ...settings, credentials: [...settings.credentials, credential] }
+    copy.doubtAll()
+  }
+
+  whoAmI(): Promise<Identity[]> {
+    return attempt(() => {
+      this.#namespace.checkOpen()
+      return Promise.resolve(this.#core.auth.map(shownIdentity))
+    })
+  }
+
+  exists(path: string, options?: ReadOptions): Promise<Stat<AnySessionId> | null> {
+    return this.#read(options, checkReadOptions, () =>
+      reads.exists(this.#namespace, path, options, this.#host.watches),
+    )
+  }
+
+  getData<E extends Encoding = 'buffer'>(
+    path: string,
+    options?: ReadOptions & { readonly encoding?: E | undefined },
+  ): Promise<{ data: Decoded[E]; stat: Stat<AnySessionId> }> {
+    const read = (): Read<{ data: Decoded[E]; stat: Stat }> =>
+      reads.getData(this.#namespace, path, options) as Read<{ data: Decoded[E]; stat: Stat }>
+    return this.#read(options, checkReadOptions, read)
+  }
+
+  getChildren(
+    path: string,
+    options?: ReadOptions,
+  ): Promise<{ children: string[]; stat: Stat<AnySessionId> }> {
+    return this.#read(options, checkReadOptions, () =>
+      reads.getChildren(this.#namespace, path, options),
+    )
+  }
+
+  multiRead<const Reads extends readonly ReadOp[]>(
+    given: Reads,
+    options?: RequestOptions,
+  ): Promise<ReadResults<Reads, AnySessionId>> {
+    const read = (): Read<unknown> => reads.multiRead(this.#namespace, given)
+    // Each result has the type of the read at its index.
+    return this.#read(options, checkRequestOptions, read) as Promise<
+      ReadResults<Reads, AnySessionId>
+    >
+  }
+
+  getACL(
+    path: string,
+    options?: RequestOptions,
+  ): Promise<{ acl: readonly Acl[]; stat: Stat<AnySessionId> }> {
+    return this.#read(options, checkRequestOptions, () => reads.getAcl(this.#namespace, path))
+  }
+
+  getEphemerals(prefix = '/', options?: RequestOptions): Promise<string[]> {
+    return this.#read(options, checkRequestOptions, () =>
+      reads.getEphemerals(this.#namespace, prefix),
+    )
+  }
+
+  getAllChildrenNumber(path: string, options?: RequestOptions): Promise<number> {
+    return this.#read(options, checkRequestOptions, () =>
+      reads.countDescendants(this.#namespace, path),
+    )
+  }
+
+  /** Later requests of this session find the watch set. For those of other sessions, await the promise. */
+  async addWatch(path: string, mode: WatchMode, listener: WatchListener): Promise<void> {
+    const namespace = this.#namespace
+    addWatch(namespace, path, mode, listener)
+    for (;;) {
+      const core = this.#core
+      const err = await this.#host.watches.confirmed(namespace.toTreePath(path), mode)
+      if (err === 0) return
+      namespace.checkOpen()
+      if (err !== WIRE_ERROR.CONNECTION_LOSS || core === this.#core)
+        throw serverError(`addWatch ${path}`, err, path)
+    }
+  }
+
+  get #core(): ClientCore {
+    return this.#namespace.core as ClientCore
+  }
+
+  #read<T>(
+    options: ReadOptions | undefined,
+    check: (options: ReadOptions | undefined) => void,
+    read: () => Read<T>,
+  ): Promise<T> {
+    try {
+      check(options)
+      return reads.send(this.#namespace, read(), options?.signal)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  async #openSession({ timeout, resume, signal }: SessionOptions = {}): Promise<Client> {
+    const settings = {
+      ...this.#host.settings,
+      sessionTimeoutMs: sessionTimeoutMs('timeout', timeout),
+    }
+    const { prefix } = this.#namespace
+    if (this.state === 'closed') this.#namespace.checkOpen()
+    return openClient(settings, { prefix, resumes: resume === true, signal, parent: this.#host })
+  }
+}
+
+function noSyncMethod(path: string): never {
+  const message = `a client cannot read ${path} synchronously: use the asynchronous method, or a Cache`
+  throw new ZooKeeperError('UNIMPLEMENTED', message, { path })
+}
+
+// The type of a client lacks these methods. A program in JavaScript gets an error that says what to use.
+for (const name of ['existsSync', 'getDataSync', 'getChildrenSync'])
+  Object.defineProperty(Client.prototype, name, { value: noSyncMethod })
+
+/** Checks a requested timeout, and limits it as a replica does. */
+export function sessionTimeoutMs(name: string, given: number = SESSION_TIMEOUT_MS_DEFAULT): number {
+  checkDuration(name, given, 1, Number.MAX_SAFE_INTEGER)
+  return Math.ceil(Math.min(Math.max(given, SESSION_TIMEOUT_MS_MIN), SESSION_TIMEOUT_MS_MAX))
+}
+
+interface Opening {
+  readonly prefix: string
+  readonly resumes: boolean
+  readonly signal: AbortSignal | undefined
+  readonly parent?: ClientHost
+}
+
+export function openClient(
+  settings: ClientSettings,
+  { prefix, resumes, signal, parent }: Opening,
+): Promise<Client> {
+  signal?.throwIfAborted()
+  const host = new ClientHost(settings, parent?.jobs)
+  const own = new Set<SessionChain>()
+  const siblings = parent && dependants.get(parent)
+  const chain: SessionChain = new SessionChain(host, {
+    timeoutMs: settings.sessionTimeoutMs,
+    resumes,
+    createCore: (heir, queue) => new ClientCore(host, heir, queue),
+    // The listeners get an object of the class that the application has.
+    onResume: () => chain.first.listeners.emit('resume', client.current as never),
+    onLeave: () => parent === undefined,
+    onClose: async (timeoutMs) => {
+      siblings?.delete(chain)
+      await Promise.all([...own].map((other) => other.close(other.first, timeoutMs)))
+    },
+  })
+  dependants.set(host, own)
+  siblings?.add(chain)
+  const client: Client = new Client(new Namespace(chain.first, prefix), host)
+  const core = chain.first.core as ClientCore
+  core.auth = settings.credentials.reduce(withCredential, core.auth)
+  const answer = new Deferred<Client>(signal, (reason) => answer.reject(reason))
+  host.request(core, callerFor(answer, client))
+  return answer.promise.catch(async (error: unknown) => {
+    if (signal?.aborted === true) core.warnOfFailures()
+    await client.close()
+    throw error
+  })
+}

@@ -1,0 +1,152 @@
+/**
+ * The requests that a client's session has taken from its queue, until they are settled. They are settled in their
+ * order. A watch event comes after the answers that the server has sent before it.
+ */
+import { Fifo } from '../../core/base/fifo.js'
+import { REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
+import type { Outcome, SyncOperation } from '../../core/protocol/request.js'
+import type { PendingRequest, RequestQueue } from '../../app/session/request-queue.js'
+import type { Submission } from '../../app/session/submission.js'
+import type { Reply } from '../../shell/jute/replies.js'
+import type { Askable } from '../link/link.js'
+import type { Receipt } from './receipts.js'
+
+/** For the session's queue a read is a sync: it changes nothing, so it can be aborted or repeated. */
+export interface ReadBody extends SyncOperation {
+  readonly read: Askable
+}
+
+export interface ReadResult {
+  readonly kind: 'none'
+  readonly reply: Reply
+}
+
+export interface Flight {
+  readonly request: Submission<unknown>
+  /** `lost`: the connection ended after it was sent. `answered`: its outcome is being completed, or waits for the copy. */
+  state: 'unsent' | 'sent' | 'lost' | 'answered' | 'done'
+  receipt: Receipt | undefined
+  /** `undefined` for a request that was rejected out of turn. */
+  outcome: Outcome | Error | undefined
+  /** What has arrived after its answer, and before the next one. */
+  events: (() => void)[] | undefined
+}
+
+export class Flights {
+  /** The index of the first flight that may be unsent. */
+  cursor = 0
+  readonly #queue: RequestQueue
+  readonly #whenCurrent: (callback: () => void) => void
+  readonly #onRoom: () => void
+  readonly #all = new Fifo<Flight>()
+  #lastAnswered: Flight | undefined
+  #isSettling = false
+
+  /**
+   * @param whenCurrent Calls back when the client's copy has all changes whose events have arrived.
+   * @param onRoom Called after requests have been settled.
+   */
+  constructor(
+    queue: RequestQueue,
+    whenCurrent: (callback: () => void) => void,
+    onRoom: () => void,
+  ) {
+    this.#queue = queue
+    this.#whenCurrent = whenCurrent
+    this.#onRoom = onRoom
+  }
+
+  get all(): Flight[] {
+    return this.#all.toArray()
+  }
+
+  /** The session's requests that have no answer, also those that are still in its queue. */
+  get unanswered(): PendingRequest[] {
+    const answered = new Set<PendingRequest>()
+    for (const { request, outcome } of this.all) if (outcome !== undefined) answered.add(request)
+    return this.#queue.requests.filter((request) => !answered.has(request))
+  }
+
+  /** True if the application has got every answer and event that has arrived. */
+  get isCaughtUp(): boolean {
+    return this.#lastAnswered === undefined
+  }
+
+  /** Returns the flight at the cursor. At the end it takes the next request of the queue. */
+  next(): Flight | undefined {
+    if (this.cursor < this.#all.length) return this.#all.at(this.cursor)
+    const request = this.#queue.takeNext(REQUESTS_PER_SESSION_MAX) as
+      | Submission<unknown>
+      | undefined
+    if (request === undefined) return undefined
+    const flight: Flight = {
+      request,
+      state: 'unsent',
+      receipt: undefined,
+      outcome: undefined,
+      events: undefined,
+    }
+    this.#all.push(flight)
+    return flight
+  }
+
+  /** Keeps later events behind this flight, until `finish` gives it its final outcome. */
+  hold(flight: Flight, outcome: Outcome | Error): void {
+    if (flight.state !== 'answered') this.#lastAnswered = flight
+    flight.state = 'answered'
+    flight.outcome = outcome
+  }
+
+  finish(flight: Flight, outcome: Outcome | Error): void {
+    if (flight.state === 'done') return
+    this.hold(flight, outcome)
+    if (flight.request.isPatient) this.#whenCurrent(() => this.drop(flight))
+    else this.drop(flight)
+  }
+
+  /** Lets the flight leave in its turn. */
+  drop(flight: Flight): void {
+    flight.state = 'done'
+    if (this.#isSettling) return
+    this.#isSettling = true
+    for (let first = this.#all.first; first?.state === 'done'; first = this.#all.first) {
+      this.#all.shift()
+      this.#queue.shift()
+      this.cursor = Math.max(this.cursor - 1, 0)
+      settle(first)
+      for (const event of first.events ?? []) event()
+      if (first === this.#lastAnswered) this.#lastAnswered = undefined
+    }
+    this.#isSettling = false
+    this.#onRoom()
+  }
+
+  /** Calls `deliver` after the answers that have arrived. */
+  inOrder(deliver: () => void): void {
+    if (this.#lastAnswered === undefined) deliver()
+    else (this.#lastAnswered.events ??= []).push(deliver)
+  }
+
+  /** Settles all requests whose outcomes are known. They stay in the queue, which the session's end empties. */
+  end(): void {
+    const all = this.all
+    this.#all.clear()
+    this.#lastAnswered = undefined
+    for (const flight of all) {
+      flight.state = 'done'
+      settle(flight)
+      for (const event of flight.events ?? []) event()
+    }
+  }
+}
+
+function settle({ request, outcome }: Flight): void {
+  if (outcome === undefined || request.isSettled) return
+  if (!('kind' in outcome)) return request.reject(outcome)
+  try {
+    request.settle(outcome)
+  } catch (error) {
+    // A read throws when it converts its answer.
+    request.reject(error)
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * Finds the results of writes that have taken effect, but whose answers were lost. A receipt gives the zxid and the time
+ * of each. The rest comes from the znodes as they are now, because ZooKeeper keeps no history. Two things can be gone:
+ *
+ * - The number of a sequential znode that was deleted meanwhile, unless its neighbours leave only one. The name then ends
+ *   with `UNKNOWN_NUMBER`.
+ * - The version from a `setData` without a condition, if others have set the znode since. The result then has the
+ *   greatest possible version, which is less than the present one. Of a deleted znode, the stat has only zxid and time.
+ */
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import type {
+  CreateOperation,
+  Operation,
+  OperationResult,
+  SetDataOperation,
+} from '../../core/protocol/request.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import { UNKNOWN_NUMBER } from '../../app/api/names.js'
+import type { Link } from '../link/link.js'
+import { ask, createdStat, statIn, statOf } from './wire.js'
+import type { Stamp } from './wire.js'
+
+export interface AppliedWrite {
+  readonly operations: readonly Operation[]
+  readonly stamp: Stamp
+}
+
+/** A child whose name ends with a sequence number. */
+interface Numbered {
+  readonly path: string
+  readonly number: number
+  readonly czxid: number
+}
+
+/** The newest numbered children of a parent, down to one that is older than the lost writes. */
+interface Siblings {
+  readonly czxid: number
+  /** The number that the next child gets. */
+  readonly next: number
+  readonly numbered: readonly Numbered[]
+}
+
+const DIGITS = 10
+const NUMBERED = /\d{10}$/
+const READS_AT_ONCE = 64
+
+/**
+ * @param writes In the order of their txns.
+ * @param lastCreated The path from the session's latest answered sequential create.
+ * @throws `INTERRUPTED` if the connection ends.
+ */
+export async function findResults(
+  link: Link,
+  writes: readonly AppliedWrite[],
+  lastCreated: { readonly path: string; readonly stat: Stat } | undefined,
+): Promise<OperationResult[][]> {
+  const [names, stats] = await Promise.all([
+    findNames(link, writes, lastCreated),
+    findStats(link, writes),
+  ])
+  return writes.map(({ operations, stamp }) =>
+    operations.map((operation): OperationResult => {
+      if (operation.kind === 'setData') return { kind: 'setData', stat: stats.get(operation)! }
+      if (operation.kind !== 'create') return { kind: operation.kind }
+      const { path, sequential } = operation
+      const name = sequential ? (names.get(operation) ?? path + UNKNOWN_NUMBER) : path
+      return { kind: 'create', path: name, stat: createdStat(operation, stamp, link.sessionId) }
+    }),
+  )
+}
+
+async function findStats(
+  link: Link,
+  writes: readonly AppliedWrite[],
+): Promise<Map<SetDataOperation, Stat>> {
+  const sets = writes.flatMap(({ operations, stamp }) =>
+    operations.flatMap((set) => (set.kind === 'setData' ? { set, stamp } : [])),
+  )
+  const paths = [...new Set(sets.map(({ set }) => set.path))]
+  const present = new Map(
+    await Promise.all(paths.map(async (path) => [path, await exists(link, path)] as const)),
+  )
+  /** The version from the next of the session's own writes to each path. */
+  const later = new Map<string, number>()
+  const stats = new Map<SetDataOperation, Stat>()
+  for (const { set, stamp } of sets.reverse()) {
+    const { mzxid, mtime } = stamp
+    const found = present.get(set.path)
+    const now = found !== undefined && found.czxid <= mzxid ? found : undefined
+    const above = later.get(set.path) ?? (now ? now.version + (now.mzxid === mzxid ? 1 : 0) : 0)
+    const version = set.version === -1 ? Math.max(above - 1, 1) : (set.version + 1) | 0
+    if (now !== undefined) later.set(set.path, version)
+    const dataLength = set.data?.length ?? 0
+    stats.set(set, statOf({ ...(now ?? GONE), mzxid, mtime, version, dataLength }))
+  }
+  return stats
+}
+
+const GONE = {
+  czxid: 0,
+  pzxid: 0,
+  ctime: 0,
+  cversion: 0,
+  aversion: 0,
+  ephemeralOwner: 0,
+  numChildren: 0,
+}
+
+async function findNames(
+  link: Link,
+  writes: readonly AppliedWrite[],
+  lastCreated: { readonly path: string; readonly stat: Stat } | undefined,
+): Promise<Map<CreateOperation, string>> {
+  const names = new Map<CreateOperation, string>()
+  const createsOf = ({ operations }: AppliedWrite): CreateOperation[] =>
+    operations.filter((operation) => operation.kind === 'create')
+  const sequential = writes.flatMap(createsOf).filter((create) => create.sequential)
+  for (const parent of new Set(sequential.map(folderOf))) {
+    const siblings = await readSiblings(link, parent, writes[0]!.stamp.mzxid)
+    if (siblings === undefined) continue
+    const isKnown = lastCreated !== undefined && parentOf(lastCreated.path) === parent
+    let least =
+      isKnown && lastCreated.stat.czxid >= siblings.czxid ? numberOf(lastCreated.path) + 1 : 0
+    const own = writes
+      .map((write) => ({
+        zxid: write.stamp.mzxid,
+        creates: createsOf(write).filter((create) => folderOf(create) === parent),
+      }))
+      .filter(({ zxid, creates }) => zxid >= siblings.czxid && creates.length > 0)
+    for (const [index, { zxid, creates }] of own.entries()) {
+      const range = rangeOf(siblings, own.slice(index), least)
+      const first = await firstNumber(link, siblings, creates, zxid, range)
+      least = (first ?? range.least) + creates.length
+      if (first === undefined) continue
+      for (const [at, create] of creates.entries()) names.set(create, named(create, first + at))
+    }
+  }
+  return names
+}
+
+/** Returns the numbers that the first create of `writes[0]` may have got. Each create in a parent takes one number. */
+function rangeOf(
+  { next, numbered }: Siblings,
+  writes: readonly { readonly zxid: number; readonly creates: readonly unknown[] }[],
+  least: number,
+): { readonly least: number; readonly most: number } {
+  const { zxid } = writes[0]!
+  const takenBefore = (end: number): number =>
+    writes.reduce((sum, write) => sum + (write.zxid < end ? write.creates.length : 0), 0)
+  const range = { least, most: next - takenBefore(Infinity) }
+  for (const { number, czxid } of numbered) {
+    if (czxid < zxid) range.least = Math.max(range.least, number + 1)
+    if (czxid > zxid) range.most = Math.min(range.most, number - takenBefore(czxid))
+  }
+  return range
+}
+
+/** Returns the number of the first of a txn's creates in one parent; `undefined` if several are possible. */
+async function firstNumber(
+  link: Link,
+  { numbered }: Siblings,
+  creates: readonly CreateOperation[],
+  zxid: number,
+  { least, most }: { readonly least: number; readonly most: number },
+): Promise<number | undefined> {
+  const fixed = new Set(creates.flatMap(({ path, sequential }) => (sequential ? [] : path)))
+  const left = numbered.filter(({ czxid, path }) => czxid === zxid && !fixed.has(path))
+  if (left[0] === undefined) return least === most ? least : undefined
+  const { number, path } = left[0]
+  const isAt = (first: number, child: Numbered): boolean => {
+    const create = creates[child.number - first]
+    return create !== undefined && named(create, child.number) === child.path
+  }
+  const possible = creates
+    .map((_, at) => number - at)
+    .filter((first) => left.every((child) => isAt(first, child)))
+  // A child that only looks sequential can make the range wrong, so the range merely narrows the choice.
+  const inRange = possible.filter((first) => first >= least && first <= most)
+  const choice = inRange.length > 0 ? inRange : possible
+  if (choice.length <= 1) return choice[0]
+  const { body } = await ask(link, { kind: 'getData', path, watch: false })
+  const data = Buffer.from((body?.kind === 'getData' ? body.data : undefined) ?? [])
+  const isSame = (first: number): boolean =>
+    data.equals(creates[number - first]!.data ?? new Uint8Array(0))
+  return choice.find(isSame) ?? choice[0]
+}
+
+async function readSiblings(
+  link: Link,
+  parent: string,
+  since: number,
+): Promise<Siblings | undefined> {
+  const { body } = await ask(link, { kind: 'getChildren2', path: parent, watch: false })
+  if (body?.kind !== 'getChildren2') return undefined
+  const { czxid, cversion, numChildren } = statOf(body.stat)
+  // `cversion` counts creations and deletions.
+  const next = ((cversion >>> 0) + numChildren) / 2
+  const unread = body.children
+    .filter((name) => NUMBERED.test(name) && numberOf(name) < next)
+    .sort((left, right) => numberOf(left) - numberOf(right))
+  const numbered: Numbered[] = []
+  while (unread.length > 0 && (numbered.at(-1)?.czxid ?? Infinity) >= since) {
+    const paths = unread.splice(-READS_AT_ONCE).map((name) => joinPath(parent, name))
+    const stats = await Promise.all(paths.reverse().map((path) => exists(link, path)))
+    for (const [index, path] of paths.entries()) {
+      const stat = stats[index]
+      if (stat !== undefined) numbered.push({ path, number: numberOf(path), czxid: stat.czxid })
+    }
+  }
+  return { czxid, next, numbered }
+}
+
+async function exists(link: Link, path: string): Promise<Stat | undefined> {
+  return statIn(await ask(link, { kind: 'exists', path, watch: false }))
+}
+
+/** The path of a sequential create may end with a slash. */
+function folderOf({ path }: CreateOperation): string {
+  return parentOf(`${path}0`)
+}
+
+function numberOf(path: string): number {
+  return Number(nameOf(path).slice(-DIGITS))
+}
+
+function named({ path, sequential }: CreateOperation, number: number): string {
+  return sequential ? path + String(number).padStart(DIGITS, '0') : path
+}

@@ -1,0 +1,325 @@
+/**
+ * Sends the requests of a client's session in their order, without waiting for answers. If a connection breaks:
+ *
+ * - A plain write that was sent rejects with `OUTCOME_UNKNOWN`. The plain writes that waited behind it are not sent,
+ *   because they may rely on it.
+ * - A patient write has a receipt (receipts.ts). It gets its result if it took effect, and is sent again otherwise.
+ * - A read or sync is sent again. A plain read rejects instead if it could then see a later write of its session.
+ */
+import { reasonOf } from '../../core/base/kind.js'
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
+import type { Operation, OperationResult, Outcome } from '../../core/protocol/request.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { argumentError } from '../../app/api/arguments.js'
+import { rethrowLater } from '../../app/api/listeners.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
+import type { Clock } from '../../app/session/port.js'
+import type { RequestQueue } from '../../app/session/request-queue.js'
+import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { Reply } from '../../shell/jute/replies.js'
+import type { Askable, Link } from '../link/link.js'
+import { Flights } from './flights.js'
+import type { Flight, ReadBody, ReadResult } from './flights.js'
+import { findResults } from './lost-results.js'
+import { RECEIPT_OPERATIONS, receiptOperations, Receipts, RECEIPTS_MAX } from './receipts.js'
+import type { Receipt } from './receipts.js'
+import {
+  appliedOutcome,
+  failureOf,
+  INTERRUPTED,
+  multiResults,
+  operationsOf,
+  refusedOutcome,
+  requestOf,
+  resultsOf,
+  singleResult,
+  statIn,
+  statOf,
+  wireOperation,
+} from './wire.js'
+import type { Stamp } from './wire.js'
+
+export interface PipelineParts {
+  readonly link: Link
+  readonly queue: RequestQueue
+  readonly clock: Clock
+  readonly chroot: string
+  /** Calls back when the client's copy has all changes whose events have arrived. */
+  readonly whenCurrent: (callback: () => void) => void
+  /** The session's last request is due, and all others are settled. */
+  readonly close: () => void
+}
+
+export class Pipeline {
+  readonly flights: Flights
+  readonly #parts: PipelineParts
+  readonly #link: Link
+  readonly #receipts: Receipts
+  /** The number of unanswered writes with a receipt, and the receipt of the latest. */
+  #unanswered = 0
+  #latest: Receipt | undefined
+  /** The limit for `#unanswered`. It falls when a write is refused, because all writes behind it must be sent again. */
+  #window: number = RECEIPTS_MAX
+  /** True while the unanswered writes are behind a refused one. */
+  #isRewinding = false
+  /** Counts the broken connections. */
+  #losses = 0
+  #isReady = false
+  #isSending = false
+  #lastCreated: { readonly path: string; readonly stat: Stat } | undefined
+
+  constructor(parts: PipelineParts) {
+    const { link, queue, clock, chroot, whenCurrent } = parts
+    this.#parts = parts
+    this.#link = link
+    this.flights = new Flights(queue, whenCurrent, () => this.send())
+    this.#receipts = new Receipts(link, clock, chroot, () => this.send())
+  }
+
+  /** Sends what may be sent now. */
+  send(): void {
+    if (this.#isSending) return
+    this.#isSending = true
+    const { flights } = this
+    while (this.#isReady && !this.#isRewinding && this.#link.isConnected) {
+      const flight = flights.next()
+      if (flight === undefined) break
+      if (flight.state !== 'unsent') flights.cursor += 1
+      else if (flight.request.isSettled) flights.drop(flight)
+      else if (!this.#start(flight)) break
+    }
+    this.#isSending = false
+  }
+
+  onConnected(): void {
+    const lost = this.flights.all.filter(({ state }) => state === 'lost')
+    if (lost.length === 0) return this.#proceed()
+    const losses = this.#losses
+    this.#recover(lost, losses).catch((error: unknown) => {
+      if (error !== INTERRUPTED) rethrowLater(error)
+      else if (losses === this.#losses) this.#link.move()
+    })
+  }
+
+  onDisconnected(reason: Error): void {
+    this.#losses += 1
+    this.#isReady = false
+    this.#isRewinding = false
+    this.#unanswered = 0
+    const lost = this.flights.all.filter(({ state }) => state === 'lost')
+    const lastWrite = lost.findLastIndex(isWrite)
+    let isOrderBroken = false
+    for (const [index, flight] of lost.entries()) {
+      const { request } = flight
+      if (flight.receipt !== undefined) continue
+      if (isWrite(flight)) {
+        isOrderBroken = true
+        request.fail(outcomeUnknown(`its connection broke: ${reason.message}`, reason))
+      } else if (index < lastWrite && !request.isPatient && 'read' in request.body) {
+        request.fail(connectionLoss('the read has got no answer', reason))
+      }
+      flight.state = 'unsent'
+    }
+    if (!isOrderBroken) return
+    const why = 'the write was not sent, because the outcome of an earlier one is unknown'
+    for (const request of this.flights.unanswered) {
+      const { kind } = request.body
+      if (kind !== 'sync' && kind !== 'closeSession' && request.isPatient !== true)
+        request.fail(connectionLoss(why, reason))
+    }
+  }
+
+  /** Rejects the plain reads that wait for a connection, unless they resume. */
+  failReads(error: () => Error): void {
+    for (const request of this.flights.unanswered) {
+      const waits = request.resumes === true || request.isPatient === true
+      if ('read' in request.body && !waits) request.fail(error())
+    }
+  }
+
+  /** Settles the answered requests, and rejects the writes that may have taken effect. No other write has. */
+  end(why: string): void {
+    this.#losses += 1
+    this.#isReady = false
+    const doubtful = this.flights.all.filter(
+      (flight) => isWrite(flight) && (flight.state === 'sent' || flight.state === 'lost'),
+    )
+    this.flights.end()
+    for (const { request } of doubtful) request.fail(outcomeUnknown(why))
+  }
+
+  #proceed(): void {
+    this.#isReady = true
+    this.flights.cursor = 0
+    this.send()
+  }
+
+  /** @returns false if the request must wait. */
+  #start(flight: Flight): boolean {
+    const { body, isPatient } = flight.request
+    if (body.kind === 'closeSession') {
+      if (this.flights.cursor === 0) this.#parts.close()
+      return false
+    }
+    if (body.kind === 'sync') {
+      // It must not overtake a write that may have to be sent again. The first unanswered one never has to.
+      if (this.#unanswered > 1) return false
+      return this.#transmit(flight, (body as Partial<ReadBody>).read ?? requestOf(body, this.#link))
+    }
+    const operations = isPatient ? operationsOf(body) : undefined
+    const fits =
+      operations !== undefined && operations.length + RECEIPT_OPERATIONS <= MULTI_OPERATIONS_MAX
+    if (fits && this.#unanswered >= this.#window) return false
+    const receipt = fits ? this.#receipts.take(operations[0]?.path ?? '/') : 'none'
+    if (receipt === 'later') return false
+    if (receipt !== 'none') return this.#startWithReceipt(flight, operations!, receipt)
+    // After a lost answer, a write with a receipt could be sent again when this one has already taken effect.
+    return this.#unanswered === 0 && this.#transmit(flight, requestOf(body, this.#link))
+  }
+
+  #startWithReceipt(flight: Flight, own: readonly Operation[], receipt: Receipt): boolean {
+    const operations = receiptOperations(receipt, this.#unanswered > 0 ? this.#latest : undefined)
+    for (const operation of own) operations.push(wireOperation(operation, this.#link))
+    this.#transmit(flight, { kind: 'multi', operations }, operations.length - own.length)
+    if (flight.state !== 'sent') this.#receipts.giveBack(receipt, receipt.version)
+    else {
+      flight.receipt = receipt
+      this.#latest = receipt
+      this.#unanswered += 1
+    }
+    return true
+  }
+
+  /** @param added The number of operations for receipts. */
+  #transmit(flight: Flight, request: Askable, added = 0): true {
+    flight.state = 'sent'
+    try {
+      this.#link.send(request, (reply) => {
+        if (flight.state !== 'sent') return
+        if (reply === undefined) flight.state = 'lost'
+        else if (added > 0) this.#onReceipt(flight, reply, added)
+        else this.#onAnswer(flight, reply)
+      })
+    } catch (error) {
+      flight.request.reject(argumentError('DATA_TOO_LARGE', reasonOf(error)))
+      this.flights.drop(flight)
+    }
+    return true
+  }
+
+  #onAnswer(flight: Flight, reply: Reply): void {
+    const { body } = flight.request
+    const zxid = Number(reply.zxid)
+    if ('read' in body) {
+      const result: ReadResult = { kind: 'none', reply }
+      return this.flights.finish(flight, { kind: 'ok', zxid, result })
+    }
+    const failure = failureOf(reply)
+    // A sync is a txn also if an ACL refuses its check.
+    const isSynced = body.kind === 'sync' && failure?.err === WIRE_ERROR.NO_AUTH
+    if (failure !== undefined && !isSynced)
+      this.flights.finish(flight, refusedOutcome(body, failure.err, failure.index, zxid))
+    else if (body.kind === 'multi') this.#finishMulti(flight, body.operations, reply)
+    else this.flights.finish(flight, { kind: 'ok', zxid, result: singleResult(reply) })
+  }
+
+  /** If the server has sent no stat for a create, a read finds the time of the txn. */
+  #finishMulti(flight: Flight, operations: readonly Operation[], reply: Reply): void {
+    const results = resultsOf(reply)
+    const mzxid = Number(reply.zxid)
+    const outcomeAt = (mtime: number = this.#parts.clock.wall()): Outcome => {
+      const all = multiResults(operations, results, { mzxid, mtime }, this.#link.sessionId)
+      return appliedOutcome(flight.request.body, all, mzxid)
+    }
+    const bare = results.findLast((result) => result.kind === 'create')
+    const set = results.find((result) => result.kind === 'setData')
+    if (bare === undefined || set !== undefined || !this.#link.isConnected)
+      return this.flights.finish(flight, outcomeAt(set && Number(set.stat.mtime)))
+    this.flights.hold(flight, outcomeAt())
+    this.#link.send({ kind: 'exists', path: bare.path, watch: false }, (answer) => {
+      const stat = statIn(answer)
+      this.flights.finish(flight, outcomeAt(stat?.czxid === mzxid ? stat.ctime : undefined))
+    })
+  }
+
+  #onReceipt(flight: Flight, reply: Reply, added: number): void {
+    const { body } = flight.request
+    const receipt = flight.receipt!
+    const failure = failureOf(reply)
+    flight.receipt = undefined
+    this.#unanswered -= 1
+    if (failure === undefined) {
+      this.#receipts.giveBack(receipt, receipt.version + 1)
+      this.#window = Math.min(this.#window + 1, RECEIPTS_MAX)
+      const results = resultsOf(reply)
+      const stamp = statOf((results[added - 1] as { readonly stat: Stat }).stat)
+      const own = multiResults(
+        operationsOf(body)!,
+        results.slice(added),
+        stamp,
+        this.#link.sessionId,
+      )
+      return this.#finishApplied(flight, own, stamp)
+    }
+    const { err, index } = failure
+    const isAtReceipt = index !== undefined && index < added
+    // If its own receipt has refused the write, somebody has changed that znode.
+    if (index === added - 1) this.#receipts.discard(receipt)
+    else this.#receipts.giveBack(receipt, receipt.version)
+    this.#window = 1
+    this.#isRewinding = this.#unanswered > 0
+    this.flights.cursor = 0
+    if (isAtReceipt || err === WIRE_ERROR.THROTTLED_OP) flight.state = 'unsent'
+    else {
+      const own = index === undefined || body.kind !== 'multi' ? undefined : index - added
+      this.flights.finish(flight, refusedOutcome(body, err, own, reply.zxid))
+    }
+    // The next server tells whether the session has ended.
+    if (isAtReceipt && err === WIRE_ERROR.SESSION_EXPIRED) this.#link.move()
+    this.send()
+  }
+
+  #finishApplied(flight: Flight, results: readonly OperationResult[], { mzxid }: Stamp): void {
+    const { body } = flight.request
+    const last = operationsOf(body)!.findLastIndex((one) => one.kind === 'create' && one.sequential)
+    const created = results[last]
+    if (created?.kind === 'create' && !created.path.endsWith('?')) this.#lastCreated = created
+    this.flights.finish(flight, appliedOutcome(body, results, mzxid))
+    this.send()
+  }
+
+  /** Finds out what has become of the writes with receipts. It changes nothing here unless it gets all its answers. */
+  async #recover(lost: readonly Flight[], losses: number): Promise<void> {
+    const verdicts = await Promise.all(lost.map(({ receipt }) => this.#receipts.fence(receipt!)))
+    const applied = lost.flatMap(({ request }, index) => {
+      const stamp = verdicts[index]
+      return typeof stamp === 'object' ? { operations: operationsOf(request.body)!, stamp } : []
+    })
+    if (losses !== this.#losses) return
+    const results = await findResults(this.#link, applied, this.#lastCreated)
+    for (const [index, flight] of lost.entries()) {
+      if (losses !== this.#losses) return
+      const [receipt, verdict] = [flight.receipt!, verdicts[index]!]
+      flight.receipt = undefined
+      flight.state = 'unsent'
+      if (verdict === 'unknown') {
+        this.#receipts.discard(receipt)
+        flight.request.fail(outcomeUnknown(`somebody has changed its receipt ${receipt.path}`))
+      } else {
+        this.#receipts.giveBack(receipt, receipt.version + (verdict === 'void' ? 2 : 1))
+        if (verdict !== 'void') this.#finishApplied(flight, results.shift()!, verdict)
+      }
+    }
+    if (losses === this.#losses) this.#proceed()
+  }
+}
+
+function isWrite({ request }: Flight): boolean {
+  return request.body.kind !== 'sync'
+}
+
+export function connectionLoss(what: string, reason: Error | undefined): ZooKeeperError {
+  const message = reason === undefined ? what : `${what}: ${reason.message}`
+  return new ZooKeeperError('CONNECTION_LOSS', message, { cause: reason })
+}

@@ -1,0 +1,183 @@
+/**
+ * Receipts tell whether a write took effect, after its answer was lost. A receipt is an empty ephemeral znode. A write
+ * is sent as a multi that also sets a receipt at its present version, v. Each write in flight has its own receipt.
+ *
+ * - After a lost answer, a *fence* sets the receipt twice, also on condition of version v. So either the write takes
+ *   effect or the fence does, even if the write is still on its way through another server. Version v + 1 proves the
+ *   write, and the receipt then has its zxid and its time. Version v + 2 proves the fence.
+ * - A write also checks that the write before it has set its receipt, if that one is still unanswered. So the writes
+ *   that take effect are always the first ones. A refused write leaves no trace, and its error may get lost. It can be
+ *   sent again only because no later write has taken effect.
+ */
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { warn } from '../../app/api/warning.js'
+import type { Clock } from '../../app/session/port.js'
+import { hexOfLong } from '../../shell/jute/long.js'
+import { CREATE_FLAGS, errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import type { WriteOperation } from '../../shell/jute/operations.js'
+import type { Link } from '../link/link.js'
+import { ask, failureOf, INTERRUPTED, statIn } from './wire.js'
+import type { Stamp } from './wire.js'
+
+export interface Receipt {
+  readonly path: string
+  version: number
+}
+
+/** What has become of a write: its txn if it took effect. `unknown`: somebody has changed or deleted its receipt. */
+export type Verdict = Stamp | 'void' | 'unknown'
+
+/** The most receipts of a session, and so the most patient writes in flight. */
+export const RECEIPTS_MAX = 32
+/** The operations that a receipt adds to a multi, at most. */
+export const RECEIPT_OPERATIONS = 2
+
+const RECEIPTS_MIN = 2
+/** It exists on every server, everybody may create znodes in it, and no application lists it. */
+const FOLDER = '/zookeeper'
+const NAME = /\/vivarium-receipt-[\da-f]+-\d+$/
+/** A version has 32 bits, and −1 would match any. */
+const VERSION_MAX = 2 ** 30
+/** The time after which a folder that has refused receipts is tried again. */
+const REFUSAL_MS = 10_000
+
+export function isReceipt(path: string): boolean {
+  return NAME.test(path)
+}
+
+/** Returns the operations that come before those of a write. */
+export function receiptOperations(own: Receipt, earlier: Receipt | undefined): WriteOperation[] {
+  const set = setAt(own, own.version)
+  if (earlier === undefined) return [set]
+  return [{ kind: 'check', path: earlier.path, version: earlier.version + 1 }, set]
+}
+
+function setAt({ path }: Receipt, version: number): WriteOperation {
+  return { kind: 'setData', path, data: undefined, version }
+}
+
+export class Receipts {
+  readonly #link: Link
+  readonly #clock: Clock
+  readonly #chroot: string
+  readonly #onChange: () => void
+  readonly #free: Receipt[] = []
+  #count = 0
+  /** The number in the name of the next receipt. */
+  #number = 0
+  /** The receipts that are being created. A lost answer leaves them here, so that the next attempt has the same names. */
+  #wanted: { readonly folder: string; readonly paths: string[]; isAsked: boolean } | undefined
+  #refusals = new Map<string, number>()
+  #refusedMono = -Infinity
+  #hasWarned = false
+
+  /** @param onChange Called when an attempt to create receipts has been answered. */
+  constructor(link: Link, clock: Clock, chroot: string, onChange: () => void) {
+    this.#link = link
+    this.#clock = clock
+    this.#chroot = chroot
+    this.#onChange = onChange
+  }
+
+  /**
+   * Returns a free receipt, or begins to create more. Call it only while the link is connected.
+   *
+   * @param path The first path of the write.
+   * @returns `later` if one will become free; `none` if the session may create none.
+   */
+  take(path: string): Receipt | 'later' | 'none' {
+    const free = this.#free.pop()
+    if (free !== undefined) return free
+    if (this.#count < RECEIPTS_MAX) this.#wanted ??= this.#plan(path)
+    if (this.#wanted?.isAsked === false) this.#create(this.#wanted)
+    if (this.#wanted !== undefined || this.#count > 0) return 'later'
+    this.#warn()
+    return 'none'
+  }
+
+  giveBack(receipt: Receipt, version: number): void {
+    receipt.version = version
+    if (version < VERSION_MAX) this.#free.push(receipt)
+    else this.discard(receipt)
+  }
+
+  discard({ path }: Receipt): void {
+    this.#count -= 1
+    if (this.#link.isConnected)
+      this.#link.send({ kind: 'delete', path, version: -1 }, () => undefined)
+  }
+
+  /**
+   * Makes sure that the write with this receipt can no longer take effect, and tells whether it has. It can be repeated.
+   *
+   * @throws `INTERRUPTED` if it needs another connection.
+   */
+  async fence(receipt: Receipt): Promise<Verdict> {
+    const { path, version } = receipt
+    const operations = [setAt(receipt, version), setAt(receipt, version + 1)]
+    const [fenced, read] = await Promise.all([
+      ask(this.#link, { kind: 'multi', operations }),
+      ask(this.#link, { kind: 'exists', path, watch: false }),
+    ])
+    const err = failureOf(fenced)?.err
+    if (err === undefined) return 'void'
+    const stat = statIn(read)
+    if (stat?.version === version + 1) return stat
+    if (stat?.version === version + 2) return 'void'
+    const isDecided = err === WIRE_ERROR.BAD_VERSION && read.err !== WIRE_ERROR.THROTTLED_OP
+    if (isDecided || err === WIRE_ERROR.NO_NODE || err === WIRE_ERROR.NO_AUTH) return 'unknown'
+    throw INTERRUPTED
+  }
+
+  #plan(path: string): { folder: string; paths: string[]; isAsked: boolean } | undefined {
+    if (this.#clock.mono() - this.#refusedMono > REFUSAL_MS) this.#refusals = new Map()
+    const folder = this.#foldersFor(path).find((each) => !this.#refusals.has(each))
+    if (folder === undefined) return undefined
+    const length = Math.min(Math.max(this.#count, RECEIPTS_MIN), RECEIPTS_MAX - this.#count)
+    const stem = joinPath(folder, `vivarium-receipt-${hexOfLong(this.#link.sessionId)}-`)
+    const paths = Array.from({ length }, () => `${stem}${this.#number++}`)
+    return { folder, paths, isAsked: false }
+  }
+
+  /** An operator may have closed the first folder. The parent of the written znode is avoided, because recipes list it. */
+  #foldersFor(path: string): string[] {
+    const root = this.#chroot === '' ? '/' : this.#chroot
+    const slash = path.indexOf('/', this.#chroot.length + 1)
+    const isDeep = slash > 0 && slash < path.lastIndexOf('/')
+    return isDeep ? [FOLDER, root, path.slice(0, slash)] : [FOLDER, root]
+  }
+
+  #create(wanted: { readonly folder: string; readonly paths: string[]; isAsked: boolean }): void {
+    const { folder, paths } = wanted
+    const kind = 'create'
+    const operations = paths.map((path): WriteOperation => {
+      return { kind, path, data: undefined, acl: OPEN_ACL, flags: CREATE_FLAGS.ephemeral }
+    })
+    wanted.isAsked = true
+    this.#link.send({ kind: 'multi', operations }, (reply) => {
+      wanted.isAsked = false
+      if (reply === undefined) return
+      const err = failureOf(reply)?.err ?? 0
+      if (err === WIRE_ERROR.SESSION_EXPIRED) return this.#link.move()
+      if (err !== WIRE_ERROR.THROTTLED_OP) this.#wanted = undefined
+      if (err === 0 || err === WIRE_ERROR.NODE_EXISTS) {
+        this.#count += paths.length
+        this.#free.push(...paths.map((path) => ({ path, version: 0 })))
+      } else if (err !== WIRE_ERROR.THROTTLED_OP) {
+        if (this.#refusals.size === 0) this.#refusedMono = this.#clock.mono()
+        this.#refusals.set(folder, err)
+      }
+      this.#onChange()
+    })
+  }
+
+  #warn(): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const refusals = [...this.#refusals].map(([folder, err]) => `${folder} (${errorName(err)})`)
+    warn(
+      `this client may create no ephemeral receipts in ${refusals.join(' or ')}. So a write of a recipe rejects with OUTCOME_UNKNOWN if its connection breaks`,
+    )
+  }
+}

@@ -1,0 +1,198 @@
+/** Converts the writes of a session to requests of ZooKeeper's protocol, and the answers to outcomes. */
+import { InvariantError } from '../../core/base/assert.js'
+import { OPEN_ACL } from '../../core/protocol/acl.js'
+import { ERRNO } from '../../core/protocol/error-code.js'
+import type { ErrorCode, TxnErrorCode } from '../../core/protocol/error-code.js'
+import type {
+  CreateOperation,
+  Operation,
+  OperationResult,
+  Outcome,
+  OutcomeResult,
+  RequestBody,
+} from '../../core/protocol/request.js'
+import { CONTAINER, KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
+import type { Stat } from '../../core/protocol/stat.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Long } from '../../shell/jute/long.js'
+import { CREATE_FLAGS, errorName } from '../../shell/jute/opcodes.js'
+import type { WriteOperation } from '../../shell/jute/operations.js'
+import type { WireStat } from '../../shell/jute/records.js'
+import type { Reply } from '../../shell/jute/replies.js'
+import type { OperationResult as WireResult } from '../../shell/jute/results.js'
+import type { Askable, Link } from '../link/link.js'
+
+/** The zxid and the time of a txn. */
+export type Stamp = Pick<Stat, 'mzxid' | 'mtime'>
+
+/** Apache's `sync` asks no quorum, so a deposed leader would answer it. This txn changes nothing, and needs one. */
+const SYNC: Askable = { kind: 'multi', operations: [{ kind: 'check', path: '/', version: -1 }] }
+
+const DECIDED: ReadonlySet<string> = new Set<TxnErrorCode>([
+  'NO_NODE',
+  'NO_AUTH',
+  'INVALID_ACL',
+  'BAD_VERSION',
+  'NO_CHILDREN_FOR_EPHEMERALS',
+  'NODE_EXISTS',
+  'NOT_EMPTY',
+  'BAD_ARGUMENTS',
+  'SESSION_EXPIRED',
+  'QUOTA_EXCEEDED',
+])
+
+/** A gateway's session id is a zxid. Apache's ids begin with the id of a server and a time, and are far greater. */
+export function isGateway({ sessionId, lastZxid }: Link): boolean {
+  return sessionId > 0 && sessionId <= lastZxid
+}
+
+/** Returns the operations of a write; `undefined` if a multi cannot contain it. */
+export function operationsOf(body: RequestBody): readonly Operation[] | undefined {
+  if (body.kind === 'multi') return body.operations
+  const isOne = body.kind === 'create' || body.kind === 'delete' || body.kind === 'setData'
+  return isOne ? [body] : undefined
+}
+
+export function requestOf(body: RequestBody, link: Link): Askable {
+  switch (body.kind) {
+    case 'create':
+    case 'delete':
+    case 'setData':
+      return wireOperation(body, link) as Askable
+    case 'multi':
+      return { kind: 'multi', operations: body.operations.map((one) => wireOperation(one, link)) }
+    case 'setAcl':
+      return { ...body, kind: 'setACL' }
+    case 'sync':
+      return SYNC
+    default:
+      throw new InvariantError(`a client must not send a ${body.kind} as a write`)
+  }
+}
+
+export function wireOperation(operation: Operation, link: Link): WriteOperation {
+  if (operation.kind !== 'create') return operation
+  const { path, data, acl = OPEN_ACL, ephemeral, sequential, retention = KEPT } = operation
+  if (retention === KEPT)
+    return { kind: 'create2', path, data, acl, flags: (ephemeral ? 1 : 0) + (sequential ? 2 : 0) }
+  // Apache ZooKeeper would keep a scaffold for 34 years, or refuse it.
+  if (retention === CONTAINER || (retention === SCAFFOLD && !sequential && !isGateway(link)))
+    return { kind: 'createContainer', path, data, acl, flags: CREATE_FLAGS.container }
+  const flags = sequential ? CREATE_FLAGS.persistentSequentialTTL : CREATE_FLAGS.persistentTTL
+  return { kind: 'createTTL', path, data, acl, flags, ttl: retention }
+}
+
+/** Zxids and times fit a number. `ephemeralOwner` may be a bigint, as the type of a client says. */
+export function statOf(stat: WireStat): Stat {
+  return Object.freeze(stat) as Stat
+}
+
+/** Returns the stat that a create has given its znode. */
+export function createdStat(create: CreateOperation, { mzxid, mtime }: Stamp, owner: Long): Stat {
+  return statOf({
+    czxid: mzxid,
+    mzxid,
+    pzxid: mzxid,
+    ctime: mtime,
+    mtime,
+    version: 0,
+    cversion: 0,
+    aversion: 0,
+    ephemeralOwner: create.ephemeral ? owner : 0,
+    dataLength: create.data?.length ?? 0,
+    numChildren: 0,
+  })
+}
+
+export function resultsOf({ body }: Reply): readonly WireResult[] {
+  return body !== undefined && 'results' in body ? body.results : []
+}
+
+/** Returns the error of a request, and for a multi the index of the operation that has caused it. */
+export function failureOf(reply: Reply): { err: number; index: number | undefined } | undefined {
+  if (reply.err !== 0) return { err: reply.err, index: undefined }
+  const results = resultsOf(reply)
+  if (results[0]?.kind !== 'error') return undefined
+  const index = results.findIndex((result) => result.kind === 'error' && result.err !== 0)
+  const failed = results[index]
+  return { err: failed?.kind === 'error' ? failed.err : ERRNO.RUNTIME_INCONSISTENCY, index }
+}
+
+/** Returns the outcome of a refused write, or an error if no replica would refuse a write for that reason. */
+export function refusedOutcome(
+  body: RequestBody,
+  err: number,
+  index: number | undefined,
+  zxid: Long,
+): Outcome | ZooKeeperError {
+  const code = errorName(err) ?? ''
+  if (DECIDED.has(code))
+    return { kind: 'error', zxid: Number(zxid), code: code as TxnErrorCode, index }
+  const hasTtl = operationsOf(body)?.some((one) => one.kind === 'create' && one.retention! > 0)
+  if (code !== 'UNIMPLEMENTED' || hasTtl !== true) return serverError(body.kind, err)
+  const message = `${body.kind}: Apache ZooKeeper accepts the option 'ttl' only with zookeeper.extendedTypesEnabled=true`
+  return new ZooKeeperError('UNIMPLEMENTED', message)
+}
+
+export function codeOfErr(err: number): ErrorCode {
+  const name = errorName(err) ?? ''
+  if (name === 'THROTTLED_OP') return 'OVERLOADED'
+  return name in ERRNO ? (name as ErrorCode) : 'RUNTIME_INCONSISTENCY'
+}
+
+export function serverError(what: string, err: number, path?: string): ZooKeeperError {
+  const message = `${what}: the server has answered with ${errorName(err) ?? `error ${err}`}`
+  return new ZooKeeperError(codeOfErr(err), message, { path })
+}
+
+/** Returns the result of a write that was not sent as a multi. */
+export function singleResult({ body }: Reply): OutcomeResult {
+  if (body === undefined || !('stat' in body)) return { kind: 'none' }
+  const stat = statOf(body.stat)
+  if ('path' in body) return { kind: 'create', path: body.path, stat }
+  return { kind: body.kind === 'setACL' ? 'setAcl' : 'setData', stat }
+}
+
+/** @param stamp Gives a create its stat, which Apache ZooKeeper omits in a multi before 3.7.2 and 3.8.2. */
+export function multiResults(
+  operations: readonly Operation[],
+  results: readonly WireResult[],
+  stamp: Stamp,
+  owner: Long,
+): OperationResult[] {
+  return operations.map((operation, index): OperationResult => {
+    if (operation.kind === 'delete' || operation.kind === 'check') return { kind: operation.kind }
+    const result = results[index] as { readonly path: string; readonly stat?: WireStat }
+    if (operation.kind === 'setData') return { kind: 'setData', stat: statOf(result.stat!) }
+    const stat = result.stat ? statOf(result.stat) : createdStat(operation, stamp, owner)
+    return { kind: 'create', path: result.path, stat }
+  })
+}
+
+/** Returns the outcome of a write that was sent as a multi. */
+export function appliedOutcome(
+  body: RequestBody,
+  results: readonly OperationResult[],
+  zxid: number,
+): Outcome {
+  if (body.kind === 'multi') return { kind: 'ok', zxid, result: { kind: 'multi', results } }
+  const [first] = results
+  const hasResult = first?.kind === 'create' || first?.kind === 'setData'
+  return { kind: 'ok', zxid, result: hasResult ? first : { kind: 'none' } }
+}
+
+/** Thrown by `ask` if the connection ends before the answer. */
+export const INTERRUPTED: Error = new Error('the connection has ended')
+
+/** Sends a request past the session's queue. */
+export function ask(link: Link, request: Askable): Promise<Reply> {
+  return new Promise((resolve, reject) => {
+    if (!link.isConnected) return reject(INTERRUPTED)
+    link.send(request, (reply) => (reply === undefined ? reject(INTERRUPTED) : resolve(reply)))
+  })
+}
+
+export function statIn(reply: Reply | undefined): Stat | undefined {
+  const body = reply?.body
+  return body !== undefined && 'stat' in body ? statOf(body.stat) : undefined
+}
