@@ -220,7 +220,7 @@ export class ClientCore extends SessionCore {
   }
 
   #onUnreachable(server: string, { message }: ClientError): void {
-    this.#failures.set(server, message)
+    this.#failures.set(server, message.startsWith(server) ? message : `${server}: ${message}`)
     const { clock, settings } = this.#host
     const hasTriedAll = settings.servers.every(({ name }) => this.#failures.has(name))
     if (hasTriedAll && clock.mono() - this.#lostMono >= PATIENCE_MS) this.warnOfFailures()

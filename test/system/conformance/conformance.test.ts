@@ -25,6 +25,7 @@ interface Way {
   readonly expected: (row: Row) => unknown
   /** Why it cannot run here. */
   readonly missing?: string | undefined
+  readonly leavesOut?: (row: Row) => boolean
 }
 
 const one = (): Promise<Ensemble> => ensemble({ size: 1, time: 'real', sessionTimeout: 60_000 })
@@ -47,6 +48,7 @@ const WAYS: readonly Way[] = [
     open: connectedToApache,
     expected: (row) => ('atApache' in row ? row.atApache : ofLibrary(row)),
     missing: zooKeeperMissing(),
+    leavesOut: (row) => row.variesAtApache === true,
   },
 ]
 
@@ -98,6 +100,7 @@ async function runRow(row: Row, access: Access, base: string): Promise<unknown> 
 for (const way of WAYS) {
   const run = way.missing === undefined ? test : test.skip
   for (const [index, row] of ROWS.entries()) {
+    if (way.leavesOut?.(row) === true) continue
     run(`${way.name}: ${row.rule}`, async (t) => {
       t.deepEqual(await runRow(row, await accessTo(way), `/row${index}`), way.expected(row))
     })

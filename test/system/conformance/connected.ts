@@ -17,7 +17,10 @@ export async function connectedToGateway(ensemble: Ensemble): Promise<Access> {
 }
 
 export async function connectedToApache(): Promise<Access> {
-  const server = await startZooKeeper()
+  const server = await startZooKeeper([
+    'znode.container.checkIntervalMs=100',
+    'clientPortListenBacklog=1000',
+  ])
   return accessAt(server.port, () => server.stop())
 }
 

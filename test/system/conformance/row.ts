@@ -22,6 +22,8 @@ export interface Row {
   readonly inProcess?: unknown
   /** The result at Debian's ZooKeeper 3.8.0, where that server differs. docs/client.md names each case. */
   readonly atApache?: unknown
+  /** True if the result at that server depends on timing. */
+  readonly variesAtApache?: true
 }
 
 /** The code that a promise rejects with; 'OK' if it does not. */

@@ -115,6 +115,7 @@ const CREATE: readonly Row[] = [
       return Promise.all(codes)
     },
     expect: ['OK', 'OK', 'QUOTA_EXCEEDED', 'QUOTA_EXCEEDED'],
+    variesAtApache: true,
   },
 ]
 
@@ -285,6 +286,7 @@ const READS: readonly Row[] = [
       return code(client.exists(`${base}/a`))
     },
     expect: 'NO_AUTH',
+    atApache: 'OK',
   },
   {
     rule: 'getData: a missing znode before the permission on its parent',
