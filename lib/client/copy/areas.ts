@@ -46,12 +46,24 @@ export const isAny: Filter = () => true
 
 const NONE: readonly Area[] = []
 
+export function ancestorsOf(path: string): string[] {
+  const ancestors: string[] = []
+  for (let at = path; at !== '/'; at = parentOf(at)) ancestors.push(parentOf(at))
+  return ancestors
+}
+
 export class Areas {
   readonly all: Set<Area> = new Set()
   readonly #byPath = new Map<string, readonly Area[]>()
+  /** The areas below each path. */
+  readonly #below = new Map<string, Set<Area>>()
 
   at(path: string): readonly Area[] {
     return this.#byPath.get(path) ?? NONE
+  }
+
+  below(path: string): Iterable<Area> {
+    return this.#below.get(path) ?? NONE
   }
 
   find(path: string, extent: Extent): Area | undefined {
@@ -61,6 +73,8 @@ export class Areas {
   add(area: Area): void {
     this.all.add(area)
     this.#byPath.set(area.path, [...this.at(area.path), area])
+    for (const above of ancestorsOf(area.path))
+      this.#below.set(above, (this.#below.get(above) ?? new Set<Area>()).add(area))
   }
 
   delete(area: Area): void {
@@ -68,6 +82,11 @@ export class Areas {
     const others = this.at(area.path).filter((other) => other !== area)
     if (others.length > 0) this.#byPath.set(area.path, others)
     else this.#byPath.delete(area.path)
+    for (const above of ancestorsOf(area.path)) {
+      const areas = this.#below.get(above)
+      areas?.delete(area)
+      if (areas?.size === 0) this.#below.delete(above)
+    }
   }
 
   /** Returns the greatest `NEED` that one of the areas which pass the filter has for the path. */

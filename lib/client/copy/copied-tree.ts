@@ -3,7 +3,7 @@ import { joinPath, parentOf } from '../../core/protocol/path.js'
 import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Content } from '../../app/api/data.js'
-import { isAny, isBegun, isLoaded, NEED } from './areas.js'
+import { isAny, isLoaded, NEED } from './areas.js'
 import type { Area, Areas } from './areas.js'
 
 /** Only the owner of a znode can exceed the safe integers. */
@@ -87,8 +87,8 @@ export class CopiedTree {
   prune({ path: root, isSubtree }: Area): void {
     const waiting = [root]
     for (let path = waiting.pop(); path !== undefined; path = waiting.pop()) {
-      const need = this.#areas.needOf(path, isBegun)
-      if (this.#areas.isInSubtree(path, isBegun)) continue
+      const need = this.#areas.needOf(path, isLoaded)
+      if (this.#areas.isInSubtree(path, isLoaded)) continue
       const znode = this.znodes.get(path)
       if (isSubtree) for (const name of znode?.names ?? []) waiting.push(joinPath(path, name))
       if (need === NEED.folder) continue

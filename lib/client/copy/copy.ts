@@ -36,7 +36,7 @@ import type { Extent, Firing, Mirror, MirrorListener } from '../../app/session/m
 import type { Clock } from '../../app/session/port.js'
 import { AreaWatches } from './area-watches.js'
 import type { SessionWatches } from './area-watches.js'
-import { Area, Areas, isBegun, isFollowing, NEED } from './areas.js'
+import { ancestorsOf, Area, Areas, isBegun, isFollowing, NEED } from './areas.js'
 import { CopiedTree } from './copied-tree.js'
 import { Moments } from './moments.js'
 import { CHILDREN, News, OWN } from './news.js'
@@ -240,7 +240,13 @@ export class Copy {
     for (const area of areas) area.phase = 'reading'
     this.#moments.onBegin(round, this.tree, news)
     for (const { path, extent } of areas) if (extent !== 'znode') round.list(path)
-    for (const { path } of areas) round.read(path)
+    // Areas that overlap must agree on which znodes exist, also below a hidden znode.
+    const inner = areas.flatMap(({ path, extent }) =>
+      extent === 'znode' ? [] : [...this.#areas.below(path)],
+    )
+    for (const { path } of new Set([...areas, ...inner])) {
+      for (const each of [path, ...ancestorsOf(path)]) round.read(each)
+    }
     for (const path of news.unread.keys()) round.read(path)
     round.proceed()
   }

@@ -72,6 +72,7 @@ export class Update {
     const parent = parentOf(path)
     if (path !== '/' && !znodes.has(parent) && this.#isFolder(parent)) {
       // The parent was read before it was created again, or its ACL has hidden its creation.
+      this.#remove(path)
       this.#tree.counted.delete(path)
       for (const each of [parent, path]) this.#later.mark(each, OWN)
       return
@@ -93,7 +94,7 @@ export class Update {
       this.#report('created', path, stat?.czxid ?? LAST)
     else if (known !== undefined && hasNewData) this.#report('data', path, stat?.mzxid ?? LAST)
     if (known === undefined) znodes.set(path, znode)
-    if (known === undefined || isReplaced) this.#setName(path, true, isReplaced)
+    this.#setName(path, true, isReplaced)
     if (hasNewData) setData(znode, found)
     const before = isReplaced ? undefined : known?.stat
     this.#touched.set(path, { before, read: stat, changes: 0 })
