@@ -8,6 +8,8 @@
 import type { Random } from '../../../lib/core/base/random.js'
 import type { Clock, TimerHandle } from '../../../lib/app/session/port.js'
 import type { Channel, ChannelListener, Network, Target } from '../../../lib/client/link/network.js'
+import type { Client, ConnectOptions } from '../../../lib/client/index.js'
+import { connectIn } from '../../../lib/client/session/connect.js'
 import { Actor } from '../../../lib/testing/actor.js'
 import type { Due, Scheduler } from '../../../lib/testing/scheduler.js'
 import { GatewaySocket } from './gateway-socket.js'
@@ -59,6 +61,12 @@ export class ClientMachine implements Clock, Network {
   /** The ids of the replicas to which this machine has connections. */
   get servers(): number[] {
     return [...this.#connections].map(({ server }) => server)
+  }
+
+  /** Opens a session of the real client at the gateways. Each call makes a further client in this process. */
+  connect(options?: ConnectOptions, chroot = ''): Promise<Client> {
+    const surroundings = { clock: this, network: this, random: this.random }
+    return connectIn(surroundings, this.#gateways.connectString + chroot, options)
   }
 
   /** Breaks all connections. Each direction loses a random suffix of its bytes, and then both ends are told. */

@@ -1,6 +1,7 @@
 /** The properties of all recipes by name. */
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
+import { foundation } from './foundation.js'
 import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { LOCK_PROPERTIES } from './locks.js'
@@ -17,6 +18,7 @@ export const PROPERTIES: readonly Property[] = [
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
   ...KEY_PROPERTIES,
+  foundation,
   nextSession,
   rateLimiterProperty,
   scheduleProperty,

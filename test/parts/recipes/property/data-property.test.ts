@@ -4,6 +4,7 @@ import test from 'ava'
 import { IS_THOROUGH } from '../../../thorough.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
 import { runProperty } from './frame.js'
+import { foundation } from './foundation.js'
 import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { nextSession } from './next-session.js'
@@ -18,6 +19,7 @@ const PROPERTIES = [
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
   ...KEY_PROPERTIES,
+  foundation,
   nextSession,
   rateLimiterProperty,
   scheduleProperty,

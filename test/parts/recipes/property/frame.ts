@@ -6,14 +6,16 @@
  * Then all faults end. The recipe must work again. When its users have stopped, it must have left no znode and no
  * watch.
  *
- * A recipe is described by a `Property`. faults.ts causes the faults.
+ * A recipe is described by a `Property`. faults.ts causes the faults. clients.ts adds processes that are no replicas.
  */
 import { Random } from '../../../../lib/core/base/random.js'
-import type { Session } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { Session } from '../../../../lib/app/session/session.js'
 import type { ReplicaBounds } from '../../../../lib/core/replica/options.js'
 import { startEnsemble } from '../../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
+import { Clients, FIRST_CLIENT } from './clients.js'
 import { Faults } from './faults.js'
 
 // The faults make recipes warn of lost locks and failed replicas all the time.
@@ -23,27 +25,29 @@ for (const print of process.listeners('warning')) {
   })
 }
 
-/** The property that a recipe must have. */
-export interface Property {
+/** The property that a recipe must have. With `clients`, `Kind` is `Coordinator`. */
+export interface Property<Kind extends Coordinator = Session> {
   readonly name: string
   /** Replaces the default limits of the replicas. */
   readonly bounds?: Partial<ReplicaBounds>
-  start(trial: Trial): Subject
+  /** True if the recipe runs on clients. Two seeds of three then mix replicas and clients. */
+  readonly clients?: boolean
+  start(trial: Trial): Subject<Kind>
 }
 
 /** One run of a recipe, with the state for its checks. */
-export interface Subject {
+export interface Subject<Kind extends Coordinator = Session> {
   /** Uses the recipe while `user.goesOn()` is true. An error is a violation, unless the session has ended. */
-  use(user: User): Promise<void>
+  use(user: User<Kind>): Promise<void>
   /** Called after every event. Returns a violation in words. Must not change anything. */
   violation(): string | undefined
   /** After the faults, every user must make progress. If this is true, one user is enough. */
   readonly isUnfair?: boolean
   /** Called when the users have stopped, for a recipe that needs requests or time to end. */
-  finish?(sessions: readonly Session[], advance: (ms: number) => Promise<void>): Promise<void>
+  finish?(sessions: readonly Kind[], advance: (ms: number) => Promise<void>): Promise<void>
   /**
    * Called when no user uses the recipe any more, and every process has applied everything. Returns what the recipe has
-   * left behind, in words.
+   * left behind, in words. The session is that of a replica.
    */
   leftover(session: Session): string | undefined
 }
@@ -53,6 +57,8 @@ export interface Trial {
   readonly seed: number
   readonly dice: Random
   readonly now: () => number
+  /** True if some users are clients. The replicas then also have the watches of those. */
+  readonly hasClients: boolean
   /**
    * True if the code of that process can react to an event now. A process that is paused or blocked, or has just
    * continued, cannot. Only `held` can be read there.
@@ -64,9 +70,9 @@ export interface Trial {
 }
 
 /** The user of one session. */
-export class User {
+export class User<Kind extends Coordinator = Session> {
   readonly process: number
-  readonly session: Session
+  readonly session: Kind
   readonly dice: Random
   /** The number of successes. The property counts them. */
   achieved = 0
@@ -76,7 +82,7 @@ export class User {
   constructor(
     world: Ensemble,
     process: number,
-    session: Session,
+    session: Kind,
     dice: Random,
     isStopping: () => boolean,
   ) {
@@ -85,6 +91,10 @@ export class User {
     this.session = session
     this.dice = dice
     this.#isStopping = isStopping
+  }
+
+  get isClient(): boolean {
+    return this.process >= FIRST_CLIENT
   }
 
   /** True if the session has ended or is being closed. */
@@ -123,9 +133,11 @@ export interface Options {
   readonly calmMs: number
   /** The sessions resume. Then a user outlives an expiry, and no call may be refused because of it. */
   readonly resume: boolean
+  /** Clients take the place of the second session of each replica. */
+  readonly clients: boolean
 }
 
-const OPTIONS: Options = { faultMs: 12_000, calmMs: 30_000, resume: false }
+const OPTIONS = { faultMs: 12_000, calmMs: 30_000, resume: false }
 const SESSION_TIMEOUT_MS = 1500
 const TICK_MS = 25
 
@@ -138,7 +150,7 @@ export interface Report {
 
 /** Never rejects. */
 export async function runProperty(
-  property: Property,
+  property: Property<Coordinator>,
   seed: number,
   options: Partial<Options> = {},
 ): Promise<Report> {
@@ -150,7 +162,8 @@ export async function runProperty(
     sameMachine: dice.integer(2) === 0,
   })
   const world = await startEnsemble({ ...checked, bounds: property.bounds })
-  const run = new Run(property, world, dice, { ...OPTIONS, ...options })
+  const clients = property.clients === true && seed % 3 !== 0
+  const run = new Run(property, world, dice, { ...OPTIONS, clients, ...options })
   let violation: string | undefined
   try {
     violation = await run.all()
@@ -168,23 +181,28 @@ class Run implements Trial {
   readonly seed: number
   readonly dice: Random
   readonly faults: Faults
+  readonly hasClients: boolean
   violation: string | undefined
   readonly #world: Ensemble
   readonly #options: Options
-  readonly #subject: Subject
-  readonly #users = new Set<User>()
+  readonly #clients: Clients
+  readonly #subject: Subject<Coordinator>
+  readonly #users = new Set<User<Coordinator>>()
   readonly #acting = new Set<Promise<void>>()
   /** The successes of users that have ended. */
   #past = 0
   #isStopping = false
   #lives = 0
 
-  constructor(property: Property, world: Ensemble, dice: Random, options: Options) {
+  constructor(property: Property<Coordinator>, world: Ensemble, dice: Random, options: Options) {
     this.seed = world.seed
     this.dice = dice.fork('subject')
     this.#world = world
     this.#options = options
     this.faults = new Faults(world, dice.fork('faults'), () => this.#check())
+    this.hasClients = options.clients
+    const count = options.clients ? Math.max(2, world.size) : 0
+    this.#clients = new Clients(world, count, dice.fork('clients'), this.faults.counts)
     this.#subject = property.start(this)
   }
 
@@ -194,14 +212,19 @@ class Run implements Trial {
     return achieved
   }
 
+  /** The sessions that have not ended. */
+  get #sessions(): Coordinator[] {
+    return [...this.#users].filter((user) => !user.isOver).map(({ session }) => session)
+  }
+
   readonly now = (): number => this.#world.now
 
   isAwake(process: number): boolean {
-    return this.faults.isAwake(process)
+    return this.faults.isAwake(process) && this.#clients.isAwake(process)
   }
 
   isCalm(): boolean {
-    return this.faults.isCalm
+    return this.faults.isCalm && this.#clients.isCalm
   }
 
   fail(message: string): void {
@@ -211,10 +234,15 @@ class Run implements Trial {
   async all(): Promise<string | undefined> {
     void this.#tick()
     for (let id = 1; id <= this.#world.size; id += 1) this.#live(id)
+    for (const id of this.#clients.ids) this.#live(id)
+    let areClientsHealed = false
+    const onHealed = (): boolean => (areClientsHealed = true)
+    void this.#clients.run(this.#options.faultMs).then(onHealed, onHealed)
     await this.faults.run(this.#options.faultMs, {
-      sessions: () => [...this.#users].filter((user) => !user.isOver).map((user) => user.session),
+      sessions: () => this.#sessions.filter((session) => session instanceof Session),
       restarted: (id) => this.#live(id),
     })
+    await this.#world.until(() => this.#check() || areClientsHealed)
     if (this.violation === undefined) await this.#goOn()
     if (this.violation === undefined) await this.#rest()
     return this.violation
@@ -236,7 +264,8 @@ class Run implements Trial {
     this.#lives += 1
     const dice = this.dice.fork(`life ${this.#lives}`)
     const living = this.#liveOn(id, dice).catch((error: unknown) => {
-      if (this.#world.running.includes(id)) this.fail(`process ${id}: ${String(error)}`)
+      const isRunning = id >= FIRST_CLIENT || this.#world.running.includes(id)
+      if (isRunning) this.fail(`process ${id}: ${String(error)}`)
     })
     this.#acting.add(living)
     void living.then(() => this.#acting.delete(living))
@@ -244,23 +273,32 @@ class Run implements Trial {
 
   async #liveOn(id: number, dice: Random): Promise<void> {
     const { resume } = this.#options
+    if (id >= FIRST_CLIENT) {
+      const open = (): Promise<Coordinator> =>
+        this.#clients.open(id, { sessionTimeout: SESSION_TIMEOUT_MS, resume })
+      return this.#useAll(id, await open(), dice, open)
+    }
     const owning = await this.#world.join(id, { resume }).catch(() => undefined)
     if (owning === undefined) return
-    const second = this.#open(owning)
+    const open = (): Promise<Session> =>
+      owning.replica.openSession({ timeout: SESSION_TIMEOUT_MS, resume })
+    if (this.hasClients) return this.#useAll(id, owning, dice, open)
+    const second = open()
     await Promise.all([
-      this.#useAll(id, owning, dice.fork('first')),
+      this.#useAll(id, owning, dice.fork('first'), open),
       second.then(
-        (session) => this.#useAll(id, session, dice.fork('second')),
+        (session) => this.#useAll(id, session, dice.fork('second'), open),
         () => undefined,
       ),
     ])
   }
 
-  #open({ replica }: Session): Promise<Session> {
-    return replica.openSession({ timeout: SESSION_TIMEOUT_MS, resume: this.#options.resume })
-  }
-
-  async #useAll(id: number, first: Session, dice: Random): Promise<void> {
+  async #useAll(
+    id: number,
+    first: Coordinator,
+    dice: Random,
+    open: () => Promise<Coordinator>,
+  ): Promise<void> {
     for (let session = first; ;) {
       const user = new User(this.#world, id, session, dice, () => this.#isStopping)
       this.#users.add(user)
@@ -274,7 +312,7 @@ class Run implements Trial {
       this.#past += user.achieved
       this.#users.delete(user)
       try {
-        session = await this.#open(session)
+        session = await open()
       } catch {
         return
       }
@@ -298,8 +336,9 @@ class Run implements Trial {
       return this.#world.now >= until || this.#areAllConnected()
     })
     const before = new Map([...this.#users].map((user) => [user, user.achieved]))
-    const hasNothing = (user: User): boolean => user.achieved <= (before.get(user) ?? 0)
-    const late = (): User[] => {
+    const hasNothing = (user: User<Coordinator>): boolean =>
+      user.achieved <= (before.get(user) ?? 0)
+    const late = (): User<Coordinator>[] => {
       const users = [...this.#users].filter((user) => !user.isOver)
       return this.#subject.isUnfair !== true || users.every(hasNothing)
         ? users.filter(hasNothing)
@@ -317,7 +356,10 @@ class Run implements Trial {
 
   #areAllConnected(): boolean {
     const users = [...this.#users]
-    return users.length >= this.#world.size && users.every(({ session }) => session.alive)
+    return (
+      users.length >= this.#world.size + this.#clients.ids.length &&
+      users.every(({ session }) => session.alive)
+    )
   }
 
   /** Stops all users, and checks that nothing is left behind. */
@@ -329,7 +371,7 @@ class Run implements Trial {
     })
     if (this.violation !== undefined) return
     if (this.#acting.size > 0) return this.fail('rest: a user did not stop')
-    const sessions = [...this.#users].filter((user) => !user.isOver).map(({ session }) => session)
+    const sessions = this.#sessions
     // A request that was aborted on its way is undone only after its answer. So several rounds are needed.
     for (let round = 0; round < 4; round += 1) {
       // A session that a fault has ended may learn of that only now.
@@ -340,7 +382,9 @@ class Run implements Trial {
     const living = sessions.filter(({ alive }) => alive)
     await this.#subject.finish?.(living, (ms) => this.#world.advance(ms))
     if (this.violation !== undefined) return
-    for (const session of living) {
+    // The last requests of a client, such as the removal of a watch, need time to reach all replicas.
+    if (this.hasClients) await this.#world.advance(3 * SESSION_TIMEOUT_MS)
+    for (const session of living.filter((each) => each instanceof Session)) {
       const { watches, id } = session.replica.status()
       if (watches > 0) return this.fail(`rest: ${watches} watches are left in process ${id}`)
       const leftover = this.#subject.leftover(session)

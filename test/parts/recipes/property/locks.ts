@@ -78,6 +78,7 @@ class Holders {
    * have some.
    */
   checkWatches({ session, isOver }: User): void {
+    if (this.#trial.hasClients) return
     const { watches, id } = session.replica.status()
     // For a moment the other session may watch both its queue and the znode that it has just got.
     if (isOver || watches <= 2) return

@@ -6,6 +6,7 @@
  *   npm run long -- recipes --recipe lock --seed 42      one seed
  *
  * `--resume` uses sessions with the option `resume`. `--fault-ms` is the virtual time with faults in each seed.
+ * `--clients` mixes replicas and clients in every seed, and `--replicas` in none.
  * `--until-red` ends with the first violation. The exit code is 1 if there was one.
  */
 import { parseArgs } from 'node:util'
@@ -21,6 +22,8 @@ const { values } = parseArgs({
     seed: { type: 'string' },
     'fault-ms': { type: 'string', default: '12000' },
     resume: { type: 'boolean', default: false },
+    clients: { type: 'boolean', default: false },
+    replicas: { type: 'boolean', default: false },
     'until-red': { type: 'boolean', default: false },
   },
 })
@@ -49,6 +52,7 @@ async function runAll(property: Property): Promise<void> {
   for (; seed < first + count; seed += 1) {
     const report = await runProperty(property, seed, {
       resume: values.resume,
+      ...(values.clients || values.replicas ? { clients: values.clients } : {}),
       faultMs: Number(values['fault-ms']),
     })
     const violation = report.violation ?? outsideError()
