@@ -18,6 +18,7 @@ const PARTS = [
   'session',
   'view',
   'recipes',
+  'link',
 ]
 const TOGETHER = [
   ...PARTS.map((name) => `parts/${name}`),
@@ -34,6 +35,7 @@ const LONG = [
   'load/large',
   'releases/upgrade',
   'interop/failover',
+  'interop/cut-off',
   'interop/differential/differential',
   'interop/zk-cli',
   'disk/rot',

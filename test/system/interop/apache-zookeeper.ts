@@ -137,6 +137,13 @@ const JAVA_ARGUMENTS: readonly string[] = [
   JAR,
 ]
 
+/** Starts one server of an ensemble, if the path of a zoo.cfg is appended. */
+export const QUORUM_COMMAND: readonly string[] = [
+  'java',
+  ...JAVA_ARGUMENTS,
+  'org.apache.zookeeper.server.quorum.QuorumPeerMain',
+]
+
 /** A zoo.cfg for both servers. It allows very short and very long session timeouts. */
 export function configurationText(
   directory: string,

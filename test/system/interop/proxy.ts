@@ -10,6 +10,7 @@ export class Proxy {
   readonly #server: Server
   readonly #sockets = new Set<Socket>()
   #isOpen = true
+  #isSilent = false
   #port = 0
 
   private constructor(target: number) {
@@ -35,6 +36,12 @@ export class Proxy {
     for (const socket of this.#sockets) socket.destroy()
   }
 
+  /** From now on nothing passes, and no connection ends until `cut`. */
+  silence(): void {
+    this.#isSilent = true
+    for (const socket of this.#sockets) socket.unpipe()
+  }
+
   open(): void {
     this.#isOpen = true
   }
@@ -57,7 +64,7 @@ export class Proxy {
 
   #join(from: Socket, to: Socket): void {
     this.#sockets.add(from)
-    from.pipe(to)
+    if (!this.#isSilent) from.pipe(to)
     from.on('error', () => to.destroy())
     from.on('close', () => {
       this.#sockets.delete(from)
