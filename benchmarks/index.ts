@@ -9,6 +9,7 @@ const ALL = [
   'many-processes',
   'read-write-mix',
   'links',
+  'client',
   'restart',
   'recipes',
   'redis',

@@ -78,7 +78,7 @@ test('the first round has no pause, and later pauses grow up to a second', async
     .slice(1)
     .map(({ at }, index) => at - 1 - (servers.dials[index]?.at ?? 0))
   t.deepEqual(pauses.slice(0, 6), [0, 50, 0, 100, 0, 200])
-  t.deepEqual(pauses.slice(-2).toSorted(), [0, 1000])
+  t.is(Math.max(...pauses), 1000)
 })
 
 test('clients spread over the servers', async (t) => {

@@ -45,7 +45,7 @@ export async function startDivisible(scope: Scope, command: readonly string[]): 
     writeFileSync(join(own, 'zoo.cfg'), configurationText(own, portOf(id), lines))
     start(scope, [...command, join(own, 'zoo.cfg')])
   }
-  let modes: (string | undefined)[] = []
+  let modes: string[] = []
   const areServing = async (): Promise<boolean> => {
     modes = await Promise.all(IDS.map((id) => modeOf(portOf(id))))
     return modes.toSorted().join() === 'follower,follower,leader'
@@ -70,6 +70,6 @@ function start(scope: Scope, [program = '', ...words]: readonly string[]): void 
   })
 }
 
-async function modeOf(port: number): Promise<string | undefined> {
-  return /Mode: (\w+)/.exec(await fourLetterWord(port, 'srvr').catch(() => ''))?.[1]
+async function modeOf(port: number): Promise<string> {
+  return /Mode: (\w+)/.exec(await fourLetterWord(port, 'srvr').catch(() => ''))?.[1] ?? ''
 }
