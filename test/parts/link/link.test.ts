@@ -182,7 +182,7 @@ test('an idle client of a gateway stays alive without any txn', async (t) => {
   t.is(probe.link.lastZxid, probe.link.sessionId)
 })
 
-test('whatever is cut, the lease ends before the ephemerals of the session', async (t) => {
+test('after any cut, the lease ends before the ephemerals of the session', async (t) => {
   for (let seed = 1; seed <= SEEDS; seed += 1) {
     const { world, gateways } = await simulated(t, seed)
     const probe = new Probe(gateways, { servers: gateways.servers.slice(0, 1) })
