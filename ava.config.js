@@ -34,6 +34,7 @@ const LONG = [
   'load/torture',
   'load/large',
   'releases/upgrade',
+  'interop/copied-recipes',
   'interop/failover',
   'interop/cut-off',
   'interop/differential/differential',

@@ -97,7 +97,7 @@ export class ClientCore extends SessionCore {
       clock,
       queue: this.queue,
       chroot: settings.chroot,
-      whenCurrent: (callback) => copy.whenCurrent(callback),
+      copy,
       // The timer of `close` ends the wait.
       close: () => {
         void link.close(TIMEOUT_MS_MAX).then(() => this.end('closed', CLOSED))

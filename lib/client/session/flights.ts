@@ -8,7 +8,9 @@ import type { Outcome, SyncOperation } from '../../core/protocol/request.js'
 import type { PendingRequest, RequestQueue } from '../../app/session/request-queue.js'
 import type { Submission } from '../../app/session/submission.js'
 import type { Reply } from '../../shell/jute/replies.js'
+import type { Copy } from '../copy/copy.js'
 import type { Askable } from '../link/link.js'
+import { doubtfulPath } from './doubts.js'
 import type { Receipt } from './receipts.js'
 
 /** For the session's queue a read is a sync: it changes nothing, so it can be aborted or repeated. */
@@ -36,23 +38,16 @@ export class Flights {
   /** The index of the first flight that may be unsent. */
   cursor = 0
   readonly #queue: RequestQueue
-  readonly #whenCurrent: (callback: () => void) => void
+  readonly #copy: Copy
   readonly #onRoom: () => void
   readonly #all = new Fifo<Flight>()
   #lastAnswered: Flight | undefined
   #isSettling = false
 
-  /**
-   * @param whenCurrent Calls back when the client's copy has all changes whose events have arrived.
-   * @param onRoom Called after requests have been settled.
-   */
-  constructor(
-    queue: RequestQueue,
-    whenCurrent: (callback: () => void) => void,
-    onRoom: () => void,
-  ) {
+  /** @param onRoom Called after requests have been settled. */
+  constructor(queue: RequestQueue, copy: Copy, onRoom: () => void) {
     this.#queue = queue
-    this.#whenCurrent = whenCurrent
+    this.#copy = copy
     this.#onRoom = onRoom
   }
 
@@ -100,7 +95,9 @@ export class Flights {
   finish(flight: Flight, outcome: Outcome | Error): void {
     if (flight.state === 'done') return
     this.hold(flight, outcome)
-    if (flight.request.isPatient) this.#whenCurrent(() => this.drop(flight))
+    const path = doubtfulPath(flight.request.body, outcome)
+    if (path !== undefined) this.#copy.doubt(path)
+    if (flight.request.isPatient) this.#copy.whenCurrent(() => this.drop(flight))
     else this.drop(flight)
   }
 

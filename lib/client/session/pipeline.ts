@@ -18,6 +18,7 @@ import type { Clock } from '../../app/session/port.js'
 import type { RequestQueue } from '../../app/session/request-queue.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
+import type { Copy } from '../copy/copy.js'
 import type { Askable, Link } from '../link/link.js'
 import { Flights } from './flights.js'
 import type { Flight, ReadBody, ReadResult } from './flights.js'
@@ -45,8 +46,8 @@ export interface PipelineParts {
   readonly queue: RequestQueue
   readonly clock: Clock
   readonly chroot: string
-  /** Calls back when the client's copy has all changes whose events have arrived. */
-  readonly whenCurrent: (callback: () => void) => void
+  /** Patient requests settle only when it has caught up with their answers. */
+  readonly copy: Copy
   /** The session's last request is due, and all others are settled. */
   readonly close: () => void
 }
@@ -70,10 +71,10 @@ export class Pipeline {
   #lastCreated: { readonly path: string; readonly stat: Stat } | undefined
 
   constructor(parts: PipelineParts) {
-    const { link, queue, clock, chroot, whenCurrent } = parts
+    const { link, queue, clock, chroot, copy } = parts
     this.#parts = parts
     this.#link = link
-    this.flights = new Flights(queue, whenCurrent, () => this.send())
+    this.flights = new Flights(queue, copy, () => this.send())
     this.#receipts = new Receipts(link, clock, chroot, () => this.send())
   }
 

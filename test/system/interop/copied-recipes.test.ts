@@ -1,0 +1,26 @@
+// The state and group recipes on clients over real sockets, at a gateway and at Apache ZooKeeper.
+import test from 'ava'
+import { setTimeout } from 'node:timers/promises'
+import { connect } from '../../../lib/client/index.js'
+import { linkOf } from '../../parts/client/simulated.js'
+import { USES } from '../../parts/copy/recipe-uses.js'
+import { targets } from './targets.js'
+
+async function until(condition: () => boolean): Promise<void> {
+  while (!condition()) await setTimeout(5, undefined, { ref: false })
+}
+
+for (const target of targets(test)) {
+  const run = target.missing === undefined ? test.serial : test.serial.skip
+  for (const [index, [name, use]] of Object.entries(USES).entries()) {
+    run(`${target.name}: ${name}`, async (t) => {
+      const { port } = await target.server()
+      const open = (): ReturnType<typeof connect> =>
+        connect(`127.0.0.1:${port}/use-${index}`, { sessionTimeout: 60_000 })
+      const [one, two] = await Promise.all([open(), open()])
+      t.teardown(async () => void (await Promise.all([one.close(), two.close()])))
+      await one.create('/')
+      await use(t, { one, two, until, cut: () => linkOf(one).move() })
+    })
+  }
+}
