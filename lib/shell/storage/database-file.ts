@@ -32,6 +32,8 @@ export const FORMAT_VERSION = 2
 
 const MAGIC = 'SQLite format 3\0'
 const HEADER_BYTES = 100
+/** A replica reads its state only once, so the cache serves the pages of one transaction. The default is 16 MB. */
+const CACHE_KIB = 2048
 /** The number that `PRAGMA synchronous` returns for FULL. */
 const SYNCHRONOUS_FULL = 2
 /**
@@ -240,6 +242,7 @@ export function openDatabase(path: string): Database.Database {
     database.pragma('checkpoint_fullfsync = ON')
     database.pragma('wal_autocheckpoint = 0')
     database.pragma(`journal_size_limit = ${WAL_BYTES_KEPT}`)
+    database.pragma(`cache_size = -${CACHE_KIB}`)
     database.pragma('temp_store = MEMORY')
     database.pragma('trusted_schema = OFF')
     database.pragma('cell_size_check = ON')

@@ -7,6 +7,7 @@
  */
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../core/base/assert.js'
+import { collectWhenIdle } from './idle-collection.js'
 import type { ToThread } from './thread-options.js'
 import { ThreadSide } from './thread-side.js'
 import type { ThreadSideOptions } from './thread-side.js'
@@ -26,6 +27,7 @@ async function run(): Promise<void> {
 
   port.on('message', (message: ToThread) => side.onMessage(message))
   await side.open()
+  collectWhenIdle()
 }
 
 void run()

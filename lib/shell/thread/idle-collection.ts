@@ -1,0 +1,173 @@
+/**
+ * Gives memory back to the system when a load is over. V8 collects garbage while a thread allocates. So an idle thread
+ * keeps its garbage, and the young generation that the load has grown, for minutes or for ever.
+ *
+ * Nothing here changes a flag of V8. The hints to V8 do no harm if it ignores them. docs/internals/performance.md says
+ * what each version of Node.js does with them.
+ */
+import { performance } from 'node:perf_hooks'
+import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
+import { clearInterval, setInterval } from '../time/real-time.js'
+import type { Timer } from '../time/real-time.js'
+import { free } from '../transport/free.js'
+
+const MIB = 1024 * 1024
+const CHECK_MS = 2000
+/** A thread is idle if its event loop has worked for less than this share of the time between two checks. */
+const IDLE_SHARE = 0.02
+/** The replica's thread waits for this many idle checks in a row. Meanwhile it has trimmed the log of the burst. */
+const IDLE_CHECKS_MIN = 3
+/** V8 shrinks the young generation at a collection only if the thread has allocated little for 5 s. */
+const ROUNDS_MAX = 5
+/** Less growth is not worth a collection. */
+const GROWTH_BYTES_MIN = 8 * MIB
+const GROWTH_SHARE_MIN = 0.1
+/** The replica's thread is stopped for a collection only up to this size of its heap. That takes about 2 ms per MiB. */
+export const STOPPED_HEAP_BYTES_MAX: number = 64 * MIB
+/** After such a stop, the thread runs this many times as long before the next one. */
+const REST_FACTOR = 50
+/** V8 collects the young generation when new buffers reach the first size, and begins to mark the whole heap at the second. */
+const YOUNG_PRESSURE_BYTES = 33 * MIB
+const OLD_PRESSURE_BYTES = 65 * MIB
+
+/** Other runtimes cannot tell whether a thread is idle. */
+const IS_NODE = process.versions['bun'] === undefined && process.versions['deno'] === undefined
+
+/** The heap of one thread. */
+export interface Heap {
+  /** The memory that the heap and its buffers take. */
+  heldBytes(): number
+  /** The size of the heap's objects, with garbage. */
+  usedBytes(): number
+  /** Begins a collection that runs in small steps, beside the thread's work. */
+  collectInSteps(): void
+  /** Stops the thread for a collection that gives all free memory back. Rejects if the runtime cannot do that. */
+  collectAtOnce(): Promise<void>
+}
+
+/** Decides when and how the replica's thread collects its garbage. */
+export class ReplicaCollection {
+  readonly #heap: Heap
+  readonly #now: () => number
+  /** The least memory that the heap has taken since the last collection. */
+  #leastBytes: number
+  #rounds = 0
+  #restsUntil = 0
+  #canStop = true
+
+  constructor(heap: Heap, now: () => number) {
+    this.#heap = heap
+    this.#now = now
+    this.#leastBytes = heap.heldBytes()
+  }
+
+  /** Call it at intervals while the thread is idle. */
+  async onIdle(): Promise<void> {
+    const heap = this.#heap
+    const heldBytes = heap.heldBytes()
+    const leastBytes = (this.#leastBytes = Math.min(this.#leastBytes, heldBytes))
+    const hasGrown =
+      heldBytes - leastBytes > Math.max(GROWTH_BYTES_MIN, leastBytes * GROWTH_SHARE_MIN)
+    if ((!hasGrown && this.#rounds === 0) || this.#now() < this.#restsUntil) return
+    if (this.#canStop && heap.usedBytes() <= STOPPED_HEAP_BYTES_MAX) await this.#stop()
+    else {
+      heap.collectInSteps()
+      this.#rounds = (this.#rounds + 1) % ROUNDS_MAX
+    }
+    this.#leastBytes = heap.heldBytes()
+  }
+
+  async #stop(): Promise<void> {
+    const begun = this.#now()
+    this.#restsUntil = Infinity
+    await this.#heap.collectAtOnce().catch(() => (this.#canStop = false))
+    this.#rounds = this.#canStop ? 0 : 1
+    this.#restsUntil = this.#now() + (this.#now() - begun) * REST_FACTOR
+  }
+}
+
+export const OWN_HEAP: Heap = {
+  heldBytes() {
+    const { total_physical_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics()
+    return heapBytes + bufferBytes
+  },
+  usedBytes: () => getHeapStatistics().used_heap_size,
+  collectInSteps: () => press(OLD_PRESSURE_BYTES),
+  async collectAtOnce() {
+    // This session is within the thread. It opens no port.
+    const { Session } = process.getBuiltinModule('node:inspector')
+    const session = new Session()
+    session.connect()
+    // The session must not end within the callback, which V8 calls while it holds a lock.
+    await new Promise((resolve) => {
+      session.post('HeapProfiler.collectGarbage', () => setImmediate(resolve))
+    })
+    session.disconnect()
+  },
+}
+
+/** Starts the collections in the replica's thread. They end with that thread. */
+export function collectWhenIdle(): void {
+  if (!IS_NODE) return
+  const collection = new ReplicaCollection(OWN_HEAP, () => performance.now())
+  whileIdle((checks) => {
+    if (checks >= IDLE_CHECKS_MIN) void collection.onIdle()
+  })
+}
+
+/**
+ * Shrinks the young generation of an application's thread after a burst of txns. It causes only collections of that
+ * generation. These are short in a heap of any size, and the thread has several a second while it works.
+ */
+export class YoungCollection {
+  #receivedBytes = 0
+  #rounds = 0
+  #timer: Timer | undefined
+
+  /** The View has received a batch of this size. */
+  received(bytes: number): void {
+    this.#receivedBytes += bytes
+    if (this.#receivedBytes < GROWTH_BYTES_MIN || !IS_NODE) return
+    this.#receivedBytes = 0
+    this.#rounds = 0
+    this.#timer ??= whileIdle(() => this.#onIdle())
+  }
+
+  close(): void {
+    if (this.#timer !== undefined) clearInterval(this.#timer)
+    this.#timer = undefined
+  }
+
+  #onIdle(): void {
+    const young = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')
+    const isSmall = (young?.physical_space_size ?? 0) < GROWTH_BYTES_MIN
+    if (isSmall || ++this.#rounds > ROUNDS_MAX) this.close()
+    else press(YOUNG_PRESSURE_BYTES)
+  }
+}
+
+/** Calls `onIdle` after each interval in which this thread was idle, with the number of such intervals in a row. */
+function whileIdle(onIdle: (checks: number) => void): Timer {
+  let checks = 0
+  let before = performance.eventLoopUtilization()
+  const timer = setInterval(() => {
+    const { utilization } = performance.eventLoopUtilization(before)
+    checks = utilization < IDLE_SHARE ? checks + 1 : 0
+    if (checks > 0) onIdle(checks)
+    before = performance.eventLoopUtilization()
+  }, CHECK_MS)
+  timer.unref()
+  return timer
+}
+
+/** Lets V8 see a large buffer for a moment. Its pages are never touched, so it takes no memory. */
+function press(bytes: number): void {
+  try {
+    const large = new ArrayBuffer(bytes)
+    // V8 looks at the new buffers when it makes the next one.
+    free(new ArrayBuffer(1024))
+    free(large)
+  } catch {
+    // The process is at its limit of address space.
+  }
+}
