@@ -5,11 +5,14 @@
 // Imported, because jsdom has no global TextDecoder.
 import { TextDecoder } from 'node:util'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import type { Znode } from '../../core/tree/znode.js'
 import { badArguments, describe } from './arguments.js'
 
 /** The data of a znode, and the cache of that data decoded as text and JSON. */
-export type Content = Pick<Znode, 'data' | 'text' | 'json'>
+export interface Content {
+  data: Uint8Array | undefined
+  text: string | undefined
+  json: unknown
+}
 
 export type Encoding = 'buffer' | 'utf8' | 'json'
 

@@ -100,7 +100,10 @@ export function applyOperation(
     case 'create': {
       const znode = applyCreate(store, zxid, time, operation)
       if (!store.keepsResults) return CHECKED
-      return { kind: 'create', path: operation.path, stat: statOf(store, znode) }
+      // A cached stat takes 200 bytes, and many new znodes are never read.
+      const stat = znode.toStat()
+      if (store.sharesStats === true) Object.freeze(stat)
+      return { kind: 'create', path: operation.path, stat }
     }
     case 'delete':
       applyDelete(store, zxid, operation.path)
@@ -206,7 +209,7 @@ function replaceData(
   znode: Znode,
   { path, data, version }: Omit<SetDataTxn, 'kind'>,
 ): Znode {
-  const bytes = lengthOf(data) - lengthOf(znode.data)
+  const bytes = (data?.length ?? 0) - znode.dataLength
   const rest = subtractDigest(store.digest, znode.hash)
   znode.setData(data, version, zxid, time)
   store.digest = addDigest(rest, znode.hash)
@@ -278,8 +281,4 @@ function statOf(store: Store, znode: Znode): Stat {
 
 function isOwner(store: Store, path: string, session: SessionId): boolean {
   return store.get(path)?.owner === session
-}
-
-function lengthOf(data: Uint8Array | undefined): number {
-  return data === undefined ? 0 : data.length
 }

@@ -167,7 +167,7 @@ function checkSession(tree: Tree, session: SessionState): void {
 
 function recount(path: string, znode: Znode): Digest {
   const identity = hashIdentity(path, znode.czxid, znode.ctime, znode.owner)
-  const content = hashContent(znode.data, znode.mzxid, znode.mtime, znode.version)
+  const content = hashContent(znode.peekData(), znode.mzxid, znode.mtime, znode.version)
   const hash = hashZnode(identity, content, znode.pzxid, znode.created)
   return addDigest(hash, hashAccess(identity, znode))
 }

@@ -13,11 +13,13 @@ const BUFFER_BYTES = 8192
 const SHARING_BYTES_MAX = BUFFER_BYTES / 4
 const EMPTY = new Uint8Array(0)
 
-/** The part of a znode that this class uses. It may replace `data` by an equal copy at any change of the tree. */
+/** The part of a znode that this class uses. It may replace the data by an equal copy at any change of the tree. */
 export interface DataOwner {
-  data: Uint8Array | undefined
-  /** Set if `data` shares its buffer with other bytes. */
-  sharing: Sharing | undefined
+  peekData(): Uint8Array | undefined
+  /** Replaces the data by equal bytes, and sets `sharing`. */
+  placeData(data: Uint8Array | undefined, sharing: Sharing | undefined): void
+  /** Set if the data shares its buffer with other bytes. */
+  readonly sharing: Sharing | undefined
   /** The index of this znode in `sharing.owners`. */
   sharingIndex: number
 }
@@ -44,19 +46,16 @@ export class DataBuffers {
 
   /** Must be called when a znode of the tree has got its data. */
   add(owner: DataOwner): void {
-    const { data } = owner
+    const data = owner.peekData()
     if (data === undefined) return
-    if (data.length === 0) {
-      owner.data = EMPTY
-      return
-    }
+    if (data.length === 0) return owner.placeData(EMPTY, undefined)
     const { buffer } = data
     if (buffer !== this.#newest?.buffer) {
       if (2 * data.length >= buffer.byteLength) return
       this.#close(this.#newest)
       this.#newest = sharingOf(buffer)
     }
-    enter(this.#newest, owner, data.length)
+    enter(this.#newest, owner, data)
     this.#compact()
   }
 
@@ -64,7 +63,8 @@ export class DataBuffers {
   remove(owner: DataOwner, length: number): void {
     const { sharing } = owner
     if (sharing === undefined) return
-    owner.sharing = undefined
+    // A deleted znode still has its data, for a caller that holds the znode.
+    owner.placeData(owner.peekData(), undefined)
     sharing.owners[owner.sharingIndex] = undefined
     sharing.usedBytes -= length
     if (sharing.state === 'full') this.#close(sharing)
@@ -90,28 +90,24 @@ export class DataBuffers {
     if (this.#sparseBytes <= SPARSE_BYTES_MAX) return
     for (const sharing of this.#sparse) {
       this.#drop(sharing)
-      for (const owner of sharing.owners)
-        if (owner?.data !== undefined) this.#move(owner, owner.data)
+      for (const owner of sharing.owners) if (owner !== undefined) this.#move(owner)
       if (this.#sparseBytes <= SPARSE_BYTES_MAX) return
     }
   }
 
-  #move(owner: DataOwner, data: Uint8Array): void {
+  #move(owner: DataOwner): void {
+    const data = owner.peekData() ?? EMPTY
     const { length } = data
-    if (length > SHARING_BYTES_MAX) {
-      owner.data = new Uint8Array(data)
-      owner.sharing = undefined
-      return
-    }
+    if (length > SHARING_BYTES_MAX) return owner.placeData(new Uint8Array(data), undefined)
     if (this.#target === undefined || this.#targetAt + length > BUFFER_BYTES) {
       this.#close(this.#target)
       this.#target = sharingOf(new ArrayBuffer(BUFFER_BYTES))
       this.#targetAt = 0
     }
-    owner.data = new Uint8Array(this.#target.buffer, this.#targetAt, length)
-    owner.data.set(data)
+    const copy = new Uint8Array(this.#target.buffer, this.#targetAt, length)
+    copy.set(data)
     this.#targetAt += length
-    enter(this.#target, owner, length)
+    enter(this.#target, owner, copy)
   }
 }
 
@@ -119,8 +115,8 @@ function sharingOf(buffer: ArrayBufferLike): Sharing {
   return { buffer, sizeBytes: buffer.byteLength, owners: [], usedBytes: 0, state: 'filling' }
 }
 
-function enter(sharing: Sharing, owner: DataOwner, length: number): void {
-  owner.sharing = sharing
+function enter(sharing: Sharing, owner: DataOwner, data: Uint8Array): void {
+  owner.placeData(data, sharing)
   owner.sharingIndex = sharing.owners.push(owner) - 1
-  sharing.usedBytes += length
+  sharing.usedBytes += data.length
 }

@@ -168,7 +168,7 @@ export function countUsage(tree: Pick<CountedTree, 'get'>, root: string): Usage 
   let bytes = 0
   for (const [, znode] of subtree(tree, root)) {
     count += 1
-    bytes += znode.data?.length ?? 0
+    bytes += znode.dataLength
   }
   return { count, bytes }
 }

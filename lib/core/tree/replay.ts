@@ -105,7 +105,7 @@ function replayDelete(tree: Tree, zxid: Zxid, path: string): void {
 function replaySetData(tree: Tree, zxid: Zxid, time: number, txn: Omit<SetDataTxn, 'kind'>): void {
   const znode = tree.get(txn.path)
   if (znode === undefined) return
-  const bytes = (txn.data?.length ?? 0) - (znode.data?.length ?? 0)
+  const bytes = (txn.data?.length ?? 0) - znode.dataLength
   const rest = subtractDigest(tree.digest, znode.hash)
   znode.setData(txn.data, txn.version, zxid, time)
   tree.digest = addDigest(rest, znode.hash)

@@ -42,7 +42,7 @@ export function growthBy(overlay: Overlay, txn: OperationTxn | SetAclTxn): Growt
     const isShared = before !== undefined && overlay.tree.acls.countOf(before.acl) !== 1
     return isLonger || isShared ? { bytes: newBytesOf(overlay, txn.acl), dataBytes: 0 } : NO_GROWTH
   }
-  const length = before?.data?.length ?? 0
+  const length = before?.dataLength ?? 0
   if (txn.kind === 'delete')
     return { bytes: -(ZNODE_BYTES + txn.path.length + length), dataBytes: -length }
   const dataBytes = (txn.data?.length ?? 0) - length

@@ -33,8 +33,8 @@ export interface Store {
   /** True if outcomes must contain paths and stats; false if success or failure is enough. */
   readonly keepsResults: boolean
   /**
-   * True if the current txn answers a request of this View. The outcome then uses the znodes' cached, frozen `Stat`
-   * objects, as reads do.
+   * True if the current txn answers a request of this View. The outcome then has frozen `Stat` objects. Those of
+   * changed znodes are the cached ones, which reads return too.
    */
   readonly sharesStats?: boolean
 

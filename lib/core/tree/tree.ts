@@ -5,7 +5,7 @@
 import { assert } from '../base/assert.js'
 import type { Acl } from '../protocol/acl.js'
 import { KEPT } from '../protocol/retention.js'
-import { lastSlashOf, nameOf, parentOf } from '../protocol/path.js'
+import { lastSlashOf, parentOf } from '../protocol/path.js'
 import type { SessionId, SessionOrigin } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import { AclTable } from './acl-table.js'
@@ -315,11 +315,11 @@ export class Tree implements Store {
     this.#znodes.set(path, znode)
     this.#buffers.add(znode)
     if (znode.retention !== KEPT) this.#retained.add(path)
-    parent?.addChild(nameOf(path), znode)
+    parent?.addChild(path, znode)
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
-    this.#bytes += ZNODE_BYTES + path.length + lengthOf(znode)
-    this.#dataBytes += lengthOf(znode)
-    this.#quotas.count(path, 1, lengthOf(znode))
+    this.#bytes += ZNODE_BYTES + path.length + znode.dataLength
+    this.#dataBytes += znode.dataLength
+    this.#quotas.count(path, 1, znode.dataLength)
     if (this.#countsQuotas && setsQuota(path)) this.#quotas.limit(path, znode.data, this.#usageOf)
     this.#changes.push(changeOf('created', path, znode, parentPath, parent))
   }
@@ -327,13 +327,13 @@ export class Tree implements Store {
   /** `parent` is missing only in fuzzy replay. */
   remove(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void {
     this.#znodes.delete(path)
-    this.#buffers.remove(znode, lengthOf(znode))
+    this.#buffers.remove(znode, znode.dataLength)
     if (znode.retention !== KEPT) this.#retained.delete(path)
     znode.leaveParent()
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.delete(path)
-    this.#bytes -= ZNODE_BYTES + path.length + lengthOf(znode)
-    this.#dataBytes -= lengthOf(znode)
-    this.#quotas.count(path, -1, -lengthOf(znode))
+    this.#bytes -= ZNODE_BYTES + path.length + znode.dataLength
+    this.#dataBytes -= znode.dataLength
+    this.#quotas.count(path, -1, -znode.dataLength)
     this.#quotas.unlimit(path)
     this.#acls.release(znode.acl)
     this.#changes.push(changeOf('deleted', path, znode, parentPath, parent))
@@ -342,11 +342,11 @@ export class Tree implements Store {
   dataChanged(path: string, znode: Znode, bytes: number): void {
     this.#bytes += bytes
     this.#dataBytes += bytes
-    this.#buffers.remove(znode, lengthOf(znode) - bytes)
+    this.#buffers.remove(znode, znode.dataLength - bytes)
     this.#buffers.add(znode)
     if (this.#quotas.all.size > 0) {
       this.#quotas.count(path, 0, bytes)
-      this.#quotas.limit(path, znode.data, this.#usageOf)
+      this.#quotas.limit(path, znode.peekData(), this.#usageOf)
     }
     this.#changes.push(changeOf('data', path, znode, parentOf(path), undefined))
   }
@@ -429,8 +429,4 @@ function closedBy(body: TxnBody): readonly SessionId[] {
   if (body.kind === 'closeSession') return [body.session]
   if (body.kind !== 'register' || body.closed.length === 0) return NO_SESSIONS
   return body.closed.map((closed) => closed.session)
-}
-
-function lengthOf(znode: Znode): number {
-  return znode.data === undefined ? 0 : znode.data.length
 }

@@ -49,7 +49,7 @@ export class Walk {
       const [path, znode] = step.value
       znode.prove(path, this.start)
       records.push(znode.toRecord(path))
-      bytes += RECORD_BYTES + path.length + (znode.data?.length ?? 0) + sizeOfAcl(znode)
+      bytes += RECORD_BYTES + path.length + znode.dataLength + sizeOfAcl(znode)
     }
     return records
   }

@@ -1,9 +1,13 @@
 /**
  * One znode in memory. It caches partial hashes, so that its part of the digest is quick to update. It does not know
- * its path or its watchers. In an overlay it is a copy that has only the number of its children, not their names.
+ * its watchers. In an overlay it is a copy that has only the number of its children, not their names.
+ *
+ * Most znodes are persistent leaves with the open ACL, and each thread has its own copy of them. So a znode has fields
+ * only for such a leaf. The rest is in `Family` and `Traits`.
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
+import { nameOf } from '../protocol/path.js'
 import type { SessionId } from '../protocol/request.js'
 import { KEPT } from '../protocol/retention.js'
 import type { Retention } from '../protocol/retention.js'
@@ -20,12 +24,38 @@ const CZXID = 0
 const CTIME = 1
 const MZXID = 2
 const MTIME = 3
-const PZXID = 4
-const IDENTITY = 5
-const CONTENT = 6
-const HASH = 7
+const IDENTITY = 4
+const CONTENT = 5
+const HASH = 6
 
 const NO_NAMES: readonly string[] = Object.freeze([])
+
+/** The fields of a znode that has or had children. */
+interface Family {
+  created: number
+  count: number
+  pzxid: Zxid
+  /**
+   * The children form a ring in the order of their creation. With a `Set` of their names, loading a large tree takes a
+   * third longer.
+   */
+  first: Znode | undefined
+  /** The cache of `childNames`. */
+  names: string[] | undefined
+  /** True if the children have their names. Until the first `childNames` they have their paths, which cost nothing. */
+  isNamed: boolean
+}
+
+/** The fields that most znodes leave at their defaults. */
+interface Traits {
+  readonly owner: SessionId
+  readonly retention: Retention
+  readonly aversion: number
+  /** Hash of ACL, ACL version and retention; 0 for the defaults. */
+  readonly access: Digest
+}
+
+const USUAL: Traits = { owner: 0, retention: KEPT, aversion: 0, access: 0 }
 
 export class Znode implements DataOwner {
   // The fields that reads use come first. So they are close together in memory, which makes reads among a million
@@ -36,52 +66,71 @@ export class Znode implements DataOwner {
   /** `data` as a JSON value and as text. Each is `undefined` until a read has decoded it. */
   json: unknown = undefined
   text: string | undefined = undefined
-  data: Uint8Array | undefined
-  /** The session that owns the ephemeral; 0 for a persistent znode. */
-  readonly owner: SessionId
-  /** `CONTAINER`, a time to live in ms, or `KEPT` for any other znode, including an ephemeral. */
-  readonly retention: Retention
+  /** Data in a shared buffer has no view until it is read, because a view takes 100 bytes. */
+  #data: Uint8Array | undefined
+  #traits: Traits
+  sharing: Sharing | undefined = undefined
+  sharingIndex: number = 0
+  #dataOffset = 0
+  dataLength: number
   version: number
-  /** Number of children ever created. This is also the sequence number of the next sequential child. */
-  created: number
-  /** Version of `acl`. */
-  aversion: number
-  numChildren: number = 0
-  // The children form a ring in the order of their creation. With a `Set` of their names, loading a large
-  // tree takes a third longer.
-  #firstChild: Znode | undefined = undefined
+  #family: Family | undefined = undefined
   #next: Znode = this
   #previous: Znode = this
   /** The znode in whose ring this one is. */
   #parent: Znode | undefined = undefined
+  /** The name or the path of this znode; see `Family.isNamed`. */
   #name = ''
-  /** The cache of `childNames`. */
-  #childNames: string[] | undefined = undefined
   /** The zxids, times and hashes. As fields, each would be an object of its own for the garbage collector. */
   readonly #numbers: number[]
-  /** Hash of ACL, ACL version and retention; 0 for the defaults. */
-  #access: Digest
-  sharing: Sharing | undefined = undefined
-  sharingIndex: number = 0
 
   /**
    * Use {@link createZnode} or {@link znodeFromRecord}.
    *
    * @param from  A record, or the znode to copy.
    */
-  constructor(from: Omit<ZnodeRecord, 'path'>, identity: Digest, content: Digest) {
-    const { acl = OPEN_ACL, aversion = 0, retention = KEPT } = from
+  constructor(
+    from: Omit<ZnodeRecord, 'path' | 'data'>,
+    data: Uint8Array | undefined,
+    identity: Digest,
+    content: Digest,
+  ) {
+    const { acl = OPEN_ACL, aversion = 0, retention = KEPT, owner } = from
     this.acl = acl
-    this.data = from.data
-    this.owner = from.owner
-    this.retention = retention
+    this.#data = data
+    this.dataLength = data?.length ?? 0
     this.version = from.version
-    this.created = from.created
-    this.aversion = aversion
-    const { czxid, ctime, mzxid, mtime, pzxid } = from
-    this.#numbers = [czxid, ctime, mzxid, mtime, pzxid, identity, content, Number.NaN]
-    this.#access = hashAccess(identity, this)
+    const { czxid, ctime, mzxid, mtime, pzxid, created } = from
+    this.#numbers = [czxid, ctime, mzxid, mtime, identity, content, Number.NaN]
+    if (created !== 0 || pzxid !== czxid) this.#family = familyOf(created, pzxid)
+    const access = hashAccess(identity, { acl, aversion, retention })
+    const isUsual = owner === 0 && retention === KEPT && aversion === 0 && access === 0
+    this.#traits = isUsual ? USUAL : { owner, retention, aversion, access }
     this.#numbers[HASH] = this.#count()
+  }
+
+  /** The session that owns the ephemeral; 0 for a persistent znode. */
+  get owner(): SessionId {
+    return this.#traits.owner
+  }
+
+  /** `CONTAINER`, a time to live in ms, or `KEPT` for any other znode, including an ephemeral. */
+  get retention(): Retention {
+    return this.#traits.retention
+  }
+
+  /** Version of `acl`. */
+  get aversion(): number {
+    return this.#traits.aversion
+  }
+
+  /** Number of children ever created. This is also the sequence number of the next sequential child. */
+  get created(): number {
+    return this.#family?.created ?? 0
+  }
+
+  get numChildren(): number {
+    return this.#family?.count ?? 0
   }
 
   get czxid(): Zxid {
@@ -101,7 +150,7 @@ export class Znode implements DataOwner {
   }
 
   get pzxid(): Zxid {
-    return this.#numbers[PZXID]!
+    return this.#family === undefined ? this.czxid : this.#family.pzxid
   }
 
   get #identity(): Digest {
@@ -110,6 +159,26 @@ export class Znode implements DataOwner {
 
   get #content(): Digest {
     return this.#numbers[CONTENT]!
+  }
+
+  /** The data, in a view that the znode keeps for further reads. */
+  get data(): Uint8Array | undefined {
+    if (this.#data === undefined) this.#data = this.peekData()
+    return this.#data
+  }
+
+  /** The data, in a view that the znode does not keep. Use it for a walk over many znodes. */
+  peekData(): Uint8Array | undefined {
+    // Between `setData` and `Store.dataChanged`, `sharing` is still the buffer of the old data.
+    if (this.#data !== undefined || this.dataLength === 0 || this.sharing === undefined)
+      return this.#data
+    return new Uint8Array(this.sharing.buffer, this.#dataOffset, this.dataLength)
+  }
+
+  placeData(data: Uint8Array | undefined, sharing: Sharing | undefined): void {
+    this.sharing = sharing
+    this.#data = sharing === undefined ? data : undefined
+    if (sharing !== undefined) this.#dataOffset = data?.byteOffset ?? 0
   }
 
   /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
@@ -132,7 +201,7 @@ export class Znode implements DataOwner {
       cversion: 2 * this.created - this.numChildren,
       aversion: this.aversion,
       ephemeralOwner: this.owner,
-      dataLength: this.data === undefined ? 0 : this.data.length,
+      dataLength: this.dataLength,
       numChildren: this.numChildren,
     }
   }
@@ -151,9 +220,9 @@ export class Znode implements DataOwner {
   prove(path: string, zxid: Zxid): void {
     const isIntact =
       this.hash === this.#count() &&
-      this.#access === hashAccess(this.#identity, this) &&
+      this.#traits.access === hashAccess(this.#identity, this) &&
       this.#identity === hashIdentity(path, this.czxid, this.ctime, this.owner) &&
-      this.#content === hashContent(this.data, this.mzxid, this.mtime, this.version)
+      this.#content === hashContent(this.peekData(), this.mzxid, this.mtime, this.version)
     if (isIntact) return
     throw new DivergenceError(
       zxid,
@@ -165,20 +234,24 @@ export class Znode implements DataOwner {
 
   #count(): Digest {
     const hash = hashZnode(this.#identity, this.#content, this.pzxid, this.created)
-    return this.#access === 0 ? hash : addDigest(hash, this.#access)
+    const { access } = this.#traits
+    return access === 0 ? hash : addDigest(hash, access)
   }
 
   /** `acl` must come from `Store.replaceAcl`, so that znodes with equal lists share one object. */
   setAcl(acl: readonly Acl[], aversion: number): void {
     this.acl = acl
-    this.aversion = aversion
-    this.#access = hashAccess(this.#identity, this)
+    const { owner, retention } = this.#traits
+    const access = hashAccess(this.#identity, { acl, aversion, retention })
+    this.#traits = { owner, retention, aversion, access }
     this.#numbers[HASH] = this.#count()
     this.#stat = undefined
   }
 
+  /** In a tree, `Store.dataChanged` must follow. */
   setData(data: Uint8Array | undefined, version: number, zxid: Zxid, time: number): void {
-    this.data = data
+    this.#data = data
+    this.dataLength = data?.length ?? 0
     this.json = undefined
     this.text = undefined
     this.version = version
@@ -191,46 +264,56 @@ export class Znode implements DataOwner {
 
   /** Records that the txn at `zxid` created or deleted a child. `created` counts all children ever created. */
   childrenChanged(created: number, zxid: Zxid): void {
-    this.created = created
-    this.#numbers[PZXID] = zxid
+    const family = this.#ownFamily()
+    family.created = created
+    family.pzxid = zxid
     this.#numbers[HASH] = this.#count()
     this.#stat = undefined
   }
 
+  #ownFamily(): Family {
+    return (this.#family ??= familyOf(0, this.czxid))
+  }
+
   /** The names of the children, oldest first. Do not change the array, and do not keep it beyond the next txn. */
   get childNames(): readonly string[] {
-    if (this.#firstChild === undefined) return NO_NAMES
-    if (this.#childNames !== undefined) return this.#childNames
+    const family = this.#family
+    if (family?.first === undefined) return NO_NAMES
+    if (family.names !== undefined) return family.names
     const names: string[] = []
-    let child = this.#firstChild
-    for (; names.length < this.numChildren; child = child.#next) names.push(child.#name)
-    this.#childNames = names
+    for (let child = family.first; names.length < family.count; child = child.#next) {
+      if (!family.isNamed) child.#name = nameOf(child.#name)
+      names.push(child.#name)
+    }
+    family.isNamed = true
+    family.names = names
     return names
   }
 
   /** Yields the same names as `childNames`, without making an array. The tree must not change meanwhile. */
   *children(): Generator<string, undefined> {
-    let child = this.#firstChild
+    let child = this.#family?.first
     for (let left = this.numChildren; left > 0 && child !== undefined; left--) {
-      yield child.#name
+      yield nameOf(child.#name)
       child = child.#next
     }
   }
 
   hasChild(name: string, child: Znode): boolean {
-    return child.#parent === this && child.#name === name
+    return child.#parent === this && nameOf(child.#name) === name
   }
 
   /** `child` must not have a parent yet. */
-  addChild(name: string, child: Znode): void {
-    const first = (this.#firstChild ??= child)
+  addChild(path: string, child: Znode): void {
+    const family = this.#ownFamily()
+    const first = (family.first ??= child)
     child.#parent = this
-    child.#name = name
+    child.#name = family.isNamed ? nameOf(path) : path
     child.#next = first
     child.#previous = first.#previous
     first.#previous.#next = child
     first.#previous = child
-    this.#childNames?.push(name)
+    family.names?.push(child.#name)
     this.countChildren(1)
   }
 
@@ -238,20 +321,20 @@ export class Znode implements DataOwner {
   leaveParent(): void {
     const parent = this.#parent
     if (parent === undefined) return
-    if (parent.#firstChild === this)
-      parent.#firstChild = this.#next === this ? undefined : this.#next
+    const family = parent.#ownFamily()
+    if (family.first === this) family.first = this.#next === this ? undefined : this.#next
     this.#previous.#next = this.#next
     this.#next.#previous = this.#previous
     this.#parent = undefined
     this.#next = this
     this.#previous = this
-    parent.#childNames = undefined
+    family.names = undefined
     parent.countChildren(-1)
   }
 
   /** Changes only the number of children. An overlay calls it for its copies, which have no ring. */
   countChildren(change: 1 | -1): void {
-    this.numChildren += change
+    this.#ownFamily().count += change
     this.#stat = undefined
   }
 
@@ -259,15 +342,15 @@ export class Znode implements DataOwner {
    * A copy for an overlay: the same state and hashes, the number of children but not their names.
    */
   copy(): Znode {
-    const copy = new Znode(this, this.#identity, this.#content)
-    copy.numChildren = this.numChildren
+    const copy = new Znode(this, this.peekData(), this.#identity, this.#content)
+    if (this.numChildren !== 0) copy.#ownFamily().count = this.numChildren
     return copy
   }
 
   toRecord(path: string): ZnodeRecord {
     const record = {
       path,
-      data: this.data,
+      data: this.peekData(),
       czxid: this.czxid,
       ctime: this.ctime,
       mzxid: this.mzxid,
@@ -281,6 +364,10 @@ export class Znode implements DataOwner {
     if (acl === OPEN_ACL && aversion === 0 && retention === KEPT) return record
     return { ...record, acl, aversion, retention }
   }
+}
+
+function familyOf(created: number, pzxid: Zxid): Family {
+  return { created, count: 0, pzxid, first: undefined, names: undefined, isNamed: false }
 }
 
 /** The znode that the txn at `zxid` creates. It keeps `data` and `acl`, which must not be changed afterwards. */
@@ -305,5 +392,5 @@ export function createZnode(txn: CreateTxn, zxid: Zxid, time: number): Znode {
 export function znodeFromRecord(record: ZnodeRecord): Znode {
   const { path, data, czxid, ctime, mzxid, mtime, version, owner } = record
   const identity = hashIdentity(path, czxid, ctime, owner)
-  return new Znode(record, identity, hashContent(data, mzxid, mtime, version))
+  return new Znode(record, data, identity, hashContent(data, mzxid, mtime, version))
 }

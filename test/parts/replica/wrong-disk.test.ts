@@ -110,7 +110,7 @@ test('data that has changed in memory gets into no snapshot: the only voter read
   const create = { kind: 'create', data: undefined, ephemeral: false, sequential: false } as const
   cluster.write(1, session, 1, { ...create, path: A, data: new TextEncoder().encode('right') })
   const znode = node.replica?.loaded?.tree.get(A)
-  Object.assign(znode ?? {}, { data: new TextEncoder().encode('wrong') })
+  znode?.placeData(new TextEncoder().encode('wrong'), undefined)
   cluster.write(1, session, 2, { ...create, path: '/b' })
   for (let cxid = 3; cxid <= 99; cxid++) cluster.write(1, session, cxid, set(`${cxid}`, '/b'))
   cluster.run(1000)

@@ -211,7 +211,7 @@ export class Overlay implements Store {
   insert(path: string, znode: Znode, _parentPath: string, parent: Znode): void {
     this.#set(path, znode)
     parent.countChildren(1)
-    this.quotas.count(path, 1, znode.data?.length ?? 0)
+    this.quotas.count(path, 1, znode.dataLength)
     if (setsQuota(path)) this.quotas.limit(path, znode.data, this.#usageOf)
     if (znode.owner === 0) return
     const session = this.changeSession(znode.owner)
@@ -224,7 +224,7 @@ export class Overlay implements Store {
     if (!this.#znodes.has(path)) znode.prove(path, this.tree.lastZxid)
     this.#set(path, undefined)
     parent.countChildren(-1)
-    this.quotas.count(path, -1, -(znode.data?.length ?? 0))
+    this.quotas.count(path, -1, -znode.dataLength)
     this.quotas.unlimit(path)
     this.#countEphemeral(znode.owner, -path.length)
   }
@@ -260,7 +260,7 @@ export class Overlay implements Store {
       if (path !== root && !path.startsWith(`${root}/`)) continue
       const committed = this.tree.get(path)
       count += (znode === undefined ? 0 : 1) - (committed === undefined ? 0 : 1)
-      bytes += (znode?.data?.length ?? 0) - (committed?.data?.length ?? 0)
+      bytes += (znode?.dataLength ?? 0) - (committed?.dataLength ?? 0)
     }
     return { count, bytes }
   }

@@ -119,7 +119,7 @@ function prepareSetData(
   // After a change of the voters, the members read each other's addresses from this znode.
   if (znode.version === CONFIG_VERSION && path === CONFIG_PATH) return 'BAD_ARGUMENTS'
   if (!isQuotaData(path, data)) return 'BAD_ARGUMENTS'
-  const bytes = (data?.length ?? 0) - (znode.data?.length ?? 0)
+  const bytes = (data?.length ?? 0) - znode.dataLength
   // The quota is checked before the version, as in ZooKeeper.
   if (isOverQuota(overlay, path, 0, bytes, auth)) return 'QUOTA_EXCEEDED'
   if (!isVersion(operation.version, znode.version)) return 'BAD_VERSION'
