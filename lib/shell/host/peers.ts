@@ -2,13 +2,18 @@
 import createDebug from 'debug'
 import type { LinkNumber } from '../../core/replica/input.js'
 import type { Message } from '../../core/replica/message.js'
+import { PART_BYTES } from '../transport/parts.js'
 import type { Link } from '../transport/transport.js'
+import { MappedCopies } from '../wire/mapped.js'
 import { encodeFrames } from '../wire/message.js'
 import { PeerBatch } from './peer-batch.js'
 import type { Run } from './peer-batch.js'
 import type { Traffic } from './traffic.js'
 
 const log = createDebug('vivarium:host')
+
+/** A frame that must wait behind this many bytes waits in memory that the system gets back. */
+const BACKLOG_BYTES = 2 * 1024 * 1024
 
 interface Peer {
   readonly link: Link
@@ -22,6 +27,9 @@ export class Peers {
   #encoded:
     | { readonly messages: readonly Message[]; readonly frames: readonly Uint8Array[] }
     | undefined
+  readonly #mapped = new MappedCopies()
+  /** The mapped copy of a frame, which all slow peers share. */
+  readonly #waiting = new WeakMap<Uint8Array, Uint8Array>()
 
   constructor(traffic: Traffic) {
     this.#traffic = traffic
@@ -64,9 +72,17 @@ export class Peers {
     for (const { lane, messages } of runs) {
       for (const frame of this.#framesOf(messages)) {
         this.#traffic.sent(frame)
-        link.send(frame, lane)
+        // The transport copies a frame of one part anyway.
+        const waits = frame.length > PART_BYTES && link.queuedBytes > BACKLOG_BYTES
+        link.send(waits ? this.#waitingCopyOf(frame) : frame, lane)
       }
     }
+  }
+
+  #waitingCopyOf(frame: Uint8Array): Uint8Array {
+    const copy = this.#waiting.get(frame) ?? this.#mapped.copy(frame)
+    this.#waiting.set(frame, copy)
+    return copy
   }
 
   /** Returns the frames of the messages. Most followers get the same messages, so the last result is kept. */
