@@ -6,9 +6,11 @@
  * random part of that number differs between replicas, so that they do not all take snapshots at the same time. The
  * tree contains only committed txns, so a snapshot does too (a snapshot of uncommitted state made ZooKeeper 3.8.0
  * diverge permanently).
+ *
+ * A snapshot is also taken when a burst of writes is over, so that its log does not stay in memory.
  */
 import { assert } from '../../base/assert.js'
-import { LOG_BYTES_BEFORE_SNAPSHOT_MAX } from '../../base/limits.js'
+import { LOG_BYTES_BEFORE_SNAPSHOT_MAX, LOG_BYTES_RETAINED } from '../../base/limits.js'
 import type { Random } from '../../base/random.js'
 import type { Zxid } from '../../protocol/zxid.js'
 import type { Tree } from '../../tree/tree.js'
@@ -24,6 +26,12 @@ import type { ReplicaBounds } from '../options.js'
  * `LOG_BYTES_BEFORE_SNAPSHOT_MAX` if that is less.
  */
 const TREE_SHARE = 0.5
+/** A burst is over when the log has grown by less than `QUIET_BYTES` in this time. */
+const QUIET_MS = 1000
+const QUIET_BYTES = 64 * 1024
+/** After a burst, a snapshot must free at least this many bytes of log, and this share of the tree's size. */
+const FREED_BYTES_MIN = LOG_BYTES_RETAINED
+const FREED_TREE_SHARE = 0.1
 
 interface Running {
   readonly number: number
@@ -42,6 +50,8 @@ export class SnapshotTaker {
   #next: number
   #lastStart: Zxid
   #jitter: number
+  /** The time and the committed zxid from which the log's growth is measured. */
+  #mark = { ms: -Infinity, zxid: 0 }
   taken = 0
 
   constructor(
@@ -83,8 +93,9 @@ export class SnapshotTaker {
    *
    * @param pinned The log after this zxid must be kept for learners and Views.
    */
-  advance(tree: Tree, history: History<Txn>, pinned: Zxid): void {
-    if (this.#running === undefined && this.#isDue(tree, history)) this.#begin(tree)
+  advance(nowMs: number, tree: Tree, history: History<Txn>, pinned: Zxid): void {
+    if (!this.isRunning && (this.#isDue(tree, history) || this.#isAfterBurst(nowMs, tree, history)))
+      this.#begin(tree)
     const running = this.#running
     // Between snapshots, trims the log entries that learners or Views still needed when the last snapshot ended.
     if (running === undefined) return this.#trim(history, Math.min(this.#lastStart, pinned))
@@ -111,6 +122,18 @@ export class SnapshotTaker {
     )
     const limit = Math.max(this.#bounds.logBytesBeforeSnapshot, share)
     return history.bytesBetween(from, history.committed) > limit * this.#jitter
+  }
+
+  #isAfterBurst(nowMs: number, tree: Tree, history: History<Txn>): boolean {
+    const { ms, zxid } = this.#mark
+    if (nowMs < ms + QUIET_MS * this.#jitter) return false
+    const { base, committed } = history
+    this.#mark = { ms: nowMs, zxid: committed }
+    if (history.bytesBetween(zxid, committed) >= QUIET_BYTES) return false
+    // A log that a learner or a View pins stays long after a snapshot. A further snapshot would not shorten it.
+    if (history.bytesBetween(this.#lastStart, committed) < QUIET_BYTES) return false
+    const freedBytes = history.bytesBetween(base, committed) - this.#bounds.logBytesRetained
+    return freedBytes > Math.max(FREED_BYTES_MIN, tree.bytes * FREED_TREE_SHARE)
   }
 
   #begin(tree: Tree): void {

@@ -77,7 +77,7 @@ export class Snapshots {
     if (history.needsSnapshot) return
     const { taken } = this.#taker
     const needed = Math.min(pinned, this.#pinnedBySenders())
-    this.#taker.advance(tree, history, needed)
+    this.#taker.advance(now.mono, tree, history, needed)
     if (this.#taker.isRunning) this.#takingSince ??= now
     if (this.#taker.taken === taken) return
     assert(this.#takingSince !== undefined, 'a finished snapshot must have a start time')
