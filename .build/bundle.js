@@ -12,7 +12,16 @@ import { build } from 'esbuild'
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { writeModules } from './modules.js'
-import { common, copyTypes, publicEntries, from, places, root, slashed } from './shared.js'
+import {
+  common,
+  copyTypes,
+  escapeToAscii,
+  publicEntries,
+  from,
+  places,
+  root,
+  slashed,
+} from './shared.js'
 
 const commonjs = {
   ...common,
@@ -35,6 +44,7 @@ async function writeThread() {
     define: { 'import.meta.url': 'ownUrl' },
     banner: { js: "const ownUrl = require('node:url').pathToFileURL(__filename).href" },
   })
+  escapeToAscii(join(from, file))
   const copy = join(root, 'dist/module', file)
   mkdirSync(dirname(copy), { recursive: true })
   copyFileSync(join(from, file), copy)

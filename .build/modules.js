@@ -8,7 +8,16 @@ import { build } from 'esbuild'
 import { readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join, relative, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { common, copyTypes, publicEntries, from, places, root, slashed } from './shared.js'
+import {
+  common,
+  copyTypes,
+  escapeToAscii,
+  publicEntries,
+  from,
+  places,
+  root,
+  slashed,
+} from './shared.js'
 
 const to = join(root, 'dist/module')
 
@@ -43,6 +52,7 @@ export async function writeModules() {
     if (entry !== 'index.js') contents.push(`export * from './${entry}'`)
     const stdin = { contents: contents.join('\n'), resolveDir: from }
     await build({ ...options, stdin, outfile: join(to, file) })
+    escapeToAscii(join(to, file))
     for (const { path, names } of modules) {
       const list = names.map(([name, unique]) => `${unique} as ${name}`).join(', ')
       written.set(path, `export { ${list} } from './${file}'`)

@@ -1,5 +1,5 @@
 /** Settings and helpers for both bundles of the library: ES modules and CommonJS. */
-import { cpSync, readFileSync } from 'node:fs'
+import { cpSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -43,6 +43,12 @@ export function places(urlOf) {
       })
     },
   }
+}
+
+/** V8 keeps the source in memory. One character above U+00FF, even in a comment, doubles its size. */
+export function escapeToAscii(file) {
+  const escape = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`
+  writeFileSync(file, readFileSync(file, 'utf8').replaceAll(/[\u0080-\uffff]/g, escape))
 }
 
 export function copyTypes(to) {

@@ -11,6 +11,7 @@ const ALL = [
   'links',
   'client',
   'restart',
+  'memory',
   'recipes',
   'redis',
   'recipes-beside-redis',
