@@ -35,6 +35,7 @@ const LONG = [
   'load/large',
   'releases/upgrade',
   'interop/copied-recipes',
+  'interop/connect',
   'interop/failover',
   'interop/cut-off',
   'interop/differential/differential',

@@ -231,6 +231,9 @@ export class ClientCore extends SessionCore {
     if (why === 'expired') return this.end('expired', { ...EXPIRED, cause })
     const known = codeOfErr(cause.errno)
     const code = known === 'RUNTIME_INCONSISTENCY' ? 'AUTH_FAILED' : known
-    this.end('failed', { code, message: cause.message, cause })
+    const schemes = this.#host.settings.credentials.map(({ scheme }) => `'${scheme}'`).join(', ')
+    const sent = schemes === '' ? 'no credentials' : `credentials with the schemes ${schemes}`
+    const message = `the server has refused this client, which has sent ${sent}: ${cause.message}`
+    this.end('failed', { code, message, cause })
   }
 }

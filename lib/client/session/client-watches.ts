@@ -61,10 +61,11 @@ export class ClientWatches extends WatchTable<Watcher> {
     super.add(path, kind, watcher)
     if (kind === 'data' || kind === 'child') return
     this.#addLasting(path, kind)
-    const link = this.#carrier?.link
-    if (kind === 'persistentRecursive' || link?.isConnected !== true) return
+    const { link, flights } = this.#carrier!
+    if (kind === 'persistentRecursive' || !link.isConnected) return
     link.send({ kind: 'exists', path, watch: false }, (reply) => {
-      if (reply !== undefined) this.noteAbsent(path, reply.err === WIRE_ERROR.NO_NODE)
+      if (reply === undefined) return
+      flights.inOrder(() => this.noteAbsent(path, reply.err === WIRE_ERROR.NO_NODE))
     })
   }
 
@@ -103,7 +104,10 @@ export class ClientWatches extends WatchTable<Watcher> {
   onEvent({ type, path, zxid: told }: Notification): void {
     const { link, flights } = this.#carrier!
     const zxid = Number(told < 0 ? link.lastZxid : told)
+    // After a move, a gateway reports a deletion for each missing znode that may have existed.
+    const isGuess = type === 'NodeDeleted' && !link.isConnected
     flights.inOrder(() => {
+      if (isGuess && this.#absent.has(path) && this.watchersOf(path, 'data').length === 0) return
       const firings: Firing<Watcher>[] = []
       if (type === 'NodeDeleted') this.fireDeleted(path, zxid, undefined, firings)
       else if (type === 'NodeChildrenChanged') this.fireChildren(path, zxid, undefined, firings)

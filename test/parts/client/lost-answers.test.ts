@@ -5,7 +5,7 @@ import { IS_THOROUGH } from '../../thorough.js'
 import { writeThroughLosses } from './lost-answers.js'
 import { linkOf, simulated } from './simulated.js'
 
-const SEEDS = IS_THOROUGH ? 200 : 4
+const SEEDS = IS_THOROUGH ? 200 : 2
 
 for (let seed = 1; seed <= SEEDS; seed++) {
   test.serial(

@@ -3,6 +3,7 @@
 import test from 'ava'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
+import { IS_THOROUGH } from '../../thorough.js'
 import { zooKeeperMissing } from '../interop/apache-zookeeper.js'
 import type { Access, Client } from './client.js'
 import { connectedToApache, connectedToGateway } from './connected.js'
@@ -47,7 +48,7 @@ const WAYS: readonly Way[] = [
     name: 'connected to ZooKeeper',
     open: connectedToApache,
     expected: (row) => ('atApache' in row ? row.atApache : ofLibrary(row)),
-    missing: zooKeeperMissing(),
+    missing: IS_THOROUGH ? zooKeeperMissing() : 'only the thorough run starts Java for it',
     leavesOut: (row) => row.variesAtApache === true,
   },
 ]

@@ -1,0 +1,131 @@
+// `connect` over real sockets, at a gateway and at Apache ZooKeeper.
+import test from 'ava'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+import { connect, op } from '../../../lib/client/index.js'
+import type { WatchEvent } from '../../../lib/client/index.js'
+import { Random } from '../../../lib/core/base/random.js'
+import { writeThroughLosses } from '../../parts/client/lost-answers.js'
+import { rootPath } from '../../support.js'
+import { IS_THOROUGH } from '../../thorough.js'
+import { Proxy } from './proxy.js'
+import { targets } from './targets.js'
+
+const sessionTimeout = 60_000
+
+function runProgram(code: string): Promise<{ stdout: string; stderr: string }> {
+  const program = `import { connect } from 'vivarium/client'\n${code}`
+  const options = { cwd: rootPath('.'), timeout: 50_000 }
+  return promisify(execFile)(process.execPath, ['--input-type=module', '-e', program], options)
+}
+
+for (const target of targets(test)) {
+  const run = target.missing === undefined ? test.serial : test.serial.skip
+
+  run(
+    `${target.name}: patient writes take effect once while a proxy cuts connections`,
+    async (t) => {
+      const { port } = await target.server()
+      const proxy = await Proxy.start(port)
+      const other = await connect(`127.0.0.1:${port}/cut`, { sessionTimeout })
+      const writer = await connect(`127.0.0.1:${proxy.port}/cut`, { sessionTimeout })
+      let moves = 0
+      let timer: NodeJS.Timeout | undefined
+      const random = new Random(1)
+      const cutSoon = (): void => {
+        timer = setTimeout(() => (proxy.cut(), proxy.open()), 60 + random.integer(40))
+      }
+      writer.on('state', (state) => state === 'connected' && ((moves += 1), cutSoon()))
+      t.teardown(async () => {
+        await Promise.all([writer.close(), other.close()])
+        clearTimeout(timer)
+        await proxy.stop()
+      })
+      await other.create('/')
+      cutSoon()
+      const tally = await writeThroughLosses({
+        writer,
+        other,
+        random,
+        bursts: IS_THOROUGH ? 500 : 60,
+      })
+      t.log(`${tally.writes} writes, ${moves} moves, ${tally.unknown} numbers unknown`)
+      t.true(moves > 0)
+    },
+  )
+
+  run(`${target.name}: ids are exact, and a create in a multi has its stat`, async (t) => {
+    const { port } = await target.server()
+    await using one = await connect(`127.0.0.1:${port}`, { sessionTimeout })
+    await using two = await connect(`127.0.0.1:${port}`, { sessionTimeout })
+    t.not(one.id, two.id)
+    t.is(typeof one.id, target.name === 'ZooKeeper' ? 'bigint' : 'number')
+    for (const [index, session] of [one, one.patient].entries()) {
+      const path = `/owned${index}`
+      const [result] = await session.multi([op.create(path, 'abc', { ephemeral: true })])
+      await two.sync()
+      t.deepEqual(result, { kind: 'create', path, stat: await two.exists(path) })
+      t.like(result, { stat: { ephemeralOwner: one.id } })
+    }
+    t.deepEqual((await one.getEphemerals()).sort(), ['/owned0', '/owned1'])
+  })
+
+  run(`${target.name}: quotas, multiRead and subtrees work`, async (t) => {
+    const { port } = await target.server()
+    await using zk = await connect(`127.0.0.1:${port}/quota`, { sessionTimeout })
+    await zk.createPath('/a/b', 'xyz')
+    await zk.setQuota('/a', { hardCount: 2 })
+    t.deepEqual(await zk.getQuota('/a'), { hardCount: 2, used: { count: 2, bytes: 3 } })
+    await t.throwsAsync(zk.create('/a/c'), { code: 'QUOTA_EXCEEDED' })
+    const reads = [op.getChildren('/a'), op.getData('/a/b', { encoding: 'utf8' }), op.getData('/x')]
+    t.like(await zk.multiRead(reads), [
+      { children: ['b'], stat: { numChildren: 1 } },
+      { data: 'xyz' },
+      { code: 'NO_NODE' },
+    ])
+    await zk.removeQuota('/a')
+    await zk.deleteRecursive('/')
+    t.is(await zk.exists('/'), null)
+  })
+
+  run(`${target.name}: a persistent watch reports a change during a move once`, async (t) => {
+    const { port } = await target.server()
+    const proxy = await Proxy.start(port)
+    t.teardown(() => proxy.stop())
+    await using other = await connect(`127.0.0.1:${port}`, { sessionTimeout })
+    await using zk = await connect(`127.0.0.1:${proxy.port}`, { sessionTimeout })
+    const events: WatchEvent[] = []
+    for (const path of ['/changed', '/unchanged']) await zk.create(path)
+    for (const path of ['/changed', '/unchanged', '/never'])
+      await zk.addWatch(path, 'persistent', (event) => events.push(event))
+    proxy.cut()
+    await other.setData('/changed', 'x')
+    proxy.open()
+    await zk.sync()
+    t.deepEqual(
+      events
+        .map(({ type, path }) => `${type} ${path}`),
+      ['NodeDataChanged /changed'],
+    )
+  })
+
+  run(`${target.name}: a job exits when it has closed its client`, async (t) => {
+    const { port } = await target.server()
+    const { stdout, stderr } = await runProgram(`
+      const zk = await connect('127.0.0.1:${port}', { sessionTimeout: ${sessionTimeout} })
+      await zk.patient.create('/job', '', { ephemeral: true })
+      await zk.close()
+      console.log(process.getActiveResourcesInfo().includes('Timeout'))`)
+    t.deepEqual([stdout, stderr], ['false\n', ''])
+  })
+}
+
+test('a wrong address is named when the wait is aborted', async (t) => {
+  const closed = await Proxy.start(0)
+  await closed.stop()
+  const { stdout, stderr } = await runProgram(`
+    const signal = AbortSignal.timeout(1000)
+    await connect('127.0.0.1:${closed.port}', { signal }).catch(({ name }) => console.log(name))`)
+  t.is(stdout, 'TimeoutError\n')
+  t.regex(stderr, new RegExp(`reaches no server: 127.0.0.1:${closed.port}: .*ECONNREFUSED`))
+})
