@@ -1,7 +1,14 @@
 /** Only compiled: recipes hand a program the kind of session that it gave them. */
 import type { Client } from '../../../lib/client/index.js'
 import type { AnySessionId, Coordinator, Session } from '../../../lib/index.js'
-import { Cache, Config, GroupMembership, Lock, Queue, singleton } from '../../../lib/recipes/index.js'
+import {
+  Cache,
+  Config,
+  GroupMembership,
+  Lock,
+  Queue,
+  singleton,
+} from '../../../lib/recipes/index.js'
 import type { LockHandle } from '../../../lib/recipes/index.js'
 
 export async function withReplica(zk: Session): Promise<number[]> {

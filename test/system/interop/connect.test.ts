@@ -103,8 +103,7 @@ for (const target of targets(test)) {
     proxy.open()
     await zk.sync()
     t.deepEqual(
-      events
-        .map(({ type, path }) => `${type} ${path}`),
+      events.map(({ type, path }) => `${type} ${path}`),
       ['NodeDataChanged /changed'],
     )
   })
