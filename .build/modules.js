@@ -28,6 +28,9 @@ const WHOLE = [
   ['app/join/replica-handle.js', 'replica.js'],
 ]
 
+/** Short jobs load only this entry. So it is one file, with its own copy of the few modules that it shares with a replica. */
+const CLIENT = 'client/index.js'
+
 export async function writeModules() {
   rmSync(to, { recursive: true, force: true })
   const graph = await importsOf([...publicEntries, 'cli/index.js'])
@@ -58,7 +61,13 @@ export async function writeModules() {
       written.set(path, `export { ${list} } from './${file}'`)
     }
   }
-  const wholeFiles = WHOLE.map(([, file]) => file)
+  const wholeFiles = [...WHOLE.map(([, file]) => file), files.get(CLIENT)]
+  await build({
+    ...options,
+    entryPoints: [join(from, CLIENT)],
+    outfile: join(to, files.get(CLIENT)),
+    plugins: [links(files, new Map())],
+  })
   const entryPoints = [...files]
     .filter(([, file]) => !wholeFiles.includes(file))
     .map(([path, file]) => ({ in: join(from, path), out: file.replace(/\.js$/, '') }))

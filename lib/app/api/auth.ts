@@ -6,7 +6,8 @@
  *
  * @see org.apache.zookeeper.server.auth.DigestAuthenticationProvider
  */
-import { createHash } from 'node:crypto'
+import type * as Crypto from 'node:crypto'
+import { createRequire } from 'node:module'
 import { TextDecoder } from 'node:util'
 import { isBytes } from '../../core/base/kind.js'
 import { IDENTITIES_MAX, IDENTITY_UNITS_MAX } from '../../core/base/limits.js'
@@ -96,6 +97,8 @@ export function shownIdentity({ scheme, id }: Identity): Identity {
 }
 
 function identityOf(user: string, proof: Uint8Array): Identity {
+  // This module takes 5 ms and 2 MB, and most clients have no credentials.
+  const { createHash } = createRequire(process.execPath)('node:crypto') as typeof Crypto
   const hash = createHash('sha1').update(proof).digest('base64')
   return Object.freeze({ scheme: 'digest', id: `${user}:${hash}` })
 }
