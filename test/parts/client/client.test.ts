@@ -98,6 +98,17 @@ test('a patient write finds its result although another session has changed the 
   t.is((await client.exists('/busy'))?.cversion, 4)
 })
 
+test('a refused patient write whose answer is lost is not repeated after a later write', async (t) => {
+  const scene = await simulated(t)
+  const { patient } = scene.client
+  await patient.create('/first')
+  const { sent } = await loseAnswers(scene, () =>
+    [patient.delete('/a'), patient.create('/a')].map(outcome),
+  )
+  t.deepEqual(await Promise.all(sent), ['NO_NODE', 'OK'])
+  t.not(await patient.exists('/a'), null)
+})
+
 test('receipts need no rights at the root, and the application does not see them', async (t) => {
   const scene = await simulated(t)
   const { client, other } = scene

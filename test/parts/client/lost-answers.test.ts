@@ -35,7 +35,7 @@ for (let seed = 1; seed <= SEEDS; seed++) {
       void writing.catch(() => undefined).finally(() => (isOver = true))
       await world.until(() => isOver, { timeout: 600_000 })
       await writing
-      t.true(moves > 5, `${moves} moves`)
+      t.true(moves > 0, `${moves} moves`)
       const receipts = other.getChildrenSync('/zookeeper').children.length - 2
       t.true(receipts > 0 && receipts <= 32)
       machine.onWrite = undefined

@@ -4,9 +4,11 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { connect, op } from '../../../lib/client/index.js'
 import type { WatchEvent } from '../../../lib/client/index.js'
+import { serve } from '../../../lib/gateway/index.js'
+import { join } from '../../../lib/index.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { writeThroughLosses } from '../../parts/client/lost-answers.js'
-import { rootPath } from '../../support.js'
+import { rootPath, temporaryDirectory } from '../../support.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { Proxy } from './proxy.js'
 import { targets } from './targets.js'
@@ -118,6 +120,21 @@ for (const target of targets(test)) {
     t.deepEqual([stdout, stderr], ['false\n', ''])
   })
 }
+
+test('a client gets receipts in a full state, so that it can delete', async (t) => {
+  await using zk = await join({ dir: temporaryDirectory(t), size: 1, maxStateBytes: 3_000_000 })
+  const gateway = await serve(zk.replica, { port: 0 })
+  t.teardown(() => gateway.close())
+  await zk.create('/old')
+  for (let bytes = 500_000; bytes >= 1;) {
+    const options = { sequential: true }
+    await zk.create('/fill', Buffer.alloc(bytes), options).catch(() => (bytes >>= 1))
+  }
+  await using client = await connect(`127.0.0.1:${gateway.port}`, { sessionTimeout })
+  await t.throwsAsync(client.patient.create('/new', Buffer.alloc(5000)), { code: 'QUOTA_EXCEEDED' })
+  await client.patient.delete('/old')
+  t.is((await client.getChildren('/zookeeper')).children.length, 4)
+})
 
 test('a wrong address is named when the wait is aborted', async (t) => {
   const closed = await Proxy.start(0)
