@@ -53,6 +53,6 @@ test("the indexes name every users' page", (t) => {
 })
 
 test("users' pages name no tests, commits or tickets of other projects", (t) => {
-  const internal = /`test\/[^`]*`|`(?=[a-f]*\d)[\da-f]{7}`|\b(?:ZOOKEEPER|CURATOR|KAFKA|GH)-\d+/g
+  const internal = /[`/]test\/|`(?=[a-f]*\d)[\da-f]{7}`|\b(?:ZOOKEEPER|CURATOR|KAFKA|GH)-\d+/g
   for (const page of USERS_PAGES) t.is(readPage(page).match(internal), null, page)
 })
