@@ -6,8 +6,8 @@ import { pathToFileURL } from 'node:url'
 import type * as Library from 'vivarium'
 
 export type Command =
-  | { readonly kind: 'write'; readonly durationMs: number }
-  | { readonly kind: 'watch' }
+  | { readonly kind: 'write'; readonly path: string; readonly durationMs: number }
+  | { readonly kind: 'watch'; readonly path: string }
   | { readonly kind: 'usage' }
 
 /** The figures since the last command `usage`. */
@@ -19,7 +19,6 @@ export interface Usage {
   readonly watchMs: readonly number[]
 }
 
-const PATH = '/written'
 const BYTES = 100
 const GAP_MS = 2
 const IO_FILE = '/proc/self/io'
@@ -37,14 +36,14 @@ function nowMs(): number {
 }
 
 /** Returns the latencies. A late write does not shift the times of the next ones. */
-async function write(durationMs: number): Promise<number[]> {
-  if (zk.existsSync(PATH) === null) await zk.create(PATH)
+async function write(path: string, durationMs: number): Promise<number[]> {
+  if (zk.existsSync(path) === null) await zk.create(path)
   const latencies: number[] = []
   const data = Buffer.alloc(BYTES, 'x')
   const start = nowMs()
   for (let called = start; called < start + durationMs; called = nowMs()) {
     data.writeDoubleLE(called)
-    await zk.setData(PATH, data)
+    await zk.setData(path, data)
     latencies.push(nowMs() - called)
     const earlyMs = start + latencies.length * GAP_MS - nowMs()
     if (earlyMs > 0) await delay(earlyMs)
@@ -52,8 +51,9 @@ async function write(durationMs: number): Promise<number[]> {
   return latencies
 }
 
-function onWritten(): void {
-  watchMs.push(nowMs() - zk.getDataSync(PATH).data!.readDoubleLE())
+function onWritten({ type, path }: Library.WatchEvent): void {
+  if (type !== 'NodeDataChanged') return
+  watchMs.push(nowMs() - zk.getDataSync(path).data!.readDoubleLE())
 }
 
 function usage(): Usage {
@@ -74,10 +74,9 @@ function usage(): Usage {
 }
 
 async function answer(command: Command): Promise<unknown> {
-  if (command.kind === 'write') return write(command.durationMs)
+  if (command.kind === 'write') return write(command.path, command.durationMs)
   if (command.kind === 'usage') return usage()
-  await zk.sync()
-  await zk.addWatch(PATH, 'persistent', onWritten)
+  await zk.addWatch(command.path, 'persistent', onWritten)
   return true
 }
 

@@ -1,10 +1,10 @@
 /**
  * The cost of a single write in an ensemble of 2 processes, and of 16.
  *
- *   npm run bench -- many-processes [--checkout <another built checkout>] [--size 1] [--rounds 3]
+ *   npm run bench -- many-processes [--checkout <another built checkout>] [--size 1] [--rounds 5]
  *
  * One process that does not lead writes 100 B, one write at a time, at most 500 a second. Every process watches a
- * setting that does not change. The checkouts take turns, and the table shows the medians of the rounds.
+ * setting that does not change. All ensembles are warmed up and then take turns. The table shows the medians of the rounds.
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -12,30 +12,44 @@ import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import type { Command, Usage } from './many-processes-worker.js'
 import { machineLine, median, printTable, quantile } from './report.js'
 
 const WORKER = fileURLToPath(new URL('./many-processes-worker.js', import.meta.url))
-const WARM_UP_MS = 4000
+const MANY = 16
+/** The compiler needs some thousand writes in each process. */
+const WARM_UP_MS = 10_000
 const RUN_MS = 2000
+/** Observers store their last batch within this time. It counts for the run, and must not slow the next one. */
+const PAUSE_MS = 250
 
 const { values } = parseArgs({
   options: {
     checkout: { type: 'string' },
     size: { type: 'string', default: '1' },
-    rounds: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '5' },
   },
 })
 const size = Number(values.size)
 const few = Math.max(2, size)
 
-/** The lines of the table, by the number of processes. A line is the number of processes that watch the writes. */
-const WATCHERS: ReadonlyMap<number, readonly number[]> = new Map([
-  [few, [0]],
-  [16, [0, 1, 15]],
-])
+/** A line of the table. */
+interface Line {
+  readonly processes: number
+  /** The number of other processes that watch the written znode. */
+  readonly watchers: number
+}
+
+const LINES: readonly Line[] = [
+  { processes: few, watchers: 0 },
+  ...[0, 1, MANY - 1].map((watchers) => ({ processes: MANY, watchers })),
+]
+
+/** The writer comes first. */
+type Ensemble = readonly [ChildProcess, ...ChildProcess[]]
 
 interface Result {
   readonly perSecond: number
@@ -62,11 +76,16 @@ function ask<T>(worker: ChildProcess, command: Command): Promise<T> {
   return answerOf<T>(worker)
 }
 
-async function measure(workers: readonly ChildProcess[], writer: ChildProcess): Promise<Result> {
+function write([writer]: Ensemble, watchers: number, durationMs: number): Promise<number[]> {
+  return ask(writer, { kind: 'write', path: `/watched-by-${watchers}`, durationMs })
+}
+
+async function measure(workers: Ensemble, watchers: number): Promise<Result> {
   const usages = (): Promise<Usage[]> =>
     Promise.all(workers.map((worker) => ask<Usage>(worker, { kind: 'usage' })))
   await usages()
-  const latencies = await ask<number[]>(writer, { kind: 'write', durationMs: RUN_MS })
+  const latencies = await write(workers, watchers, RUN_MS)
+  await delay(PAUSE_MS)
   const used = await usages()
   const perWrite = (what: 'cpuMs' | 'diskBytes'): number =>
     used.reduce((sum, usage) => sum + usage[what], 0) / latencies.length
@@ -80,36 +99,30 @@ async function measure(workers: readonly ChildProcess[], writer: ChildProcess): 
   }
 }
 
-/** Starts an ensemble, and returns a result for each number of watchers. */
-async function runEnsemble(checkout: string, processes: number): Promise<Result[]> {
-  const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
+const started: ChildProcess[] = []
+
+async function start(checkout: string, dir: string, processes: number): Promise<Ensemble> {
   const workers = Array.from({ length: processes }, () => fork(WORKER, [checkout, dir, `${size}`]))
-  const exits = workers.map((worker) => once(worker, 'exit'))
-  try {
-    const ids = await Promise.all(workers.map((worker) => answerOf<number>(worker)))
-    // The highest ids belong to observers. Leaders answer 0.
-    const [writer, ...others] = workers.toSorted(
-      (a, b) => ids[workers.indexOf(b)]! - ids[workers.indexOf(a)]!,
-    )
-    await ask(writer!, { kind: 'write', durationMs: WARM_UP_MS })
-    const results: Result[] = []
-    for (const watchers of WATCHERS.get(processes) ?? []) {
-      await Promise.all(others.slice(0, watchers).map((other) => ask(other, { kind: 'watch' })))
-      results.push(await measure(workers, writer!))
-    }
-    return results
-  } finally {
-    for (const worker of workers) worker.kill('SIGKILL')
-    await Promise.all(exits)
-    await rm(dir, { recursive: true, force: true })
+  started.push(...workers)
+  const ids = await Promise.all(workers.map((worker) => answerOf<number>(worker)))
+  // The highest ids belong to observers. Leaders answer 0.
+  const idOf = (worker: ChildProcess): number => ids[workers.indexOf(worker)]!
+  const [writer, ...others] = workers.toSorted((a, b) => idOf(b) - idOf(a))
+  for (const watchers of new Set([1, others.length])) {
+    const watch: Command = { kind: 'watch', path: `/watched-by-${watchers}` }
+    await Promise.all(others.slice(0, watchers).map((other) => ask(other, watch)))
   }
+  const ensemble: Ensemble = [writer!, ...others]
+  await write(ensemble, others.length, (WARM_UP_MS * processes) / MANY)
+  await write(ensemble, 0, WARM_UP_MS / 2)
+  return ensemble
 }
 
 /** @param rounds The results of each round, one for each line. */
 function print(title: string, rounds: readonly (readonly Result[])[]): void {
-  const names = [...WATCHERS].flatMap(([processes, lines]) =>
-    lines.map((watchers) => `${processes}${watchers > 0 ? `, and ${watchers} watching` : ''}`),
-  )
+  const names = LINES.map(({ processes, watchers }) => {
+    return `${processes}${watchers > 0 ? `, and ${watchers} watching` : ''}`
+  })
   const figure = (line: number, what: keyof Result): number =>
     median(rounds.map((round) => round[line]![what]))
   const ratio = (what: keyof Result): string => (figure(1, what) / figure(0, what)).toFixed(1)
@@ -143,13 +156,28 @@ console.log(machineLine())
 const own = fileURLToPath(new URL('../..', import.meta.url))
 const checkouts = values.checkout === undefined ? [own] : [resolve(values.checkout), own]
 const rounds = checkouts.map((): Result[][] => [])
-for (let round = 0; round < Number(values.rounds); round += 1) {
+const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
+try {
+  const ensembles = checkouts.map(() => new Map<number, Ensemble>())
   for (const [index, checkout] of checkouts.entries()) {
-    const results: Result[] = []
-    for (const processes of WATCHERS.keys())
-      results.push(...(await runEnsemble(checkout, processes)))
-    rounds[index]?.push(results)
+    for (const processes of [few, MANY]) {
+      const ensemble = await start(checkout, join(dir, `${index}-${processes}`), processes)
+      ensembles[index]!.set(processes, ensemble)
+    }
   }
+  for (let round = 0; round < Number(values.rounds); round += 1) {
+    for (const [index, each] of ensembles.entries()) {
+      const results: Result[] = []
+      for (const { processes, watchers } of LINES)
+        results.push(await measure(each.get(processes)!, watchers))
+      rounds[index]!.push(results)
+    }
+  }
+} finally {
+  const living = started.filter(({ exitCode, signalCode }) => (exitCode ?? signalCode) === null)
+  for (const worker of living) worker.kill('SIGKILL')
+  await Promise.all(living.map((worker) => once(worker, 'exit')))
+  await rm(dir, { recursive: true, force: true })
 }
 for (const [index, checkout] of checkouts.entries())
   print(`${checkout === own ? 'This checkout' : checkout}, size ${size}`, rounds[index] ?? [])
