@@ -15,6 +15,7 @@ import { Disk } from '../../../lib/testing/disk.js'
 import type { Txn } from '../../../lib/core/tree/txn.js'
 import type { Entry } from '../../../lib/core/zab/entry.js'
 import { DEFAULT_TIMING } from '../../../lib/core/zab/options.js'
+import type { Pace } from '../../../lib/core/zab/options.js'
 
 /** Wall clock minus monotonic clock, ms. */
 export const WALL = 1_700_000_000_000
@@ -70,6 +71,8 @@ export class Cluster {
   readonly #areVotersSlots: boolean
   /** The option of the members that start from now on. */
   strictAddresses: boolean = false
+  /** Likewise. */
+  pace: Pace | undefined
 
   /**
    * @param observers  Further members, which follow without a vote.
@@ -196,7 +199,7 @@ export class Cluster {
       areVotersSlots: this.#areVotersSlots,
       strictAddresses: this.strictAddresses,
       process: { bootId: 'boot', pidNamespace: 'pids', pid: node.id, startTime: this.now },
-      timing: DEFAULT_TIMING,
+      timing: { ...DEFAULT_TIMING, pace: this.pace },
       bounds: this.#bounds,
     }
     node.inputs = []

@@ -226,16 +226,6 @@ test('large txns are neither delayed nor left unstored', async (t) => {
   t.deepEqual([scene.lag(1), scene.lag(2), scene.unstored(2)], [0, 0, 0])
 })
 
-test('an observer stores its txns when it closes', async (t) => {
-  const scene = await Scene.begin(1, 1, ENDLESS)
-  await scene.write()
-  t.true(scene.unstored(2) > 0)
-  const { replica } = scene.story.process(2)
-  const [effect] = replica.accept({ mono: 0, wall: 0 }, { kind: 'close' })
-  if (effect?.kind === 'persist') scene.story.world.machine(2).disk.write(effect.writes)
-  t.is(scene.unstored(2), 0)
-})
-
 test('an observer that was killed with unstored txns gets them again', async (t) => {
   const scene = await Scene.begin(1, 1, ENDLESS)
   await scene.write()

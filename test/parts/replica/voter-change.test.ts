@@ -194,3 +194,21 @@ test('with strict addresses a running member gets only an address that it tells 
   cluster.run(2000)
   t.is(operator.add(2, 'tcp://elsewhere:2888'), 'ok', 'it does not run')
 })
+
+test('an observer with unstored txns gets its vote only together with its whole log', (t) => {
+  const cluster = new Cluster(1, {}, 1)
+  cluster.pace = { batchMs: 5, observerMsMax: 50, diskMs: 600_000 }
+  cluster.start(1, 2)
+  cluster.run(2000)
+  for (let number = 0; number < 20; number++) write(t, cluster, 2, `/${number}`)
+  const { disk, effects } = cluster.node(2)
+  const applied = cluster.node(2).txns.at(-1)!.zxid
+  t.true(disk.lastZxid < applied)
+  t.is(new Operator(cluster, 1).add(2), 'ok')
+  const writes = effects.flatMap((effect) => (effect.kind === 'persist' ? effect.writes : []))
+  const vote = writes.findIndex((each) => each.kind === 'meta' && each.meta.voter)
+  const stored = writes.slice(0, vote).findLast((each) => each.kind === 'append')
+  t.true(vote > 0 && stored!.entries.at(-1)!.zxid > applied)
+  write(t, cluster, 1, '/as-a-voter')
+  t.is(disk.lastZxid, cluster.node(1).disk.lastZxid)
+})
