@@ -1,32 +1,57 @@
 /**
- * The socket `N.life` shows that the process of a slot lives, on Linux without /proc. There an unknown pid proves nothing,
- * because it may belong to another pid namespace. The slot's lock and its other sockets end with the replica's thread, so
- * the application's thread listens on this one. The kernel answers for it even while that thread is blocked.
+ * The socket `N.life` shows that the process of a slot lives. The slot's lock and its other sockets end with the replica's
+ * thread, so the application's thread listens on this one. The kernel answers for it even while that thread is blocked.
  *
- * Node.js deletes the file before it closes the socket. So only the end of the process leaves a file without a listener.
+ * - If the replica's thread dies of a full heap, the application trusts its leases until its next turn. So no process
+ *   takes the slot while the socket answers: its start would end the sessions (promise P8 in docs/promises.md).
+ * - On Linux without /proc, an unknown pid proves nothing, because it may belong to another pid namespace. The file is
+ *   deleted before the socket is closed. So only the end of the process leaves a file without a listener.
  */
+import { existsSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { probe } from '../transport/socket-file.js'
-import { ownProcess } from './process-identity.js'
+import { groupOf } from '../storage/file-access.js'
+import { SocketFile, probe, removeTemporary, temporaryName } from '../transport/socket-file.js'
+import { isAnswered } from './probe.js'
 import { SharedDirectory } from './shared-directory.js'
 
-/** Listens where that is needed, and returns the function that ends it. After an error, sessions end by their timeout. */
+/** Listens, and returns the function that ends it. After an error, the replica works without the socket. */
 export function showLife(dir: string, id: number): () => void {
-  if (process.platform !== 'linux' || ownProcess() !== undefined) return () => undefined
+  if (process.platform === 'win32') return () => undefined
   const server = createServer((socket) => socket.destroy()).unref()
   let directory: SharedDirectory | undefined
+  let file: SocketFile | undefined
   try {
     directory = new SharedDirectory(dir)
-    // Without `exclusive`, the primary process of `node:cluster` would own the socket.
-    server.on('error', () => undefined).listen({ path: pathIn(directory, id), exclusive: true })
+    const path = pathIn(directory, id)
+    // Node.js deletes the name under which it listens, also if the file of the slot's next holder has that name by then.
+    const temporary = temporaryName(path)
+    try {
+      // Without `exclusive`, the primary process of `node:cluster` would own the socket.
+      server.on('error', () => undefined).listen({ path: temporary, exclusive: true })
+      file = new SocketFile(temporary, path, groupOf(join(dir, `${id}.lock`)))
+    } finally {
+      removeTemporary(temporary)
+    }
   } catch {
-    // The directory cannot be opened, so the replica reports an error of its own.
+    // The directory has no room or no support for sockets.
   }
   return () => {
+    try {
+      file?.release()
+    } catch {
+      // The next holder of the slot deletes the file.
+    }
     server.close()
     directory?.close()
   }
+}
+
+/** True if a process listens on the socket of that slot. */
+export async function isLifeShown(dir: string, id: number): Promise<boolean> {
+  if (!existsSync(join(dir, `${id}.life`))) return false
+  const directory = new SharedDirectory(dir)
+  return isAnswered(`unix:${pathIn(directory, id)}`).finally(() => directory.close())
 }
 
 /** True if the socket exists, and no process listens on it. */

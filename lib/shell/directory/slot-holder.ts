@@ -46,7 +46,7 @@ export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
     const holder: HolderFile = { ...own, lock: lockOf(slot), incarnationKey }
     rmSync(pathOf(slot), { force: true })
     // The sign of life of an earlier holder must not prove the death of this one (life-sign.ts).
-    rmSync(slot.lockPath.replace(/lock$/, 'life'), { force: true })
+    rmSync(lifePathOf(slot), { force: true })
     const file = openNewFile(pathOf(slot))
     try {
       writeSync(file, `${JSON.stringify(holder)}\n`)
@@ -61,6 +61,8 @@ export function recordHolder(slot: HeldSlot, incarnationKey?: number): void {
 /** Call it before this process releases the lock, unless the process exits. */
 export function eraseHolder(slot: HeldSlot): void {
   try {
+    // The sessions have ended, so the next holder need not wait for the application's thread.
+    rmSync(lifePathOf(slot), { force: true })
     rmSync(pathOf(slot), { force: true })
   } catch (error) {
     log('the pid cannot be erased: %o', error)
@@ -124,6 +126,10 @@ function read(path: string): HolderFile | undefined {
     // The file is missing, or its process has not finished writing it.
     return undefined
   }
+}
+
+function lifePathOf({ lockPath }: HeldSlot): string {
+  return lockPath.replace(/lock$/, 'life')
 }
 
 function pathOf({ lockPath }: HeldSlot): string {

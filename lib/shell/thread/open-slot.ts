@@ -19,6 +19,7 @@ import { absolute } from '../transport/address.js'
 import { SocketTransport } from '../transport/socket-transport.js'
 import { TransportError, realPathsIn } from '../transport/transport-error.js'
 import { Host } from '../host/host.js'
+import { isLifeShown } from '../directory/life-sign.js'
 import { isAnswered } from '../directory/probe.js'
 import { MemoryLimit } from '../host/memory-limit.js'
 import { ownProcess } from '../directory/process-identity.js'
@@ -40,7 +41,7 @@ export interface OpenedSlot {
 }
 
 /**
- * Opens a slot. A slot is free if no process holds its lock and no process answers on its socket. After a failure, no
+ * Opens a slot. A slot is free if no process holds its lock and no process answers on its sockets. After a failure, no
  * file or socket stays open.
  *
  * @throws StorageError SLOT_TAKEN if a living process has the slot.
@@ -108,10 +109,12 @@ export async function openSlot(
   }
 }
 
-async function checkUnanswered({ id, listen }: Slot): Promise<void> {
-  if (!(await isAnswered(listen))) return
-  const message = `replica ${id} cannot start: another process listens on ${realPathsIn(listen)}`
-  throw new StorageError('SLOT_TAKEN', message)
+async function checkUnanswered({ id, listen, lockPath }: Slot): Promise<void> {
+  const taken = (reason: string): Error =>
+    new StorageError('SLOT_TAKEN', `replica ${id} cannot start: ${reason}`)
+  if (await isAnswered(listen)) throw taken(`another process listens on ${realPathsIn(listen)}`)
+  if (await isLifeShown(dirname(lockPath), id))
+    throw taken('another process still has the sessions of its slot')
 }
 
 /** Takes the lock, and names this process as its holder. Returns an idempotent function that undoes both. */
