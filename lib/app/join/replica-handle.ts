@@ -40,7 +40,7 @@ import type { SessionOwner, ViewOptions } from '../view/view.js'
 import { bindThread } from '../view/wanted-size.js'
 
 /** The options of `join` that concern the View. */
-export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest'>
+export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest' | 'traced'>
 
 /** Called when the replica has released its files and its thread, for any reason. May be called twice. */
 type OnEnd = () => Promise<void> | void

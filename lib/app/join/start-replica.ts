@@ -2,6 +2,7 @@
 import { heapRoomBytes } from '../../shell/host/heap-room.js'
 import { ReplicaThread } from '../../shell/thread/thread.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
+import { subscribedKinds } from '../view/replica-traces.js'
 import type { OpenReplica, ReplicaViewOptions } from './replica-handle.js'
 import { ThreadPort } from './thread-port.js'
 
@@ -17,11 +18,13 @@ export async function startReplica(
   onEnd: () => void,
 ): Promise<OpenReplica> {
   const port = new ThreadPort()
-  const starting = ReplicaThread.start({ ...options, heapBytes: heapRoomBytes() }, port)
+  // The first election may be over before the View exists.
+  const traced = subscribedKinds()
+  const starting = ReplicaThread.start({ ...options, traced, heapBytes: heapRoomBytes() }, port)
   const loading = import('./replica-handle.js')
   try {
     const [thread, { OpenReplica: Replica }] = await Promise.all([starting, loading])
-    return new Replica(thread, port, viewOptions, onEnd)
+    return new Replica(thread, port, { ...viewOptions, traced }, onEnd)
   } catch (error) {
     // If the code of the View could not be loaded, the replica's thread may still run.
     await starting.then((thread) => thread.close(0)).catch(() => undefined)

@@ -3,7 +3,7 @@
  * replica's thread measures the durations, and the application's thread publishes them.
  *
  * The replica reports only the kinds of events that have subscribers. The View checks for subscribers at intervals, so
- * the first events after a subscription may be missed.
+ * the first events after a subscription may be missed. A replica starts with the kinds that have subscribers then.
  */
 import { channel } from 'node:diagnostics_channel'
 import type {
@@ -26,9 +26,17 @@ export type ElectionMessage = Omit<ElectionTrace, 'kind'> & { readonly replica: 
 export type SnapshotMessage = Omit<SnapshotTrace, 'kind'> & { readonly replica: number }
 export type FsyncMessage = Omit<FsyncTrace, 'kind'> & { readonly replica: number }
 
+export function subscribedKinds(): readonly TraceKind[] {
+  return KINDS.filter((kind) => CHANNELS[kind].hasSubscribers)
+}
+
 export class ReplicaTraces {
   /** The kinds of trace events that the replica currently reports. */
-  #reportedKinds: readonly TraceKind[] = []
+  #reportedKinds: readonly TraceKind[]
+
+  constructor(reportedKinds: readonly TraceKind[] = []) {
+    this.#reportedKinds = reportedKinds
+  }
 
   /** @returns The kinds that the replica must report from now on; `undefined` if they have not changed. */
   change(): readonly TraceKind[] | undefined {
@@ -36,7 +44,7 @@ export class ReplicaTraces {
       (kind) => CHANNELS[kind].hasSubscribers === this.#reportedKinds.includes(kind),
     )
     if (isSame) return undefined
-    this.#reportedKinds = KINDS.filter((kind) => CHANNELS[kind].hasSubscribers)
+    this.#reportedKinds = subscribedKinds()
     return this.#reportedKinds
   }
 

@@ -14,7 +14,7 @@ import { KeyCounts, keyOfWatch } from '../../core/protocol/watch-keys.js'
 import type { KeyChange } from '../../core/protocol/watch-keys.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
-import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
+import type { ReplicaStatus, TraceKind, ViewInput } from '../../core/replica/view-message.js'
 import type { SnapshotTail } from '../../core/tree/record.js'
 import type { Positioned } from '../../core/tree/tree.js'
 import { Deferred } from '../api/deferred.js'
@@ -53,6 +53,8 @@ export interface ViewOptions {
   readonly readOnly?: boolean | undefined
   /** `user:hash` of the superuser. A session that proves this identity may do everything. */
   readonly superDigest?: string | undefined
+  /** The kinds of traces that the replica reports to this View from its start. */
+  readonly traced?: readonly TraceKind[] | undefined
   /** Called with each status of the replica. None of the callbacks in these options may throw. */
   readonly onStatus?: ((status: ReplicaStatus) => void) | undefined
   /** Called when the state of this View or of its replica differs from the leader's. That state is being replaced. */
@@ -96,7 +98,7 @@ export class View implements SessionHost {
   readonly #unsent = new Set<ViewSession>()
   readonly #heartbeats: Heartbeats
   readonly #outbox: Outbox
-  readonly #traces = new ReplicaTraces()
+  readonly #traces: ReplicaTraces
   /** The keys of all watches. The leader may delay the txns that have none of them. */
   readonly #watchKeys = new KeyCounts()
   #status: ReplicaStatus | undefined
@@ -113,6 +115,7 @@ export class View implements SessionHost {
   constructor(options: ViewOptions) {
     this.#options = options
     this.clock = options.clock
+    this.#traces = new ReplicaTraces(options.traced)
     this.isReadOnly = options.readOnly === true
     this.#mayBeRead = this.isReadOnly
     this.superDigest = options.superDigest

@@ -3,6 +3,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import type { ListedServer } from '../../core/protocol/voter-list.js'
 import type { ReplicaBounds, ReplicaTiming } from '../../core/replica/options.js'
+import type { TraceKind } from '../../core/replica/view-message.js'
 import type { CheckedTls } from '../tls/credentials.js'
 import type { Ensemble } from '../directory/slots.js'
 
@@ -31,6 +32,8 @@ export interface ThreadOptions {
   readonly maxStateBytes?: number | undefined
   /** The bytes that the state can take in the heap of the application's thread. */
   readonly heapBytes?: number | undefined
+  /** The kinds of traces that the main thread's View gets from the start. */
+  readonly traced?: readonly TraceKind[] | undefined
   /** Limits for tests. Low values trigger events that are rare in production. */
   readonly bounds: Partial<ReplicaBounds>
   readonly timing: Partial<ReplicaTiming>

@@ -70,6 +70,7 @@ export class ThreadSide {
       // The replica of an adopted slot has no View.
       if (this.#options.hosted === undefined) {
         this.#attached.attach(this.#port, this.#taken)
+        host.onView(MAIN_VIEW, [{ kind: 'trace', on: this.#options.traced ?? [] }])
         this.#stallWatch = new StallWatch(slots, id, (stalled) => (host.stalled = stalled))
         beat(this.#flags)
       }

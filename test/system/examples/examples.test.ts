@@ -68,16 +68,9 @@ test('every process of a service is replaced under load, and no write fails', as
 })
 
 test('requests and elections become spans, with the error of those that failed', async (t) => {
-  const run = async (): Promise<Program> => {
-    const started = new Program(join(built, 'opentelemetry.js'), [], tmpdir())
-    t.teardown(() => started.kill('SIGKILL'))
-    t.is((await started.ended).code, 0, started.output)
-    return started
-  }
-  // On a busy machine, the first election can end before the replica's thread learns of the subscriber.
-  let program = await run()
-  for (let left = 9; left > 0 && !program.output.includes('vivarium election'); left -= 1)
-    program = await run()
+  const program = new Program(join(built, 'opentelemetry.js'), [], tmpdir())
+  t.teardown(() => program.kill('SIGKILL'))
+  t.is((await program.ended).code, 0, program.output)
   t.regex(program.output, /^vivarium election \d+ ms .*"vivarium.role":"leading"/m)
   t.regex(program.output, /^vivarium create \d+ ms \{"vivarium.path":"\/greeting"/m)
   t.regex(program.output, /^vivarium create \d+ ms failed: create \/greeting/m)
