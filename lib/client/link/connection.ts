@@ -37,7 +37,6 @@ export interface ConnectionOptions {
   readonly timeoutMs: number
   /** After this part of the session timeout, a silent connection is dropped. */
   readonly silence: Silence
-  readonly requestBytesMax: number
   /** Default: 64 MiB, because lists of children may be long. */
   readonly replyBytesMax?: number | undefined
   /** The xid before the first one. Default: 0. */
@@ -124,19 +123,19 @@ export class Connection implements ChannelListener {
    * Sends a request in a microtask, together with the others that are made until then. Call it only between `onOpen`
    * and `onEnd`. If it throws, nothing was sent.
    *
-   * @throws ZooKeeperError `BAD_ARGUMENTS` if the request is too large. A server would close the connection.
+   * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `bytesMax`. A server would close the connection.
    * @throws RangeError if a number does not fit its field.
    */
-  send(request: Sendable, receiver: Receiver): void {
+  send(request: Sendable, receiver: Receiver, bytesMax: number = Infinity): void {
     const { kind } = request
     const next = this.#xid === XID_MAX ? 1 : this.#xid + 1
     const xid = kind === 'ping' ? XID.ping : kind === 'auth' ? XID.auth : next
     const start = this.#writer.length
     writeRequest(this.#writer, xid, request)
     const bytes = this.#writer.length - start - LENGTH_BYTES
-    if (bytes > this.#options.requestBytesMax) {
+    if (bytes > bytesMax) {
       this.#writer.truncate(start)
-      throw tooLarge(request, bytes, this.#options.requestBytesMax)
+      throw tooLarge(request, bytes, bytesMax)
     }
     this.#wasIdle ||= this.isIdle
     if (xid === next) {

@@ -75,6 +75,7 @@ const NO_PASSWORD = new Uint8Array(16)
 
 export class Link {
   readonly #options: LinkOptions
+  readonly #requestBytesMax: number
   readonly #rotation: ServerRotation
   readonly #watches: ServerWatches
   readonly #credentials: Credentials
@@ -100,8 +101,11 @@ export class Link {
     this.#options = options
     this.#listener = listener
     this.#timeoutMs = options.sessionTimeoutMs
+    this.#requestBytesMax = options.requestBytesMax ?? FRAME_BYTES_MAX_DEFAULT
     this.#credentials = new Credentials(options.credentials ?? [])
-    this.#watches = new ServerWatches((event) => this.#listener?.onEvent(event))
+    this.#watches = new ServerWatches(this.#requestBytesMax, (event) =>
+      this.#listener?.onEvent(event),
+    )
     this.#rotation = new ServerRotation(options, {
       onTarget: (target) => this.#dial(target),
       onUnresolved: (server, error) => this.#onFailedAttempt(server, error),
@@ -148,7 +152,7 @@ export class Link {
     const connection = this.#connection
     assert(this.isConnected && connection !== undefined, 'a link must be connected to send')
     if ('watch' in request && request.watch) this.#watches.read(connection, request, receiver)
-    else connection.send(request, receiver)
+    else connection.send(request, receiver, this.#requestBytesMax)
   }
 
   /**
@@ -214,7 +218,7 @@ export class Link {
 
   #dial(target: Target): void {
     const { clock, network, sessionTimeoutMs } = this.#options
-    const { requestBytesMax = FRAME_BYTES_MAX_DEFAULT, silence = 'half' } = this.#options
+    const { silence = 'half' } = this.#options
     const greeted = { mono: clock.mono(), wall: clock.wall() }
     const greeting = {
       protocolVersion: 0,
@@ -225,7 +229,7 @@ export class Link {
       readOnly: false,
     }
     const connection: Connection = new Connection(
-      { target, network, clock, greeting, timeoutMs: this.#attemptMs, requestBytesMax, silence },
+      { target, network, clock, greeting, timeoutMs: this.#attemptMs, silence },
       {
         onOpen: (session) => this.#onOpen(connection, session, greeted),
         onReply: (request, reply) => this.#onReply(connection, request, reply),

@@ -46,13 +46,24 @@ export interface Network {
   dial(target: Target, listener: ChannelListener): Channel
 }
 
+const RECEIVED_BYTES = 64 * 1024
+
+/** All sockets read into this buffer. A stream would allocate one for each read, which costs more than a copy. */
+let received: Buffer | undefined
+
 export const TCP: Network = {
   resolve(host, done) {
     if (isIP(host) !== 0) return done([host])
     lookup(host, { all: true }, (error, found) => done(error ?? found.map((one) => one.address)))
   },
   dial({ address, port }, listener) {
-    const socket = connect({ host: address, port, noDelay: true }, () => listener.onOpen())
+    const buffer = (received ??= Buffer.allocUnsafeSlow(RECEIVED_BYTES))
+    const callback = (length: number): true => {
+      listener.onData(Buffer.from(buffer.subarray(0, length)))
+      return true
+    }
+    const place = { host: address, port, noDelay: true, onread: { buffer, callback } }
+    const socket = connect(place, () => listener.onOpen())
     return channelOf(socket, listener)
   },
 }

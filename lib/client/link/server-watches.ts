@@ -60,13 +60,15 @@ export class ServerWatches implements Watches {
   readonly #paths = new Map<string, Watched>()
   /** The lasting watches that no server has confirmed yet. */
   readonly #additions = new Set<Addition>()
+  readonly #requestBytesMax: number
   readonly #onEvent: (event: Notification) => void
   #connection: Connection | undefined
   /** The path of a derived `NodeChildrenChanged`, if that was the last event. */
   #derived: string | undefined
   #isEnded: boolean = false
 
-  constructor(onEvent: (event: Notification) => void) {
+  constructor(requestBytesMax: number, onEvent: (event: Notification) => void) {
+    this.#requestBytesMax = requestBytesMax
     this.#onEvent = onEvent
   }
 
@@ -92,7 +94,7 @@ export class ServerWatches implements Watches {
     const mode = this.#paths.get(path)?.mode
     const isData = kind === 'exists' || kind === 'getData'
     const isCovered = isData ? mode !== undefined : mode === 'persistent'
-    connection.send(isCovered ? { kind, path, watch: false } : request, (reply) => {
+    const onReply: Receiver = (reply) => {
       const isMissing = kind === 'exists' && reply?.err === WIRE_ERROR.NO_NODE
       watched.asked -= 1
       if (reply?.err === 0 || isMissing) {
@@ -100,7 +102,12 @@ export class ServerWatches implements Watches {
         if (isData) watched.isMissing = isMissing
       } else this.#dropIfUnused(path, watched)
       receiver(reply)
-    })
+    }
+    connection.send(
+      isCovered ? { kind, path, watch: false } : request,
+      onReply,
+      this.#requestBytesMax,
+    )
     const watched = this.#at(path)
     watched.asked += 1
   }
@@ -129,7 +136,8 @@ export class ServerWatches implements Watches {
    * @param since All events up to this zxid have arrived.
    */
   restore(connection: Connection, since: Long, send: (request: Sendable) => void): void {
-    for (const request of setWatchesRequests(this.#lists(), since)) send(request)
+    for (const request of setWatchesRequests(this.#lists(), since, this.#requestBytesMax))
+      send(request)
     this.#connection = connection
     for (const addition of this.#additions) this.#sendAddition(addition)
   }

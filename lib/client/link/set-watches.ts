@@ -7,6 +7,8 @@ const KINDS = ['data', 'exist', 'child', 'persistent', 'recursive'] as const
 /** A server closes the connection if a request is too large. */
 const PATHS_BYTES_MAX = 128 * 1024
 const LENGTH_BYTES = 4
+/** The header, the zxid and the lengths of the lists. */
+const FIXED_BYTES = 36
 
 export type WatchLists = Readonly<Record<(typeof KINDS)[number], string[]>>
 
@@ -14,13 +16,15 @@ export type WatchLists = Readonly<Record<(typeof KINDS)[number], string[]>>
 export function setWatchesRequests(
   all: WatchLists,
   since: Long,
+  requestBytesMax: number,
 ): (SetWatchesRequest | SetWatches2Request)[] {
+  const bytesMax = Math.min(PATHS_BYTES_MAX, requestBytesMax - FIXED_BYTES)
   const parts: WatchLists[] = []
   let bytes = Infinity
   for (const kind of KINDS) {
     for (const path of all[kind]) {
       const size = LENGTH_BYTES + Buffer.byteLength(path)
-      if (bytes + size > PATHS_BYTES_MAX) {
+      if (bytes + size > bytesMax) {
         parts.push({ data: [], exist: [], child: [], persistent: [], recursive: [] })
         bytes = 0
       }

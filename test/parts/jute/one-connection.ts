@@ -94,7 +94,6 @@ export class ZooKeeperClient {
         greeting: { ...asked, protocolVersion: 0, readOnly },
         timeoutMs,
         silence: 'two thirds',
-        requestBytesMax: Infinity,
         replyBytesMax: options.frameBytesMax,
         xid: options.xid,
       },

@@ -1,6 +1,7 @@
 // A link with real gateways under virtual time: moves, watches, credentials and the lease.
 import test from 'ava'
 import type { Ensemble } from '../../../lib/testing/index.js'
+import { Gateways } from '../../simulation/clients/gateways.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { create, Probe, simulated, TIMEOUT_MS } from './simulated.js'
 
@@ -137,9 +138,10 @@ test('a watch stays until its last user has gone, and each change is one event',
 })
 
 test('more watches than fit into one request are set again', async (t) => {
-  const { world, gateways } = await simulated(t)
-  const probe = await connected(world, new Probe(gateways))
-  const paths = Array.from({ length: 600 }, (_, index) => `/${'ä'.repeat(1000)}${index}`)
+  const { world } = await simulated(t)
+  const gateways = new Gateways(world, { frameBytesMax: 10_000 })
+  const probe = await connected(world, new Probe(gateways, { requestBytesMax: 10_000 }))
+  const paths = Array.from({ length: 20 }, (_, index) => `/${'ä'.repeat(1000)}${index}`)
   await Promise.all(paths.map((path) => probe.ask({ kind: 'exists', path, watch: true })))
   await away(world, probe, () => world.advance(1))
   t.is(gateways.at(probe.machine.servers[0] ?? 0)?.thread.view.status().watches, paths.length)
