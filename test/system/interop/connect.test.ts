@@ -8,6 +8,8 @@ import { serve } from '../../../lib/gateway/index.js'
 import { join } from '../../../lib/index.js'
 import { Random } from '../../../lib/core/base/random.js'
 import { writeThroughLosses } from '../../parts/client/lost-answers.js'
+import { served } from '../../parts/gateway/support.js'
+import { Authority, HAS_OPENSSL } from '../../parts/tls/authority.js'
 import { rootPath, temporaryDirectory } from '../../support.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { Proxy } from './proxy.js'
@@ -135,6 +137,28 @@ test('a client gets receipts in a full state, so that it can delete', async (t) 
   await client.patient.delete('/old')
   t.is((await client.getChildren('/zookeeper')).children.length, 4)
 })
+
+const withOpenssl = HAS_OPENSSL ? test : test.skip
+
+withOpenssl(
+  'a client connects with TLS, and names a certificate that it does not trust',
+  async (t) => {
+    const authority = new Authority()
+    t.teardown(() => authority.remove())
+    const { ca } = authority
+    const { port } = await served(t, { tls: { ...authority.issue('server', 'IP:127.0.0.1'), ca } })
+    const tls = JSON.stringify({ ...authority.issue('client', 'DNS:client'), ca })
+    const { stdout, stderr } = await runProgram(`
+    const zk = await connect('127.0.0.1:${port}', { tls: ${tls} })
+    console.log(await zk.create('/secure'))
+    await zk.close()
+    const stop = new AbortController()
+    process.once('warning', () => stop.abort())
+    await connect('127.0.0.1:${port}', { tls: true, signal: stop.signal }).catch(() => undefined)`)
+    t.is(stdout, '/secure\n')
+    t.regex(stderr, /reaches no server: .*certificate/)
+  },
+)
 
 test('a wrong address is named when the wait is aborted', async (t) => {
   const closed = await Proxy.start(0)
