@@ -13,7 +13,7 @@ import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { createContender } from './new-queues.js'
 import { withParent } from './parents.js'
-import { abortable } from './requests.js'
+import { abortable, isThere } from './requests.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { SharedWrites } from './shared-writes.js'
@@ -112,10 +112,13 @@ export async function leave(session: Coordinator, path: string): Promise<void> {
 }
 
 /** Like `leave`, but the calls of one turn share a write. Later requests of the session may overtake it. */
-export function leaveTogether(session: Coordinator, path: string): Promise<void> {
+export function leaveTogether(session: Coordinator, path: string, czxid: number): Promise<void> {
+  if (!session.hasWholeTree) return leave(session, path)
   return new Promise((resolve) => {
     deletes.add(session, [op.delete(path)], (result) => {
-      resolve(result === undefined ? leave(session, path) : undefined)
+      // If the write failed because the znode was deleted by hand, a new contender may have its name by now.
+      const isLeft = result === undefined && isThere(session, path, czxid)
+      resolve(isLeft ? leave(session, path) : undefined)
     })
   })
 }

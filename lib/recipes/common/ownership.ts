@@ -116,8 +116,10 @@ export class Ownership implements LockHandle<Coordinator> {
   }
 
   /** Deletes the znode only if its czxid still matches, because another owner may have created the same path. */
-  #leave(send = leave): Promise<void> {
-    this.#releasing ??= this.#isThere ? send(this.#session, this.#path) : Promise.resolve()
+  #leave(send: typeof leaveTogether = leave): Promise<void> {
+    this.#releasing ??= this.#isThere
+      ? send(this.#session, this.#path, this.#czxid)
+      : Promise.resolve()
     return this.#releasing
   }
 

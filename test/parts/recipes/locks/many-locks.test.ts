@@ -1,6 +1,6 @@
 // Locks with a key in their path: the calls of one turn share their writes, and each keeps the guarantees of `Lock`.
 import test from 'ava'
-import { acl } from '../../../../lib/index.js'
+import { acl, op } from '../../../../lib/index.js'
 import { Lock } from '../../../../lib/recipes/index.js'
 import { codeOf, namesIn, scene } from '../support.js'
 
@@ -74,4 +74,27 @@ test('locks are released although the znode of another one in the same write is 
     PATHS.flatMap((path) => namesIn(one, path)),
     [],
   )
+})
+
+test('a release whose shared write failed does not delete a new znode of the same name', async (t) => {
+  const { world, sessions } = await scene(t)
+  const [one] = sessions
+  await one.create('/locks')
+  let open = (): void => undefined
+  const gate = new Promise<void>((resolve) => (open = resolve))
+  const calls = PATHS.map((path) => new Lock(one, path).with(() => gate))
+  await world.advance(100)
+  const names = namesIn(one, '/locks/3')
+  const replacing = one.multi([
+    op.delete(`/locks/3/${names[0]}`),
+    op.delete('/locks/3'),
+    op.create('/locks/3'),
+  ])
+  open()
+  // The releases are sent within these microtasks.
+  for (let step = 0; step < 20; step += 1) await Promise.resolve()
+  const next = new Lock(one, '/locks/3').acquire()
+  await Promise.all([replacing, ...calls])
+  await world.advance(100)
+  t.deepEqual([(await next).held, namesIn(one, '/locks/3')], [true, names])
 })
