@@ -50,6 +50,7 @@ const ROWS: readonly Row[] = [
   { title: 'one caller, Counter.add', work: 'add', callers: 1, isAlone: true, wanted: 0.3 },
 ]
 const PROCESSES = 3
+const WARM_UP_MS = 1000
 /** The leader deletes the znodes of unused locks within this time. That work belongs to the run that made them. */
 const CLEANING_MS = 3200
 const PROGRAM = new URL('recipes-beside-redis-process.js', import.meta.url)
@@ -125,7 +126,7 @@ async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
   // A run of new locks must last until the leader deletes as many of their znodes as are created.
   const durationMs = Number(values.seconds) * 1000 + (row.work === 'newLock' ? CLEANING_MS : 0)
   const results = new Map<Side, Result[]>(sides.map((side) => [side, []]))
-  for (const side of sides) await resultOf(side, row, Math.min(durationMs, 500))
+  for (const side of sides) await resultOf(side, row, WARM_UP_MS)
   const turns = [...sides]
   for (let round = 0; round < Number(values.rounds); round += 1) {
     for (const side of turns.reverse())

@@ -126,6 +126,13 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     edits: [['op.setData(path, String(value), version)', 'op.setData(path, String(value))']],
   },
   {
+    name: 'one-sum-for-all',
+    recipe: 'counter',
+    bug: 'all additions that share a write get its total',
+    file: 'state/counter-calls.js',
+    edits: [['this.#resolve(pending, value)', 'this.#resolve(pending, sum)']],
+  },
+  {
     name: 'given-before-deleted',
     recipe: 'queue-at-most-once',
     bug: '`take` returns an item before its deletion is confirmed',

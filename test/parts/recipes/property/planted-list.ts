@@ -84,6 +84,13 @@ export const PLANTED: readonly PlantedBug[] = [
     edits: [[', onAliveChange(session, check));', ');']],
   },
   {
+    name: 'result-of-another',
+    recipe: 'lock-per-key',
+    bug: 'all calls that share a write get the znode of the last one',
+    file: 'common/shared-writes.js',
+    edits: [['receive(results[last])', 'receive(results.at(-1))']],
+  },
+  {
     name: 'lapse-unheard',
     recipe: 'leader-election',
     bug: 'a leader ignores the `lapse` event of its session',
