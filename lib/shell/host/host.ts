@@ -26,7 +26,7 @@ import type {
 import { StorageError } from '../storage/storage-error.js'
 import type { Link, Transport } from '../transport/transport.js'
 import { decodeMessages } from '../wire/message.js'
-import { storeTxn } from '../wire/txn.js'
+import { noteTreeData, storeTxn } from '../wire/txn.js'
 import { Admission } from './admission.js'
 import { instant, mono } from './clock.js'
 import { DeadlineTimer } from './deadline-timer.js'
@@ -227,6 +227,7 @@ export class Host {
    */
   #runTurn(): void {
     this.#checkCluster()
+    noteTreeData(this.state?.dataBytes ?? Infinity)
     const inputs = this.#inbox
     this.#inbox = []
     this.#take(inputs)

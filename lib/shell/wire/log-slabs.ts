@@ -10,6 +10,11 @@ import type { Part } from './slab.js'
 
 /** The bytes of the newest slabs, which have not moved yet. Most txns in older ones are applied, and on every disk. */
 export const RECENT_BYTES: number = 2 * 1024 * 1024
+/**
+ * A tree keeps its data in the slabs of the txns, so a slab that moves may be in memory twice. Beside more data than this,
+ * no slab moves: the limit on the state has no room for that.
+ */
+export const TREE_DATA_BYTES_MAX: number = 16 * 1024 * 1024
 /** A larger txn does not move, because the tree is likely to share its buffer. */
 const MOVED_BYTES_MAX = MAPPED_BYTES / 4
 
@@ -45,6 +50,8 @@ export class LogSlab {
 }
 
 export class LogSlabs {
+  /** The bytes of data in the tree of this thread's replica. In a thread without a replica, no slab moves. */
+  treeDataBytes: number = Infinity
   readonly #slabs = new Slabs()
   readonly #recent = new Fifo<LogSlab>()
   #recentBytes = 0
@@ -78,7 +85,7 @@ export class LogSlabs {
 
   /** Adds a full slab to the recent ones, and moves the oldest. */
   #add(slab: LogSlab): void {
-    if (slab.length > MOVED_BYTES_MAX) return
+    if (slab.length > MOVED_BYTES_MAX || this.treeDataBytes > TREE_DATA_BYTES_MAX) return
     this.#recent.push(slab)
     this.#recentBytes += slab.length
     while (this.#recentBytes > RECENT_BYTES) {

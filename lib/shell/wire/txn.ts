@@ -17,6 +17,11 @@ import { Writer } from './writer.js'
 const slabs = new LogSlabs()
 const writer = new Writer()
 
+/** Tells the memory of the log how much data the tree has (log-slabs.ts). */
+export function noteTreeData(bytes: number): void {
+  slabs.treeDataBytes = bytes
+}
+
 /** Returns the txn's bytes. Do not change or transfer them. */
 export function encodeTxn(txn: Txn): Uint8Array {
   return (txn instanceof StoredTxn ? txn : storeTxn(txn)).bytes
