@@ -84,11 +84,11 @@ export const PLANTED: readonly PlantedBug[] = [
     edits: [[', onAliveChange(session, check));', ');']],
   },
   {
-    name: 'result-of-another',
+    name: 'shared-release-lost',
     recipe: 'lock-per-key',
-    bug: 'all calls that share a write get the znode of the last one',
-    file: 'common/shared-writes.js',
-    edits: [['receive(results[last])', 'receive(results.at(-1))']],
+    bug: 'releases that share a write leave their znodes',
+    file: 'common/entry.js',
+    edits: [['[op.delete(path)]', '[op.check(path)]']],
   },
   {
     name: 'lapse-unheard',

@@ -37,7 +37,7 @@ for (const planted of PLANTED) {
 }
 
 function plant({ file, edits }: PlantedBug, folder: string): void {
-  for (const part of ['lib', 'test/parts/recipes']) {
+  for (const part of ['lib', 'test']) {
     cpSync(join(built, part), join(folder, 'dist', part), { recursive: true })
   }
   writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
