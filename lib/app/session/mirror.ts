@@ -28,7 +28,7 @@ export interface MirrorListener {
   readonly onState?: (() => void) | undefined
 }
 
-/** The changes of one update of the copy, with paths of the whole tree. */
+/** The changes of one update of the copy, with paths of the whole tree. `data` can also mean only a new stat. */
 export type Firing = readonly Change[]
 
 export interface Mirror {

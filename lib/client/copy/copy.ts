@@ -263,7 +263,11 @@ export class Copy {
       area.phase = this.#unread.has(area) ? 'stale' : 'following'
       area.isLoaded = true
     }
-    this.#firing = changes
+    const restated = update.parents.filter(({ isNamed }) => !isNamed)
+    this.#firing = [
+      ...changes,
+      ...restated.map(({ path }) => ({ kind: 'data', path, parent: parentOf(path) }) as const),
+    ]
     for (const [area, user, event] of reports) if (area.users.has(user)) user.onEvent?.(event)
     for (const area of new Set([...read, ...exact])) {
       for (const user of Array.from(area.users)) if (area.users.has(user)) user.onState?.()

@@ -14,6 +14,7 @@ import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { createContender } from './new-queues.js'
 import { withParent } from './parents.js'
 import { abortable, isThere } from './requests.js'
+import { isLostWithSession } from './session-life.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { SharedWrites } from './shared-writes.js'
@@ -107,6 +108,7 @@ export async function leave(session: Coordinator, path: string): Promise<void> {
   try {
     await session.patient.delete(path)
   } catch (error) {
+    if (isLostWithSession(session, error)) return
     if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
   }
 }

@@ -11,6 +11,7 @@ import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { handled } from '../../app/api/deferred.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { PerPath } from './per-path.js'
+import { isLostWithSession } from './session-life.js'
 
 export interface ParentOptions {
   /** Stops further attempts. */
@@ -138,7 +139,7 @@ function create(
       // A namespace creates nothing above its root, so another attempt would fail too.
       const isRace =
         codeOf(error) === 'NODE_EXISTS' || (codeOf(error) === 'NO_NODE' && path !== '/')
-      if (!isRace) throw error
+      if (!isRace && !isLostWithSession(session, error)) throw error
     },
   )
   const forget = creating.set(session, path, made)

@@ -74,6 +74,14 @@ export async function inSessions<T, S extends Coordinator>(
   }
 }
 
+/**
+ * True if a client's write was on its way when its session expired. Only a session that resumes lives to see that.
+ * Call it only for writes that have no signal, or whose signal was not aborted.
+ */
+export function isLostWithSession(session: Coordinator, error: unknown): boolean {
+  return !session.hasWholeTree && session.resumes && codeOf(error) === 'OUTCOME_UNKNOWN'
+}
+
 function isExpired({ state }: Coordinator): boolean {
   return state === 'expired'
 }

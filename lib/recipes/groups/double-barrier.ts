@@ -29,7 +29,7 @@ import { awaitState } from '../common/await-state.js'
 import { enter, leave } from '../common/entry.js'
 import type { Entry } from '../common/entry.js'
 import { quiet } from '../common/endings.js'
-import { inSessions } from '../common/session-life.js'
+import { inSessions, isLostWithSession } from '../common/session-life.js'
 import { mirrored } from '../common/mirrors.js'
 import { observe } from '../common/persistent-watch.js'
 import { EXTENT, Lobby, READY, roundOf } from './lobby.js'
@@ -223,6 +223,7 @@ export class DoubleBarrier {
     try {
       await this.#session.patient.multi([...members.map((name) => op.check(this.#at(name))), begin])
     } catch (error) {
+      if (isLostWithSession(this.#session, error)) return
       const code = codeOf(error)
       if (code !== 'NO_NODE' && code !== 'BAD_VERSION' && code !== 'NODE_EXISTS') throw error
     }

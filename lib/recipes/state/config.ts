@@ -23,6 +23,7 @@ import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/mirrors.js'
 import { inTurn } from '../common/per-path.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
+import { isLostWithSession } from '../common/session-life.js'
 import { quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 
@@ -175,7 +176,12 @@ export class Config<T, S extends Coordinator = DefaultSession> {
     const there = await this.#statAtCall(options)
     const hasNoValue = this.#hasNoValue(there)
     if (hasNoValue && this.#initial !== undefined) {
-      await this.#write(toJson(this.#initial.value), there?.version ?? -1, options?.signal)
+      try {
+        await this.#write(toJson(this.#initial.value), there?.version ?? -1, options?.signal)
+      } catch (error) {
+        if (options?.signal?.aborted === true || !isLostWithSession(session, error)) throw error
+        return this.#ready(options)
+      }
     }
     const read = (): Shown<T> | undefined => {
       const shown = this.#shownNow()

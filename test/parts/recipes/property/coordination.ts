@@ -8,7 +8,7 @@ import {
   Rendezvous,
 } from '../../../../lib/recipes/index.js'
 import type { Meeting } from '../../../../lib/recipes/index.js'
-import type { ReplicaHandle, Session } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/index.js'
 import type { Property, Trial, User } from './frame.js'
 
 const PATIENCE_MS_MAX = 1500
@@ -19,7 +19,7 @@ const PATIENCE_MS_MAX = 1500
  * @returns `undefined` if the call was aborted.
  */
 async function patiently<T>(
-  user: User,
+  user: User<Coordinator>,
   begin: (signal: AbortSignal) => Promise<T>,
   patienceMs: number,
 ): Promise<T | undefined> {
@@ -45,8 +45,9 @@ async function patiently<T>(
 }
 
 /** All processes get the same offer at one path, and one offer is accepted. */
-const rendezvous: Property = {
+const rendezvous: Property<Coordinator> = {
   name: 'rendezvous',
+  clients: true,
   start: (trial) => {
     const met = new Map<string, Meeting>()
     const winners = new Map<string, number>()
@@ -63,7 +64,7 @@ const rendezvous: Property = {
         while (user.goesOn()) {
           const path = `/meet/${round}`
           const place = new Rendezvous(user.session, path)
-          if (user.dice.integer(10) === 0) await user.session.createPath(path)
+          if (user.dice.integer(10) === 0) await user.session.patient.createPath(path)
           if (user.dice.integer(2) === 0) {
             const words = `${user.session.id} ${user.now}`
             const offer = await patiently(user, (signal) => place.offer(words, { signal }), 500)
@@ -88,8 +89,9 @@ const rendezvous: Property = {
 }
 
 /** A `wait` that begins after the barrier was closed does not resolve before a process requests to open it. */
-const barrier: Property = {
+const barrier: Property<Coordinator> = {
   name: 'barrier',
+  clients: true,
   start: (trial) => {
     /** The path of the present barrier. After a write with an unknown outcome there is a new one. */
     let path = '/barrier-0'
@@ -161,7 +163,7 @@ const barrier: Property = {
 
 /** One use of a double barrier by one session. */
 interface Part {
-  readonly session: Session
+  readonly session: Coordinator
   state: 'entering' | 'inside' | 'leaving' | 'gaveUp' | 'left'
 }
 
@@ -169,16 +171,17 @@ interface Part {
  * A member has entered only if the round has enough members. A member has left only if all living members of the round
  * have left.
  */
-const doubleBarrier: Property = {
+const doubleBarrier: Property<Coordinator> = {
   name: 'double-barrier',
+  clients: true,
   start: (trial) => {
     const size = 2 + trial.dice.integer(2)
-    const parts = new Map<number, readonly Part[]>()
-    const members = (session: Session): number[] => {
-      const { data } = session.getDataSync('/double/ready', { encoding: 'json' })
+    const parts = new Map<Coordinator['id'], readonly Part[]>()
+    const members = (session: Coordinator): Coordinator['id'][] => {
+      const { data } = session.local.getDataSync('/double/ready', { encoding: 'json' })
       return (data as string[]).map((name) => Number.parseInt(name, 10))
     }
-    const entered = (session: Session): Part[][] => {
+    const entered = (session: Coordinator): Part[][] => {
       // The session may have ended meanwhile, and its user learns of that later.
       if (!session.alive) return []
       const round = members(session)
@@ -290,13 +293,18 @@ const counter: Property = {
 
 /** One object of a process. Its users change with the sessions of the process. */
 interface Watched {
-  user: User
-  readonly one: PersistentEphemeral
+  user: User<Coordinator>
+  readonly one: PersistentEphemeral<Coordinator>
   readonly isAlone: boolean
   /** The session that has been connected without interruption since `since`. */
-  session: Session | undefined
+  session: Coordinator | undefined
   since: number
   freeSince: number
+}
+
+/** The objects last as long as their replica, or as the client that they were made with. */
+function ownerOf({ isClient, session }: User<Coordinator>): object {
+  return isClient ? session : session.origin.identity
 }
 
 const PATIENCE_FOR_ZNODE_MS = 2500
@@ -306,16 +314,17 @@ const PATIENCE_FOR_FREE_MS = 500
  * A path has one holder at a time. If no other process wants the path, its znode exists when the process has had a
  * leader for a while.
  */
-const persistentEphemeral: Property = {
+const persistentEphemeral: Property<Coordinator> = {
   name: 'persistent-ephemeral',
+  clients: true,
   start: (trial) => {
     const all = new Set<Watched>()
-    const owned = new Map<ReplicaHandle, Watched[]>()
-    const make = (user: User, path: string, isAlone: boolean): Watched => {
+    const owned = new Map<object, Watched[]>()
+    const make = (user: User<Coordinator>, path: string, isAlone: boolean): Watched => {
       const options = { sessionTimeout: 1500 }
-      const one = new PersistentEphemeral(user.session.replica, path, 'x', options)
+      const one = new PersistentEphemeral(user.session, path, 'x', options)
       one.on('created', (_token, session) => {
-        const stat = session.alive ? session.existsSync(path) : null
+        const stat = session.alive ? session.local.existsSync(path) : null
         if (stat !== null && stat.ephemeralOwner !== session.id) trial.fail('not its own')
       })
       one.on('failed', (error) => {
@@ -326,27 +335,28 @@ const persistentEphemeral: Property = {
       all.add(watched)
       return watched
     }
-    const close = async ({ session }: User): Promise<void> => {
-      const made = owned.get(session.replica) ?? []
-      owned.delete(session.replica)
+    const close = async (user: User<Coordinator>): Promise<void> => {
+      const { session } = user
+      const made = owned.get(ownerOf(user)) ?? []
+      owned.delete(ownerOf(user))
       for (const watched of made) all.delete(watched)
       const ids = made.map(({ one }) => one.session?.id)
       await Promise.all(made.map(({ one }) => one.close()))
       for (const { one } of made) {
-        const stat = session.alive ? session.existsSync(one.path) : null
+        const stat = session.alive && !user.isClient ? session.local.existsSync(one.path) : null
         if (stat !== null && ids.includes(stat.ephemeralOwner)) trial.fail('closed, and there')
       }
     }
     return {
       use: async (user) => {
-        const { replica } = user.session
+        const owner = ownerOf(user)
         const own = `/lasting/${user.process}`
         try {
           while (user.goesOn()) {
-            if (!owned.has(replica)) {
-              owned.set(replica, [make(user, own, true), make(user, '/lasting/shared', false)])
+            if (!owned.has(owner)) {
+              owned.set(owner, [make(user, own, true), make(user, '/lasting/shared', false)])
             }
-            for (const watched of owned.get(replica) ?? []) watched.user = user
+            for (const watched of owned.get(owner) ?? []) watched.user = user
             await user.sleep(user.dice.integer(300))
             user.achieved += 1
             if (user.dice.integer(8) === 0) await user.session.delete(own).catch(() => undefined)
@@ -356,13 +366,13 @@ const persistentEphemeral: Property = {
           const isMissing = ({ one, isAlone }: Watched): boolean =>
             isAlone && one.token === undefined
           const end = user.now + PATIENCE_FOR_ZNODE_MS
-          while (owned.get(replica)?.some(isMissing) === true) {
+          while (owned.get(owner)?.some(isMissing) === true) {
             await user.sleep(10)
             if (user.now > end) return trial.fail(`${own} did not come again`)
           }
         } finally {
           // In this phase no other user continues with the objects of the process, so they are closed here.
-          if (user.isStopping) await close(user)
+          if (user.isStopping || user.isClient) await close(user)
         }
       },
       violation: () => missing(trial, all) ?? doubled(trial, all),
@@ -380,7 +390,8 @@ function missing(trial: Trial, all: Iterable<Watched>): string | undefined {
     const { one, isAlone, user } = watched
     const { session } = user
     const isConnected = session.state === 'connected' && session.alive
-    const isWell = isConnected && trial.isCalm()
+    // A client has no copy of the znode to compare with. Its user checks in the end that the znode is there.
+    const isWell = isConnected && trial.isCalm() && !user.isClient
     if (!isAlone || !isWell || session !== watched.session || one.token !== undefined) {
       watched.session = session
       watched.since = trial.now()
@@ -388,7 +399,7 @@ function missing(trial: Trial, all: Iterable<Watched>): string | undefined {
       continue
     }
     // The path is free, and there is a session that can create the znode.
-    const isFree = one.session?.state === 'connected' && session.existsSync(one.path) === null
+    const isFree = one.session?.state === 'connected' && session.local.existsSync(one.path) === null
     if (!isFree) watched.freeSince = trial.now()
     const isLate =
       trial.now() - watched.since > PATIENCE_FOR_ZNODE_MS ||
@@ -404,7 +415,7 @@ function doubled(trial: Trial, all: Iterable<Watched>): string | undefined {
   return `held by ${holders.map(({ user }) => user.process).join(', ')} at ${trial.now()}`
 }
 
-export const COORDINATION_PROPERTIES: readonly Property[] = [
+export const COORDINATION_PROPERTIES: readonly Property<Coordinator>[] = [
   rendezvous,
   barrier,
   doubleBarrier,

@@ -11,6 +11,7 @@
 import { Random } from '../../../../lib/core/base/random.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Session } from '../../../../lib/app/session/session.js'
+import { isLostWithSession } from '../../../../lib/recipes/common/session-life.js'
 import type { ReplicaBounds } from '../../../../lib/core/replica/options.js'
 import { startEnsemble } from '../../../../lib/testing/ensemble.js'
 import { checkEnsembleOptions } from '../../../../lib/testing/ensemble-options.js'
@@ -302,17 +303,20 @@ class Run implements Trial {
     for (let session = first; ;) {
       const user = new User(this.#world, id, session, dice, () => this.#isStopping)
       this.#users.add(user)
+      let isResumed = false
       try {
         await this.#subject.use(user)
       } catch (error) {
+        // A client cannot learn the outcome of a write that was on its way at an expiry. Its user begins again.
+        isResumed = !user.isOver && isLostWithSession(session, error)
         // When the session ends, an earlier refusal may arrive at the same time.
-        if (!user.isOver) this.fail(`a user was refused: ${String(error)}`)
+        if (!user.isOver && !isResumed) this.fail(`a user was refused: ${String(error)}`)
       }
       if (this.#isStopping) return
       this.#past += user.achieved
       this.#users.delete(user)
       try {
-        session = await open()
+        if (!isResumed) session = await open()
       } catch {
         return
       }

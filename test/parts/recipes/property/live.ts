@@ -2,30 +2,42 @@
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Cache, Config, ConfigSet, GroupMembership } from '../../../../lib/recipes/index.js'
 import type { Membership } from '../../../../lib/recipes/index.js'
-import type { Session } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/index.js'
 import type { Property, Subject, Trial, User } from './frame.js'
 
 /** Returns the czxid, mzxid and cversion of all znodes of a subtree by path. */
-function treeOf(session: Session, path: string): Map<string, string> {
+function treeOf(session: Coordinator, path: string): Map<string, string> {
   const there = new Map<string, string>()
   const waiting = [path]
   for (let at = waiting.pop(); at !== undefined; at = waiting.pop()) {
-    const stat = session.existsSync(at)
+    const stat = session.local.existsSync(at)
     if (stat === null) continue
     there.set(at, `${stat.czxid} ${stat.mzxid} ${stat.cversion}`)
-    for (const name of session.getChildrenSync(at).children) waiting.push(`${at}/${name}`)
+    for (const name of session.local.getChildrenSync(at).children) waiting.push(`${at}/${name}`)
   }
   return there
 }
 
 /** False while the local state is being repaired. */
-function isReadable(session: Session): boolean {
+function isReadable(session: Coordinator): boolean {
   try {
-    session.existsSync('/')
+    session.local.existsSync('/')
     return true
   } catch {
     return false
   }
+}
+
+/** Waits until a client can read the object. Closes the object if that fails. */
+async function load(
+  user: User<Coordinator>,
+  object: { ready(): Promise<unknown>; close(): void },
+): Promise<void> {
+  if (!user.isClient) return
+  await object.ready().catch((error: unknown) => {
+    object.close()
+    throw error
+  })
 }
 
 /** Returns the first difference in words. */
@@ -38,12 +50,19 @@ function difference(shown: Map<string, string>, there: Map<string, string>): str
 }
 
 /** The cache equals the tree: in each of its own events, in the events of other watches, and between events. */
-const cache: Property = {
+const cache: Property<Coordinator> = {
   name: 'cache',
+  clients: true,
   start: (trial) => {
-    const watched = new Set<{ readonly user: User; readonly cache: Cache<'utf8'> }>()
+    const watched = new Set<{
+      readonly user: User<Coordinator>
+      readonly cache: Cache<'utf8', Coordinator>
+    }>()
     let asked = 0
-    const check = (user: User, shown: Cache<'utf8'>): string | undefined => {
+    const check = (
+      user: User<Coordinator>,
+      shown: Cache<'utf8', Coordinator>,
+    ): string | undefined => {
       if (!shown.live || user.isOver) return undefined
       try {
         const there = treeOf(user.session, '/tree')
@@ -59,7 +78,7 @@ const cache: Property = {
     return {
       use: async (user) => {
         const shown = new Cache(user.session, '/tree', { encoding: 'utf8' })
-        const told = new Map([...shown].map(([path, { stat }]) => [path, stat.mzxid]))
+        await load(user, shown)
         const look = (): void => {
           const wrong = check(user, shown)
           if (wrong !== undefined) trial.fail(`in an event of process ${user.process}: ${wrong}`)
@@ -67,11 +86,12 @@ const cache: Property = {
         // This listener runs before that of the cache.
         const other = (event: { path: string }): void => {
           if (user.isOver || !isReadable(user.session)) return
-          const stat = user.session.existsSync(event.path)
+          const stat = user.session.local.existsSync(event.path)
           if (shown.get(event.path)?.stat !== (stat ?? undefined)) trial.fail('get is behind')
           if (user.dice.integer(3) === 0) look()
         }
         await user.session.addWatch('/tree/1', 'persistentRecursive', other)
+        const told = new Map([...shown].map(([path, { stat }]) => [path, stat.mzxid]))
         shown.on('change', ({ kind, path, before, after }) => {
           const known = told.get(path)
           if (known !== before?.stat.mzxid) trial.fail(`${kind} ${path}: told of another before`)
@@ -108,8 +128,9 @@ const cache: Property = {
   },
 }
 
-async function changeTree(user: User): Promise<void> {
-  const { session, dice } = user
+async function changeTree(user: User<Coordinator>): Promise<void> {
+  const { dice } = user
+  const session = user.isClient ? user.session.patient : user.session
   const path = `/tree/${1 + dice.integer(3)}`
   const below = `${path}/${dice.integer(3)}`
   const change = async (): Promise<unknown> => {
@@ -141,13 +162,18 @@ async function changeTree(user: User): Promise<void> {
 }
 
 /** All processes show the same members once they have applied everything, and no dead member. */
-const groupMembership: Property = {
+const groupMembership: Property<Coordinator> = {
   name: 'group-membership',
+  clients: true,
   start: (trial) => {
-    const groups = new Set<{ readonly user: User; readonly group: GroupMembership }>()
+    const groups = new Set<{
+      readonly user: User<Coordinator>
+      readonly group: GroupMembership<Coordinator>
+    }>()
     return {
       use: async (user) => {
         const group = new GroupMembership(user.session, '/group')
+        await load(user, group)
         const told = new Map([...group.members].map(([name, { token }]) => [name, token]))
         listen(trial, group, told)
         const entry = { user, group }
@@ -168,14 +194,19 @@ const groupMembership: Property = {
         return undefined
       },
       leftover: (session) => {
-        const names = session.existsSync('/group') && session.getChildrenSync('/group').children
+        const names =
+          session.local.existsSync('/group') && session.local.getChildrenSync('/group').children
         return names?.length ? `members ${names.join(', ')}` : undefined
       },
     }
   },
 }
 
-function listen(trial: Trial, group: GroupMembership, told: Map<string, number>): void {
+function listen(
+  trial: Trial,
+  group: GroupMembership<Coordinator>,
+  told: Map<string, number>,
+): void {
   group.on('join', ({ name, token }) => {
     if (told.has(name)) trial.fail(`${name} joined twice`)
     told.set(name, token)
@@ -191,9 +222,14 @@ function listen(trial: Trial, group: GroupMembership, told: Map<string, number>)
 }
 
 /** Compares the shown members with the znodes in the local state. */
-function wrongMembers({ session, process }: User, group: GroupMembership): string | undefined {
+function wrongMembers(
+  { session, process }: User<Coordinator>,
+  group: GroupMembership<Coordinator>,
+): string | undefined {
   try {
-    const there = session.existsSync('/group') ? session.getChildrenSync('/group').children : []
+    const there = session.local.existsSync('/group')
+      ? session.local.getChildrenSync('/group').children
+      : []
     const shown = [...group.members.keys()]
     if (shown.toSorted().join() === there.toSorted().join()) return undefined
     return `process ${process} shows ${shown.join()}, and there are ${there.join()}`
@@ -204,13 +240,13 @@ function wrongMembers({ session, process }: User, group: GroupMembership): strin
 
 async function beMember(
   trial: Trial,
-  user: User,
-  group: GroupMembership,
+  user: User<Coordinator>,
+  group: GroupMembership<Coordinator>,
   told: Map<string, number>,
 ): Promise<void> {
   const { dice, session } = user
   const name = dice.integer(3) === 0 ? 'chair' : undefined
-  let membership: Membership
+  let membership: Membership<Coordinator>
   try {
     membership = await group.join({ process: user.process }, { name })
   } catch (error) {
@@ -237,14 +273,25 @@ async function beMember(
   if (left?.token === membership.token && session.alive) trial.fail('a member that left is shown')
 }
 
+/** Returns no values while a client is loading them. */
+function valuesOf(set: ConfigSet<Coordinator>): unknown {
+  try {
+    return set.values ?? {}
+  } catch (error) {
+    if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+    return {}
+  }
+}
+
 /** Every read shows values that were written together. */
-function configProperty(name: string, ready: boolean): Property {
+function configProperty(name: string, ready: boolean): Property<Coordinator> {
   return {
     name,
-    start: (trial): Subject => {
-      const sets = new Set<ConfigSet>()
-      const check = (set: ConfigSet): string | undefined => {
-        const { a, b, c } = (set.values ?? {}) as Record<string, number | undefined>
+    clients: true,
+    start: (trial): Subject<Coordinator> => {
+      const sets = new Set<ConfigSet<Coordinator>>()
+      const check = (set: ConfigSet<Coordinator>): string | undefined => {
+        const { a, b, c } = valuesOf(set) as Record<string, number | undefined>
         return a === b && b === c ? undefined : `half a change: ${a}, ${b}, ${c}`
       }
       let newest = 0
@@ -271,14 +318,21 @@ function configProperty(name: string, ready: boolean): Property {
         },
         violation: () => [...sets].map(check).find((half) => half !== undefined),
         leftover: (session) => {
-          return session.existsSync('/config/writing') === null ? undefined : 'somebody writes'
+          return session.local.existsSync('/config/writing') === null
+            ? undefined
+            : 'somebody writes'
         },
       }
     },
   }
 }
 
-async function changeSet(user: User, set: ConfigSet, ready: boolean, n: number): Promise<void> {
+async function changeSet(
+  user: User<Coordinator>,
+  set: ConfigSet<Coordinator>,
+  ready: boolean,
+  n: number,
+): Promise<void> {
   const { dice } = user
   const abort = new AbortController()
   const options = { signal: abort.signal }
@@ -305,8 +359,9 @@ async function changeSet(user: User, set: ConfigSet, ready: boolean, n: number):
 }
 
 /** An invalid value is never shown, no update is lost, and the shown value never goes back. */
-const config: Property = {
+const config: Property<Coordinator> = {
   name: 'config',
+  clients: true,
   start: (trial) => {
     let began = 0
     let done = 0
@@ -353,7 +408,7 @@ const config: Property = {
   },
 }
 
-export const LIVE_PROPERTIES: readonly Property[] = [
+export const LIVE_PROPERTIES: readonly Property<Coordinator>[] = [
   cache,
   groupMembership,
   configProperty('config-set', false),

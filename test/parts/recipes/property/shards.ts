@@ -4,17 +4,19 @@
  */
 import { shards } from '../../../../lib/recipes/index.js'
 import type { ShardRun } from '../../../../lib/recipes/index.js'
+import type { Coordinator } from '../../../../lib/index.js'
 import type { Property, User } from './frame.js'
 
 const COUNT = 7
 const PATH = '/shards/job'
 
-export const shardsProperty: Property = {
+export const shardsProperty: Property<Coordinator> = {
   name: 'shards',
+  clients: true,
   start: (trial) => {
-    const running = new Map<ShardRun, User>()
+    const running = new Map<ShardRun<Coordinator>, User<Coordinator>>()
     const newest = new Map<number, number>()
-    const held = (): ShardRun[] => [...running.keys()].filter((run) => run.held)
+    const held = (): ShardRun<Coordinator>[] => [...running.keys()].filter((run) => run.held)
     /** True if all shards are owned and spread evenly. */
     const isEven = (): boolean => {
       const owners = held().map((run) => running.get(run))
@@ -24,7 +26,7 @@ export const shardsProperty: Property = {
     return {
       use: async (user) => {
         const ending = new AbortController()
-        const job = async (signal: AbortSignal, run: ShardRun): Promise<void> => {
+        const job = async (signal: AbortSignal, run: ShardRun<Coordinator>): Promise<void> => {
           const before = newest.get(run.shard) ?? 0
           if (run.token <= before) trial.fail(`fence: token ${run.token} came after ${before}`)
           newest.set(run.shard, run.token)
