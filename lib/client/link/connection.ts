@@ -13,7 +13,7 @@ import { FrameCutter } from '../../shell/jute/frames.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
 import { hexOfLong } from '../../shell/jute/long.js'
 import { WIRE_ERROR, XID } from '../../shell/jute/opcodes.js'
-import { decodeNotification, decodeReply, xidOf } from '../../shell/jute/replies.js'
+import { decodeNotification, decodeReply, decodeReplyHeader } from '../../shell/jute/replies.js'
 import type { Notification, Reply } from '../../shell/jute/replies.js'
 import { writeRequest } from '../../shell/jute/requests.js'
 import type { ClientRequest } from '../../shell/jute/requests.js'
@@ -219,7 +219,7 @@ export class Connection implements ChannelListener {
   }
 
   #onFrame(frame: Uint8Array): void {
-    const xid = xidOf(frame)
+    const { xid } = decodeReplyHeader(frame)
     if (xid === XID.notification) return this.#listener.onEvent(decodeNotification(frame))
     const index = xid > 0 ? -1 : this.#unnumbered.findIndex((each) => each.xid === xid)
     const pending = index === -1 ? this.#pending.first : this.#unnumbered[index]

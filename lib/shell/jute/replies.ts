@@ -139,11 +139,6 @@ export function decodeReplyHeader(frame: Uint8Array): ReplyHeader {
   return readHeader(new JuteReader(frame))
 }
 
-/** @throws JuteError if the frame is malformed. */
-export function xidOf(frame: Uint8Array): number {
-  return new JuteReader(frame).int()
-}
-
 /**
  * @param kind The kind of the request that the frame answers.
  * @throws JuteError if the frame is malformed.
