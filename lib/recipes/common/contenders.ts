@@ -44,8 +44,17 @@ export function contendersOf(
   parent: string,
   labels: readonly string[],
 ): Contender[] {
+  return contendersAmong(parent, session.local.getChildrenSync(parent).children, labels)
+}
+
+/** Like `contendersOf`, for the children that a read has returned. */
+export function contendersAmong(
+  parent: string,
+  names: readonly string[],
+  labels: readonly string[],
+): Contender[] {
   const contenders: Contender[] = []
-  for (const name of session.local.getChildrenSync(parent).children) {
+  for (const name of names) {
     const contender = parseContender(parent, name)
     if (contender !== undefined && isLabelled(contender, labels)) contenders.push(contender)
   }

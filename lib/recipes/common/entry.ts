@@ -8,11 +8,14 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { UNKNOWN_NUMBER } from '../../app/api/names.js'
 import { op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { createContender } from './new-queues.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { createContender, createFromClient } from './new-queues.js'
 import { withParent } from './parents.js'
+import type { Stat } from './persistent-watch.js'
 import { abortable, isThere } from './requests.js'
 import { isLostWithSession } from './session-life.js'
 import { parseContender } from './contenders.js'
@@ -21,6 +24,9 @@ import { SharedWrites } from './shared-writes.js'
 
 const FLAGS = { ephemeral: true, sequential: true } as const
 const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
+
+/** Apache ZooKeeper counts in 32 bits. Then it repeats its greatest number, or gives negative ones. */
+const LAST_NUMBER = /^(2147483647|-\d+)$/
 
 const deletes = new SharedWrites()
 
@@ -61,7 +67,11 @@ export async function enter(
   })
 }
 
-async function create(options: EntryOptions, signal: AbortSignal | undefined): Promise<Entry> {
+async function create(
+  options: EntryOptions,
+  signal: AbortSignal | undefined,
+  isRepeat = false,
+): Promise<Entry> {
   const { session, path, data, queueData } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
@@ -71,31 +81,53 @@ async function create(options: EntryOptions, signal: AbortSignal | undefined): P
     const request = (): Promise<Created<Coordinator['id']>> =>
       session.patient.create(stem, data, FLAGS_WITH_STAT)
     const shared = options.sharesWrite === true ? op.create(stem, data, FLAGS) : undefined
-    const made = await createContender(session, path, shared, () =>
-      withParent(session, path, request, { signal, container: { data: queueData } }),
-    )
+    const alone = (): Promise<Created<Coordinator['id']>> =>
+      withParent(session, path, request, { signal, container: { data: queueData } })
+    const made = await (session.hasWholeTree
+      ? createContender(session, path, shared, alone)
+      : createFromClient(session, { path, data: queueData }, op.create(stem, data, FLAGS), alone))
+    // The answer was lost, and somebody has deleted the znode since.
+    if (made.path.endsWith(UNKNOWN_NUMBER)) return await create(options, signal, isRepeat)
+    if (!session.hasWholeTree && LAST_NUMBER.test(made.path.slice(stem.length))) {
+      await leave(session, made.path)
+      if (isRepeat) throw usedUp(path)
+      return await create(options, signal, true)
+    }
     const contender = parseContender(path, nameOf(made.path))
     if (contender === undefined)
       throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
-    if (queueData !== undefined) await initQueueData(session, path, queueData)
+    if (queueData !== undefined && session.hasWholeTree)
+      await initQueueData(session, path, queueData)
     return Object.assign(contender, { czxid: made.stat.czxid })
   } catch (error) {
     throw session.endReason ?? error
   }
 }
 
+function usedUp(path: string): Error {
+  const message = `the server has no more sequence numbers for ${path}: they begin again when it has deleted the empty znode`
+  return refusalError({ code: 'OVERLOADED', message })
+}
+
 /**
  * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
- * data stays; `TurnRules.check` (waiting.ts) validates it.
+ * data stays; `TurnRules.check` (turn-rules.ts) validates it.
+ *
+ * @param known The stat of that znode. Default: that of the local state.
  */
-async function initQueueData(session: Coordinator, path: string, data: Data): Promise<void> {
+export async function initQueueData(
+  session: Coordinator,
+  path: string,
+  data: Data,
+  known?: Stat,
+): Promise<void> {
   try {
-    const stat = session.local.existsSync(path)
+    const stat = known ?? session.local.existsSync(path)
     if (stat === null || stat.dataLength > 0) return
     await session.patient.setData(path, data, stat.version)
   } catch {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
-    // `TurnRules.check` (waiting.ts) validates the znode's data later.
+    // `TurnRules.check` (turn-rules.ts) validates the znode's data later.
   }
 }
 

@@ -4,11 +4,12 @@
  *
  * Those contenders have the same czxid. No two of them are in one queue, so the tokens of each queue still grow.
  */
+import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { createScaffolds, isUnborn } from './parents.js'
 import { PerPath } from './per-path.js'
 import { SharedWrites } from './shared-writes.js'
@@ -22,6 +23,9 @@ const writes = new SharedWrites()
 const followers = new PerPath<(() => void)[]>()
 /** The number of queues that each session is creating. */
 const counts = new WeakMap<Coordinator, number>()
+
+/** The creates of contenders that each client has not finished. */
+const unfinished = new WeakMap<object, Set<Promise<Made>>>()
 
 /**
  * Creates a contender. The calls of one session for one queue take effect in their order.
@@ -43,6 +47,61 @@ export function createContender(
   const end = (): void => void count(session, -1)
   made.then(end, end)
   return made
+}
+
+/**
+ * Like `createContender`, for a client. It learns only from a rejection that the queue is missing. So later calls for
+ * the queue wait for the answer to this one, whose znode then keeps the queue from being deleted.
+ */
+export function createFromClient(
+  session: Coordinator,
+  queue: { readonly path: string; readonly data: Data | undefined },
+  contender: Op,
+  alone: () => Promise<Made>,
+): Promise<Made> {
+  const lead = async (): Promise<Made> => {
+    const waiting: (() => void)[] = []
+    const forget = followers.set(session, queue.path, waiting)
+    try {
+      const withQueue = [op.create(queue.path, queue.data, CONTAINER), contender]
+      return (
+        (await attempt(session, [contender])) ??
+        (await attempt(session, withQueue)) ??
+        (await alone())
+      )
+    } finally {
+      forget()
+      for (const follow of waiting) follow()
+    }
+  }
+  const earlier = followers.get(session, queue.path)
+  const made =
+    earlier === undefined
+      ? lead()
+      : new Promise<Made>((resolve) => earlier.push(() => resolve(alone())))
+  const { target } = session.scope
+  const all = unfinished.get(target) ?? new Set()
+  const end = (): void => void all.delete(made)
+  unfinished.set(target, all.add(made))
+  made.then(end, end)
+  return made
+}
+
+/** Settles when the contenders that a client is creating now are answered. `undefined` if there are none. */
+export function whenEntered(session: Coordinator): Promise<unknown> | undefined {
+  const all = unfinished.get(session.current.scope.target)
+  return all === undefined || all.size === 0 ? undefined : Promise.allSettled(all)
+}
+
+/** @returns The result of the last operation; `undefined` if a parent is missing or the queue exists. */
+async function attempt(session: Coordinator, ops: readonly Op[]): Promise<Made | undefined> {
+  try {
+    const result = (await session.patient.multi(ops)).at(-1)
+    return result?.kind === 'create' ? result : undefined
+  } catch (error) {
+    if (codeOf(error) === 'NO_NODE' || codeOf(error) === 'NODE_EXISTS') return undefined
+    throw error
+  }
 }
 
 function count(session: Coordinator, change: number): number {

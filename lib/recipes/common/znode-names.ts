@@ -14,6 +14,9 @@ export const LABEL = {
   addition: 'add-',
 } as const
 
+/** The labels of kazoo's contenders. Its `Lock`, `WriteLock` and `Election` all use `lock`. */
+export const KAZOO_LABEL = { lock: '__lock__', reader: '__rlock__' } as const
+
 /** The child of a topic's znode that holds the latest messages (topic-messages.ts). */
 export const MESSAGES = 'topic-messages'
 

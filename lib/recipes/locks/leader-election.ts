@@ -1,19 +1,29 @@
 /** Elects one leader at a time: the first candidate in a queue. */
 import { joinPath } from '../../core/protocol/path.js'
-import { checkBoolean, checkOptions, checkSignal } from '../../app/api/arguments.js'
+import {
+  checkBoolean,
+  checkOptions,
+  checkRequestOptions,
+  checkSignal,
+} from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { quiet, untilDrain } from '../common/endings.js'
 import type { Entry } from '../common/entry.js'
+import { notReady } from '../common/mirrors.js'
+import { abortable } from '../common/requests.js'
 import { inSessions } from '../common/session-life.js'
 import { checkPlace } from './lock-base.js'
-import { Line, oneAtATime } from './line.js'
+import { LeaderCopy } from './leader-copy.js'
+import { Line } from './line.js'
+import { oneAtATime } from './turn-rules.js'
 import { Observation } from './leader-iterator.js'
 import type { Watch } from './leader-iterator.js'
 import { Ownership } from '../common/ownership.js'
 import { contend } from './waiting.js'
-import { LABEL } from '../common/znode-names.js'
+import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
 
-const RULE = oneAtATime(LABEL.candidate)
+const RULE = oneAtATime(LABEL.candidate, KAZOO_LABEL.lock)
 
 export interface CampaignOptions {
   /** Aborts the campaign. Has no effect once this candidate leads. */
@@ -74,11 +84,15 @@ export interface Leadership<S extends Coordinator = DefaultSession> extends Asyn
  *
  * The end of a leadership wakes only the next candidate.
  *
- * @see Curator: LeaderLatch, LeaderSelector
+ * @see Curator: LeaderLatch
  */
 export class LeaderElection<S extends Coordinator = DefaultSession> {
   readonly path: string
   readonly #session: S
+  /** Only on a client, while `ready` or an iterator needs it. */
+  #copy: LeaderCopy | undefined
+  /** Ends the use of the copy by `ready`. */
+  #release: (() => void) | undefined
 
   /** Sends no request. */
   constructor(session: S, path: string) {
@@ -109,21 +123,63 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
     checkOptions(options, ['signal', 'data', 'resume'])
     checkBoolean('resume', options?.resume)
     const { data, resume } = options ?? {}
-    return inSessions(this.#session, { signal, resume }, (session) => {
+    const refresh = (): Promise<void> | undefined => this.#copy?.refresh()
+    const won = inSessions(this.#session, { signal, resume }, (session) => {
       const queue = { session, path: this.path, label: LABEL.candidate, data, rule: RULE }
-      return contend(queue, signal, (entry) => leadership(session, entry))
+      return contend(queue, signal, (entry) => leadership(session, entry, refresh))
     })
+    if (this.#session.hasWholeTree) return won
+    // `leader()` shows a new leader when its campaign resolves. The wait ends with the leadership.
+    const { signal: ended } = await won
+    await abortable(refresh() ?? Promise.resolve(), ended, () => undefined).catch(() => undefined)
+    return won
+  }
+
+  /**
+   * Resolves when `leader()` shows all that was committed before this call. A client must await it before `leader()`,
+   * and then follows the leader until `close()`.
+   */
+  ready(options?: RequestOptions): Promise<void> {
+    return quiet(this.#session, options?.signal, this.#ready(options))
+  }
+
+  async #ready(options: RequestOptions | undefined): Promise<void> {
+    checkRequestOptions(options)
+    const synced = this.#session.patient.sync('/', options)
+    if (this.#session.hasWholeTree) return synced
+    const copy = this.#openCopy()
+    const earlier = this.#release
+    this.#release = copy.use(() => undefined)
+    earlier?.()
+    await synced
+    await abortable(copy.refresh(), options?.signal, () => undefined)
+    if (this.#release !== undefined) this.leader()
+  }
+
+  /** Ends what `ready()` has begun on a client. Campaigns, leaderships and iterators go on. */
+  close(): void {
+    this.#release?.()
+    this.#release = undefined
+  }
+
+  [Symbol.dispose](): void {
+    this.close()
   }
 
   /**
    * Returns the leader in the local state; `undefined` if there is none. The local state may be old, so the leader may
-   * have resigned already. Call `await session.sync()` first where that matters.
+   * have resigned already. Call `await ready()` first where that matters.
    *
-   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired.
+   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired, and on a client before `ready()`.
    * @throws The error that ended the session, if it has ended.
    */
   leader(): Leader<S> | undefined {
     const session = this.#session
+    if (!session.hasWholeTree) {
+      if (this.#copy === undefined || this.#copy.isUnused)
+        throw session.endReason ?? notReady(this.path)
+      return this.#copy.first
+    }
     const line = this.#line()
     try {
       const name = line.first()
@@ -144,10 +200,22 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
   observe(options?: ObserveOptions): AsyncIterableIterator<Leader<S> | undefined, undefined> {
     checkOptions(options, ['signal'])
     checkSignal(options?.signal)
+    if (!this.#session.hasWholeTree) {
+      let copy: LeaderCopy | undefined
+      const follow = (refresh: () => void): (() => void) => (copy = this.#openCopy()).use(refresh)
+      return new Observation(this.#session, () => copy?.first, isSame, options?.signal, follow)
+    }
     const read = (watch: Watch): Leader<S> | undefined => this.#readAndWatch(watch)
     // While the line is in use, a change of the leader does not read all candidates again.
-    const line = this.#line()
-    return new Observation(this.#session, read, isSame, options?.signal, () => line.release())
+    return new Observation(this.#session, read, isSame, options?.signal, () => {
+      const line = this.#line()
+      return () => line.release()
+    })
+  }
+
+  #openCopy(): LeaderCopy {
+    if (this.#copy?.isOver === false) return this.#copy
+    return (this.#copy = new LeaderCopy(this.#session, this.path, RULE.labels))
   }
 
   #line(): Line {
@@ -163,7 +231,12 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
   }
 }
 
-function leadership<S extends Coordinator>(session: S, entry: Entry): Leadership<S> {
+/** @param refresh Brings a client's copy of the leader up to date. */
+function leadership<S extends Coordinator>(
+  session: S,
+  entry: Entry,
+  refresh: () => Promise<void> | undefined,
+): Leadership<S> {
   const ending = new AbortController()
   let isResigning = false
   const ownership = new Ownership(session, entry, () => {
@@ -171,10 +244,13 @@ function leadership<S extends Coordinator>(session: S, entry: Entry): Leadership
     ending.abort(isResigning ? resigned : ownership.whyNotHeld())
   })
   ownership.check()
+  let resigning: Promise<void> | undefined
   const resign = (): Promise<void> => {
     // Read `held` before `release` clears it. A lost leadership must not be reported as a resignation.
     isResigning = ownership.held
-    return ownership.release()
+    return session.hasWholeTree
+      ? ownership.release()
+      : (resigning ??= ownership.release().then(refresh))
   }
   return {
     term: ownership.token,

@@ -31,16 +31,15 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
 
   /**
    * @param read Returns the value, and sets a watch on everything that the value depends on.
-   * @param onEnd Called once when the iterator ends.
+   * @param follow Gets a function that reads the value again. Its result is called once when the iterator ends.
    */
   constructor(
     session: Coordinator,
     read: (watch: Watch) => T,
     isSame: (left: T, right: T) => boolean,
     signal: AbortSignal | undefined,
-    onEnd: () => void,
+    follow: (refresh: () => void) => () => void,
   ) {
-    this.#stops.push(onEnd)
     this.#session = session
     this.#read = read
     this.#isSame = isSame
@@ -48,6 +47,7 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
       this.#end({ reason: signal.reason })
       return
     }
+    this.#stops.push(follow(() => this.#refresh()))
     this.#stops.push(onAliveChange(session, () => this.#refresh()))
     if (signal !== undefined) {
       this.#stops.push(onAbort(signal, () => this.#end({ reason: signal.reason })))
@@ -86,7 +86,7 @@ export class Observation<T> implements AsyncIterableIterator<T, undefined> {
       this.#next = isOld ? undefined : { value }
       this.#deliver()
     } catch (error) {
-      // CONNECTION_LOSS: a diverged replica is being repaired. The session's next state event repeats this read.
+      // CONNECTION_LOSS: a diverged replica is being repaired, or a client has not read the value yet. A call follows.
       if (codeOf(error) !== 'CONNECTION_LOSS') this.#end({ reason: error })
     }
   }

@@ -13,19 +13,10 @@ import type { Contender } from '../common/contenders.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
+import type { Rule } from './turn-rules.js'
 
 /** The line is read again if it keeps this many more departed contenders than present ones. */
 const DEPARTED_MAX = 64
-
-/** Says which contenders may have their turn together. */
-export interface Rule {
-  /** Equal for equal rules. */
-  readonly name: string
-  /** The labels (name parts such as `lock-`) of the znodes that belong to the queue. */
-  readonly labels: readonly string[]
-  /** True if `next` may join the `count` contenders that have their turn. `latest` was the last to get it. */
-  admits(next: Contender, count: number, latest: Contender): boolean
-}
 
 type News = Pick<WatchEvent, 'type' | 'path'>
 
@@ -199,9 +190,4 @@ export class Line {
   #wake(names: readonly string[]): void {
     for (const name of names) this.#wakers.get(name)?.()
   }
-}
-
-/** The rule of a queue in which one contender at a time has its turn. */
-export function oneAtATime(label: string): Rule {
-  return { name: label, labels: [label], admits: () => false }
 }

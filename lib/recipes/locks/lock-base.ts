@@ -20,7 +20,7 @@ import { inSessions } from '../common/session-life.js'
 import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
 import { Ownership } from '../common/ownership.js'
 import { contend, contendNow } from './waiting.js'
-import type { TurnRules } from './waiting.js'
+import type { TurnRules } from './turn-rules.js'
 
 /** An acquired znode, and the session that owns it. */
 export interface Own extends Pick<Entry, 'path' | 'czxid'> {

@@ -1,11 +1,11 @@
 /** The lock without the herd effect: a release wakes only the next contender. */
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
-import { oneAtATime } from './line.js'
+import { oneAtATime } from './turn-rules.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
-import { LABEL } from '../common/znode-names.js'
+import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
 
-const RULE = oneAtATime(LABEL.lock)
+const RULE = oneAtATime(LABEL.lock, KAZOO_LABEL.lock)
 
 /**
  * A lock with one holder at a time, in the order of the calls.
@@ -21,7 +21,7 @@ const RULE = oneAtATime(LABEL.lock)
  *
  * A lock costs two writes, which concurrent calls may share. All sessions may read and change its znodes, because every contender must see the others.
  *
- * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator: InterProcessSemaphoreMutex
+ * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator: InterProcessMutex
  */
 export class Lock<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
   /** Sends no request. */

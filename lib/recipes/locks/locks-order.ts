@@ -6,6 +6,7 @@
  */
 import { Fifo } from '../../core/base/fifo.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { whenEntered } from '../common/new-queues.js'
 import { PerPath } from '../common/per-path.js'
 
 /** The undecided requests with `ifAvailable` for one name, and the calls behind them. */
@@ -74,23 +75,21 @@ export class LocksOrder {
     const order = orders.get(session, path) ?? new LocksOrder(session, path)
     // After the first sync the create is answered, and after the second one the delete.
     const sync = (): Promise<void> => order.#session.patient.sync().catch(() => undefined)
-    const withdrawal = sync()
-      .then(sync)
-      .then(() => {
-        if (order.#withdrawal === withdrawal) order.#withdrawal = undefined
-        order.#endIfIdle()
-      })
+    const withdrawal = (whenEntered(session)?.then(sync) ?? sync()).then(sync).then(() => {
+      if (order.#withdrawal === withdrawal) order.#withdrawal = undefined
+      order.#endIfIdle()
+    })
     order.#withdrawal = withdrawal
   }
 
   /** Resolves when all earlier requests are sent or withdrawn. `undefined` if they are already. */
   static sent(session: Coordinator, path: string): Promise<unknown> | undefined {
     const order = orders.get(session, path)
-    if (order === undefined) return undefined
+    if (order === undefined) return whenEntered(session)
     const passed = [...order.#gates.values()].map(
       ({ waiting }) => new Promise<void>((start) => waiting.push({ mode: undefined, start })),
     )
-    return Promise.all([order.#withdrawal, ...passed])
+    return Promise.all([order.#withdrawal, ...passed]).then(() => whenEntered(session))
   }
 
   #admit(name: string, gate: Gate): void {

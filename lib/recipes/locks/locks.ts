@@ -7,8 +7,10 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { attempt, Deferred } from '../../app/api/deferred.js'
 import { decodeName, encodeName } from '../../app/api/names.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
 import { contendersOf } from '../common/contenders.js'
 import { isExpected, quiet } from '../common/endings.js'
+import { mirrored } from '../common/mirrors.js'
 import { checkPlace } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
 import { LocksOrder } from './locks-order.js'
@@ -16,6 +18,9 @@ import { toRequest } from './locks-request.js'
 import type { LockMode, LockRequest, LockRequestOptions } from './locks-request.js'
 import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
 import { abortable, childrenOf } from '../common/requests.js'
+
+/** So often a client tries to find one moment for a query. */
+const QUERY_ROUNDS_MAX = 8
 
 /** The standard's `Lock`, with the fields of a `LockHandle`. */
 export interface GrantedLock<S extends Coordinator = DefaultSession> extends Pick<
@@ -77,7 +82,10 @@ export class Locks<S extends Coordinator = DefaultSession> {
     })
   }
 
-  /** Lists the requests of all processes, as they were at one moment during the call. */
+  /**
+   * Lists the requests of all processes, as they were at one moment during the call. If the requests never pause, a
+   * client shows each as it was at some moment during the call.
+   */
   query(options?: RequestOptions): Promise<LocksSnapshot> {
     return quiet(this.#session, options?.signal, this.#query(options))
   }
@@ -127,8 +135,13 @@ export class Locks<S extends Coordinator = DefaultSession> {
     const session = this.#session
     const sent = LocksOrder.sent(session, this.path)
     if (sent !== undefined) await abortable(sent, options?.signal, () => undefined)
-    for (;;) {
-      await session.patient.sync('/', options)
+    return mirrored(session, this.path, 'atomicSubtree', (mirror) => this.#read(mirror, options))
+  }
+
+  async #read(mirror: Mirror, options: RequestOptions | undefined): Promise<LocksSnapshot> {
+    for (let round = 1; ; round++) {
+      await this.#session.patient.sync('/', options)
+      if (!mirror.isExact && round < QUERY_ROUNDS_MAX) continue
       try {
         return this.#snapshot()
       } catch (error) {

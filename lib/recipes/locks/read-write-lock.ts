@@ -6,15 +6,18 @@ import type { Contender } from '../common/contenders.js'
 import { leave } from '../common/entry.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { Adopt } from './lock-base.js'
-import type { Rule } from './line.js'
+import type { Rule } from './turn-rules.js'
 import type { Lockable, LockHandle } from './lock-handle.js'
 import type { Ownership } from '../common/ownership.js'
-import { LABEL } from '../common/znode-names.js'
+import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
 
 export const READ_WRITE_RULE: Rule = {
   name: 'read-write',
-  labels: [LABEL.reader, LABEL.writer],
+  labels: [LABEL.reader, LABEL.writer, KAZOO_LABEL.reader, KAZOO_LABEL.lock],
+  hasDowngrade: true,
   admits: (next, _count, latest) => isReader(next) && isReader(latest),
+  blockers: (before, waiting) =>
+    (isReader(waiting) ? before.filter((other) => !isReader(other)) : before).slice(-1),
 }
 
 /** The handle of a writer. */
@@ -70,7 +73,7 @@ export class ReadWriteLock<S extends Coordinator = DefaultSession> implements As
 }
 
 export function isReader({ label }: Contender): boolean {
-  return label.endsWith(LABEL.reader)
+  return label.endsWith(LABEL.reader) || label.endsWith(KAZOO_LABEL.reader)
 }
 
 function writeHandle<S extends Coordinator>(

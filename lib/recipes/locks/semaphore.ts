@@ -1,7 +1,7 @@
 /** A limited number of permits. Callers get them in the order of the calls. */
 import { badArguments, describe } from '../../app/api/arguments.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
-import type { Rule } from './line.js'
+import type { Rule } from './turn-rules.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
 import { LABEL } from '../common/znode-names.js'
@@ -34,8 +34,9 @@ export class Semaphore<S extends Coordinator = DefaultSession> extends LockBase<
       name: `${permits} permits`,
       labels: [LABEL.permit],
       admits: (_next, count) => count < permits,
+      blockers: (before) => before.slice(-permits),
     }
-    const check = (current: Coordinator): void => checkPermits(current, path, data)
+    const check = (stored: string): void => checkPermits(path, stored, data)
     super(
       session,
       path,
@@ -46,8 +47,7 @@ export class Semaphore<S extends Coordinator = DefaultSession> extends LockBase<
   }
 }
 
-function checkPermits(session: Coordinator, path: string, expected: string): void {
-  const { data } = session.local.getDataSync(path, { encoding: 'utf8' })
+function checkPermits(path: string, data: string, expected: string): void {
   if (data === expected) return
   throw badArguments(
     `the semaphore ${path} has ${describe(data)} permits, not ${expected}: all processes must use the same number`,

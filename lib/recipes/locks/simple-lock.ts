@@ -1,11 +1,10 @@
 /** The first lock of the ZooKeeper paper: one znode that all contenders try to create and watch. */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { abortable, isThere } from '../common/requests.js'
 import { leave } from '../common/entry.js'
-import { onAliveChange } from '../common/session-life.js'
+import { awaitState } from '../common/await-state.js'
 import { plainHandle, checkPlace, LockBase } from './lock-base.js'
 import type { Contest, Own } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
@@ -55,7 +54,12 @@ async function wait<T>(
 ): Promise<{ readonly value: T }> {
   for (;;) {
     signal.throwIfAborted()
-    await goneOrAborted(session, path, signal)
+    // All waiting processes wake at the same time: this is the herd effect.
+    await awaitState(
+      { session, path },
+      () => session.local.existsSync(path) === null || undefined,
+      signal,
+    )
     const taken = await tryTake(session, path, signal, take)
     if (taken !== undefined) return taken
   }
@@ -103,34 +107,4 @@ async function createOwn(session: Coordinator, path: string): Promise<Own | unde
     if (codeOf(error) === 'NODE_EXISTS') return undefined
     throw session.endReason ?? error
   }
-}
-
-/**
- * Resolves when the znode is deleted. All waiting processes wake at the same time: this is the herd effect. Rejects if
- * the signal is aborted or the session ends.
- */
-function goneOrAborted(session: Coordinator, path: string, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    let isOver = false
-    const check = (): void => {
-      // Ignore calls after the wait has ended: removing the watch calls this listener once more.
-      if (isOver) return
-      try {
-        if (session.local.existsSync(path, { watch: check }) === null) finish(resolve)
-      } catch (error) {
-        if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(error))
-      }
-    }
-    const stopAbort = onAbort(signal, () => finish(() => reject(signal.reason)))
-    const stopLife = onAliveChange(session, check)
-    const finish = (settle: () => void): void => {
-      if (isOver) return
-      isOver = true
-      stopAbort()
-      stopLife()
-      session.removeWatches(path, check, { type: 'data' }).catch(() => undefined)
-      settle()
-    }
-    check()
-  })
 }

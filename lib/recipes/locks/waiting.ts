@@ -1,26 +1,17 @@
 /**
  * Makes a contender (for a lock, a permit or leadership) wait for its turn. The contender reads the local state, which
  * contains all earlier contenders. So waiting sends no requests to the ensemble. line.ts decides whose turn it is.
+ * On a client, listed-line.ts does.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
 import { abortable } from '../common/requests.js'
 import { enter, leave } from '../common/entry.js'
-import type { EntryOptions, Entry } from '../common/entry.js'
+import type { Entry } from '../common/entry.js'
 import { onAliveChange } from '../common/session-life.js'
 import { Line } from './line.js'
-import type { Rule } from './line.js'
-
-/** A queue, and the contender that enters it. Its session must not resume, because it owns the contender's znode. */
-export interface TurnRules extends EntryOptions {
-  readonly rule: Rule
-  /** Throws if this contender must not enter the queue. */
-  readonly check?: ((session: Coordinator) => void) | undefined
-}
-
-/** `gone`: the contender's own znode was deleted by another client. */
-type TurnState = 'turn' | 'wait' | 'gone'
+import { ListedLine } from './listed-line.js'
+import type { Outlook, TurnRules, TurnState } from './turn-rules.js'
 
 type Outcome<T> = { readonly kind: 'taken'; readonly value: T } | { readonly kind: 'gone' }
 
@@ -38,12 +29,12 @@ export async function contend<T>(
   signal: AbortSignal | undefined,
   take: (entry: Entry) => T,
 ): Promise<T> {
-  const outlook = new Outlook(queue)
+  const outlook = outlookOf(queue)
   try {
     for (;;) {
-      const entry = await enter(queue, signal)
+      const entry = await enterAndLook(queue, outlook, signal)
       try {
-        const outcome = await awaitTurn(outlook, entry, signal, take)
+        const outcome = await awaitTurn(queue, outlook, entry, signal, take)
         if (outcome.kind === 'taken') return outcome.value
       } catch (error) {
         leaveQuietly(queue, entry)
@@ -62,15 +53,18 @@ export async function contendNow<T>(
   take: (entry: Entry) => T,
 ): Promise<T | undefined> {
   const { session } = queue
-  const outlook = new Outlook(queue)
+  const outlook = outlookOf(queue)
   try {
+    if (outlook.look) await abortable(outlook.look(), signal, () => undefined)
     if (outlook.isTaken()) {
       // The local state may be stale. Check with a sync, not by entering the queue: a new znode could block others.
       await session.patient.sync('/', { signal })
+      if (outlook.look) await abortable(outlook.look(), signal, () => undefined)
       if (outlook.isTaken()) return undefined
     }
-    const entry = await enter(queue, signal)
+    const entry = await enterAndLook(queue, outlook, signal)
     try {
+      if (outlook.look) await abortable(outlook.look(entry), signal, () => undefined)
       if (outlook.turnOf(entry) === 'turn' && session.alive) return take(entry)
     } catch (error) {
       leaveQuietly(queue, entry)
@@ -83,8 +77,22 @@ export async function contendNow<T>(
   }
 }
 
-/** What one call sees of its queue. It uses the line only if there are other contenders. */
-class Outlook {
+function outlookOf(queue: TurnRules): Outlook {
+  return queue.session.hasWholeTree ? new LocalOutlook(queue) : ListedLine.outlook(queue)
+}
+
+function enterAndLook(
+  queue: TurnRules,
+  outlook: Outlook,
+  signal: AbortSignal | undefined,
+): Promise<Entry> {
+  const entering = enter(queue, signal)
+  outlook.onEnter?.()
+  return entering
+}
+
+/** What one call of a replica sees of its queue. It uses the line only if there are other contenders. */
+class LocalOutlook implements Outlook {
   readonly queue: TurnRules
   #line: Line | undefined
 
@@ -101,16 +109,19 @@ class Outlook {
   turnOf({ path, name, czxid }: Entry): TurnState {
     const { session, check } = this.queue
     if (session.local.existsSync(path)?.czxid !== czxid) return 'gone'
-    check?.(session)
+    check?.(this.#data)
     return this.#children === 1 || this.line.hasTurn(name) ? 'turn' : 'wait'
   }
 
-  /** True if a new contender would have to wait, according to this process's copy of the tree. */
+  onTurn({ name }: Entry, wake: () => void): () => void {
+    return this.line.onTurn(name, wake)
+  }
+
   isTaken(): boolean {
-    const { session, check, label } = this.queue
+    const { check, label } = this.queue
     try {
       if (this.#children === 0) return false
-      check?.(session)
+      check?.(this.#data)
       return !this.line.isOpenTo(label)
     } catch {
       // A read or `check` threw. The local state may be stale, so let the caller try to enter.
@@ -122,6 +133,10 @@ class Outlook {
     this.#line?.release()
   }
 
+  get #data(): string {
+    return this.queue.session.local.getDataSync(this.queue.path, { encoding: 'utf8' }).data
+  }
+
   get #children(): number {
     return this.queue.session.local.existsSync(this.queue.path)?.numChildren ?? 0
   }
@@ -129,12 +144,12 @@ class Outlook {
 
 /** Resolves when it is the contender's turn or its znode was deleted. */
 function awaitTurn<T>(
+  { session }: TurnRules,
   outlook: Outlook,
   entry: Entry,
   signal: AbortSignal | undefined,
   take: (entry: Entry) => T,
 ): Promise<Outcome<T>> {
-  const { session } = outlook.queue
   return new Promise((resolve, reject) => {
     signal?.throwIfAborted()
     let stops: (() => void)[] | undefined = []
@@ -158,7 +173,7 @@ function awaitTurn<T>(
       }
     }
     check()
-    stops?.push(outlook.line.onTurn(entry.name, check), onAliveChange(session, check))
+    stops?.push(outlook.onTurn(entry, check), onAliveChange(session, check))
     if (signal !== undefined)
       stops?.push(onAbort(signal, () => finish(() => reject(signal.reason))))
   })

@@ -109,6 +109,7 @@ function lockProperty(
 ): Property {
   return {
     name,
+    clients: true,
     start: (trial): Subject => {
       const holders = new Holders(trial, together)
       return {
@@ -221,6 +222,7 @@ async function requestOnce(
 
 const webLocks: Property = {
   name: 'locks',
+  clients: true,
   start: (trial) => {
     const names = ['', '/'].map((name) => ({ name, holders: new Holders(trial) }))
     return {
@@ -242,6 +244,7 @@ const webLocks: Property = {
 
 const readWriteLock: Property = {
   name: 'read-write-lock',
+  clients: true,
   start: (trial) => {
     const holders = new Holders(trial)
     return {
@@ -283,6 +286,7 @@ async function downgradeOnce(user: User, lock: ReadWriteLock, holders: Holders):
 
 const leaderElection: Property = {
   name: 'leader-election',
+  clients: true,
   start: (trial) => {
     const holders = new Holders(trial)
     return {
@@ -317,6 +321,7 @@ function asHandle(leadership: Leadership): LockHandle {
 
 const singletonProperty: Property = {
   name: 'singleton',
+  clients: true,
   start: (trial) => {
     const holders = new Holders(trial)
     return {
@@ -364,6 +369,7 @@ async function runSingleton(user: User, holders: Holders): Promise<void> {
 /** Each user takes several locks at once. Most are new, and other users ask for some of them at the same time. */
 const lockPerKey: Property = {
   name: 'lock-per-key',
+  clients: true,
   start: (trial): Subject => {
     const all: Holders[] = []
     const useKey = async (user: User, key: number): Promise<void> => {
