@@ -12,7 +12,7 @@ import { UNKNOWN_NUMBER } from '../../app/api/names.js'
 import { op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { refusalError } from '../../app/api/refusal.js'
+import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import { createContender, createFromClient } from './new-queues.js'
 import { withParent } from './parents.js'
 import type { Stat } from './persistent-watch.js'
@@ -50,6 +50,8 @@ export interface EntryOptions {
   readonly queueData?: Data | undefined
   /** Contenders of several new queues may share a write, and so their czxid (new-queues.ts). Excludes `queueData`. */
   readonly sharesWrite?: boolean | undefined
+  /** Others act on the znode as soon as it exists, so it must not be created a second time. Any number will do. */
+  readonly isOnce?: boolean | undefined
 }
 
 /**
@@ -72,7 +74,7 @@ async function create(
   signal: AbortSignal | undefined,
   isRepeat = false,
 ): Promise<Entry> {
-  const { session, path, data, queueData } = options
+  const { session, path, data, queueData, isOnce } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
   const label = `${session.id}-${options.label}`
@@ -87,8 +89,15 @@ async function create(
       ? createContender(session, path, shared, alone)
       : createFromClient(session, { path, data: queueData }, op.create(stem, data, FLAGS), alone))
     // The answer was lost, and somebody has deleted the znode since.
-    if (made.path.endsWith(UNKNOWN_NUMBER)) return await create(options, signal, isRepeat)
-    if (!session.hasWholeTree && LAST_NUMBER.test(made.path.slice(stem.length))) {
+    if (made.path.endsWith(UNKNOWN_NUMBER)) {
+      if (isOnce === true) throw outcomeUnknown(`somebody has deleted the new znode in ${path}`)
+      return await create(options, signal, isRepeat)
+    }
+    if (
+      !session.hasWholeTree &&
+      isOnce !== true &&
+      LAST_NUMBER.test(made.path.slice(stem.length))
+    ) {
       await leave(session, made.path)
       if (isRepeat) throw usedUp(path)
       return await create(options, signal, true)

@@ -15,6 +15,7 @@ import type { Coordinator, DefaultSession } from '../../app/session/coordinator.
 import { Cron } from './cron.js'
 import { stepOf } from './due-time.js'
 import { endless } from '../common/endings.js'
+import { inSessions } from '../common/session-life.js'
 import { checkJob, runInTurn } from './singleton.js'
 import type { SingletonRun, Turn } from './singleton.js'
 import { SettledTimes } from './settled-times.js'
@@ -115,9 +116,20 @@ async function start(
   const cron = new Cron(expression, timeZone, session.clock.wall())
   const path = `/schedules/${name}`
   const plan = { path, cron, job, missed, onError, signal }
+  if (!session.hasWholeTree) await createState(session, path, stop)
   return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
     stop,
     resume: true,
+  })
+}
+
+/** The election would create the znode as a container. Apache ZooKeeper deletes an empty one, although it has data. */
+async function createState(given: Coordinator, path: string, signal: AbortSignal): Promise<void> {
+  await inSessions(given, { signal, resume: true }, async ({ patient }) => {
+    if ((await patient.exists(path, { signal })) === null)
+      await patient.createPath(path, '', { signal })
+  }).catch((error: unknown) => {
+    throw signal.aborted ? signal.reason : error
   })
 }
 
@@ -142,13 +154,15 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
   let busyUntil = -Infinity
   for (;;) {
     signal.throwIfAborted()
-    const now = session.clock.wall()
-    const state = read(session, plan)
-    if (state === undefined) {
+    const found = session.hasWholeTree
+      ? tryRead(session, path)
+      : await session.patient.getData(path, { encoding: 'utf8', signal })
+    if (found === undefined) {
       await sleep(session, REPAIR_MS, signal)
       continue
     }
-    const { settled, former, version } = state
+    const now = session.clock.wall()
+    const { settled, former, version } = stateIn(found, cron)
     const step = stepOf(cron, former, settled, now)
     if ('wakeAt' in step) {
       await sleep(session, Math.min(step.wakeAt - now, SLEEP_MS_MAX), signal)
@@ -215,16 +229,8 @@ function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string 
   return JSON.stringify({ expression, timeZone, settled })
 }
 
-/**
- * Reads the state from this process's copy of the tree. If the copy is stale, the next write fails with `BAD_VERSION`.
- * By then the copy has caught up, and the caller reads again.
- *
- * @returns `undefined` while a diverged replica is being repaired.
- */
-function read(session: Coordinator, { path, cron }: Plan): State | undefined {
-  const found = tryRead(session, path)
-  if (found === undefined) return undefined
-  const { data, stat } = found
+/** If the znode was read from a stale tree, the next write fails with `BAD_VERSION`. By then that tree has caught up. */
+function stateIn({ data, stat }: { data: string; stat: Stat }, cron: Cron): State {
   const fields = fieldsIn(data)
   const settled = SettledTimes.from(fields['settled'])
   const former = data === stateOf(cron, settled) ? cron : cronIn(fields)
@@ -248,6 +254,7 @@ function fieldsIn(data: string): Partial<Record<string, unknown>> {
   }
 }
 
+/** @returns `undefined` while a diverged replica is being repaired. */
 function tryRead(session: Coordinator, path: string): { data: string; stat: Stat } | undefined {
   try {
     return session.local.getDataSync(path, { encoding: 'utf8' })

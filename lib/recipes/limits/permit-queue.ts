@@ -8,7 +8,7 @@ import { inSessions, onAliveChange } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import { PermitStock } from './permit-stock.js'
 import type { Look } from './permit-stock.js'
-import type { Rate } from './permit-znodes.js'
+import type { Found, Rate } from './permit-znodes.js'
 import { WriteTurns } from './write-turns.js'
 
 /** The usual pause before a batch. It lets another process finish a write, unless answers are slow. */
@@ -157,7 +157,7 @@ export class PermitQueue {
 
   /** Makes one attempt to replace the batch of this process, or waits until an attempt makes sense. */
   async #step(session: Coordinator): Promise<void> {
-    const look = this.#look(session)
+    const look = session.hasWholeTree ? this.#look(session) : await this.#fetchLook(session)
     if (look === undefined) return pause(session, REPAIR_MS).ended
     if (this.#stock.unused === 0) {
       if (this.#isFull(look)) return this.#awaitRoom(session, look)
@@ -167,7 +167,9 @@ export class PermitQueue {
     const turns = WriteTurns.of(session)
     const waiting = turns.begin()
     try {
-      await this.#take(session, waiting ? await waiting.then(() => this.#look(session)) : look)
+      const lookAgain = (): Look | undefined | Promise<Look | undefined> =>
+        session.hasWholeTree ? this.#look(session) : this.#fetchLook(session)
+      await this.#take(session, waiting ? await waiting.then(lookAgain) : look)
     } finally {
       turns.end()
     }
@@ -176,17 +178,22 @@ export class PermitQueue {
   async #take(session: Coordinator, look: Look | undefined): Promise<void> {
     const [stock, calls] = [this.#stock, this.#calls.size]
     if (look === undefined || (stock.unused === 0 && (calls === 0 || this.#isFull(look)))) return
-    if (!(await stock.take(session, look, calls))) return
+    const written = await stock.take(session, look, calls)
+    if (written === undefined) return
     this.#rivalry = this.#losses > 0 ? RIVALRY : Math.max(this.#rivalry - 1, 0)
     // The stock learns the time of the new batch, and remembers it if the leader deletes the log.
-    this.#look(session)
+    this.#look(session, session.hasWholeTree ? undefined : written)
     this.#losses = 0
     if (stock.hasPermit) this.#pause(session)
   }
 
-  #look(session: Coordinator): Look | undefined {
+  async #fetchLook(session: Coordinator): Promise<Look | undefined> {
+    return this.#look(session, await this.#stock.fetch(session))
+  }
+
+  #look(session: Coordinator, fetched?: Found): Look | undefined {
     try {
-      const look = this.#stock.look(session)
+      const look = this.#stock.look(session, fetched)
       const zxid = look.stored.stat?.mzxid
       if (zxid !== this.#seenZxid && this.#seenZxid !== undefined) this.#losses += 1
       this.#seenZxid = zxid
@@ -202,16 +209,23 @@ export class PermitQueue {
   }
 
   /** Waits until permits stop counting, or until another process writes. That one may have given permits back. */
-  async #awaitRoom(session: Coordinator, { freeAt }: Look): Promise<void> {
+  async #awaitRoom(session: Coordinator, { freeAt, stored }: Look): Promise<void> {
     for (const call of this.#tries) call.resolve(false)
     if (this.#calls.size === 0) return
     const full = pause(session, freeAt - session.clock.mono())
-    const stop = observe(session, this.#rate.path, 'persistent', {
+    const { path } = this.#rate
+    // Another process may have written between a client's look and its watch.
+    const check = (): void => {
+      if (!session.hasWholeTree && hasChanged(session, path, stored.stat?.mzxid)) full.end()
+    }
+    const stop = observe(session, path, 'persistent', {
       onEvent: ({ type }) => {
         if (type !== 'NodeChildrenChanged') full.end()
       },
+      onState: check,
       onEnd: full.end,
     })
+    check()
     this.#full = full
     await full.ended
     this.#full = undefined
@@ -229,6 +243,15 @@ export class PermitQueue {
     const forRivalsMs = Math.min(4 * LeaderTiming.of(session).answerMs, intervalMs / 4, 1000)
     const pauseMs = this.#rivalry > 0 ? Math.max(aloneMs, forRivalsMs) : aloneMs
     this.#pausedUntil = session.clock.mono() + (this.#losses > 4 ? 0 : pauseMs / 2 ** this.#losses)
+  }
+}
+
+/** False while the client's copy is being loaded. */
+function hasChanged(session: Coordinator, path: string, mzxid: number | undefined): boolean {
+  try {
+    return session.local.existsSync(path)?.mzxid !== mzxid
+  } catch {
+    return false
   }
 }
 

@@ -5,25 +5,32 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import type { Stat } from '../common/persistent-watch.js'
 import type { Clock } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderTiming } from '../common/leader-timing.js'
 import { createScaffolds } from '../common/parents.js'
+import { sweepFor } from './permit-sweep.js'
 import { PermitWindow } from './permit-window.js'
 import type { Counted } from './permit-window.js'
 import {
   HOLD_MS_MAX,
   LOGS,
   batchSizeMax,
+  fetchPermits,
   opsToTake,
+  parsePermits,
   pathsOf,
   readPermits,
+  ttlOf,
+  writtenBy,
 } from './permit-znodes.js'
-import type { Batch, Paths, Rate, Stored, Taking } from './permit-znodes.js'
+import type { Batch, Found, Paths, Rate, Stored, Taking } from './permit-znodes.js'
 
 /** The refusals of a write that mean that the znodes have changed since the look. */
 const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 'NOT_EMPTY']
+
+/** The origins that have refused a time to live. */
+const withoutTtl = new WeakSet<object>()
 
 /** The state of the limiter at one moment. */
 export interface Look extends Counted {
@@ -106,9 +113,15 @@ export class PermitStock {
     this.#held = undefined
   }
 
-  /** Reads the znodes. The result does not count the unused permits of this process. */
-  look(session: Coordinator): Look {
-    const stored = readPermits(session, this.#rate, this.#paths)
+  /** Reads the znodes for a client's `look`. */
+  fetch(session: Coordinator): Promise<Found> {
+    return fetchPermits(session, this.#paths)
+  }
+
+  /** Reads the znodes, unless a client has fetched them. The result does not count the unused permits of this process. */
+  look(session: Coordinator, fetched: Found | undefined): Look {
+    const found = fetched ?? readPermits(session, this.#rate, this.#paths)
+    const stored = parsePermits(this.#rate, this.#paths, found)
     const counted = this.#window.look(stored)
     const own = counted.batches.find((batch) => this.#contains(batch))
     if (own === undefined) return { ...counted, stored }
@@ -121,40 +134,48 @@ export class PermitStock {
    * Replaces the batch of this process by a new one, which may be empty.
    *
    * @param calls The number of calls that wait.
-   * @returns false if the znodes have changed since the look.
+   * @returns The znodes as the write has left them; `undefined` if they have changed since the look.
    */
-  async take(session: Coordinator, look: Look, calls: number): Promise<boolean> {
+  async take(session: Coordinator, look: Look, calls: number): Promise<Found | undefined> {
     const free = Math.max(this.#rate.limit - look.taken, 0)
     const wanted = calls === 0 ? 0 : Math.max(calls, this.#streak)
     const count = Math.min(wanted, free, batchSizeMax(this.#rate))
     const holdMs = this.#holdMs(count > calls)
     const earlier = look.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
     const sentAt = this.#clock.mono()
-    const taking = { earlier, holdMs, count, unused: this.unused }
-    const stat = await this.#write(session, look.stored, taking)
-    if (stat === undefined) return false
+    const hasTtl = session.hasWholeTree || !withoutTtl.has(session.origin.identity)
+    const taking = { earlier, holdMs, count, unused: this.unused, hasTtl }
+    const written = await this.#write(session, look.stored, taking)
+    const stat = written?.log?.stat
+    if (stat === undefined) return undefined
     this.#timing.onAnswer(stat, sentAt)
+    if (!hasTtl) sweepFor(session, ttlOf(this.#rate, look.stored, taking))
     if (calls === 0) this.#streak = (this.#held?.count ?? 0) - this.unused
     // The write may have hit a log that was deleted and created again. It has not counted the permits of that log.
     const isSameLog = stat.version === 0 || stat.czxid === look.stored.log?.stat.czxid
     const held = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
     this.#held = isSameLog ? held : undefined
-    return true
+    return written
   }
 
-  /** Returns the stat of the log; `undefined` after a conflict. */
-  async #write(session: Coordinator, stored: Stored, taking: Taking): Promise<Stat | undefined> {
+  /** Returns `undefined` after a conflict. */
+  async #write(session: Coordinator, stored: Stored, taking: Taking): Promise<Found | undefined> {
     const ops = opsToTake(this.#rate, this.#paths, stored, taking, this.#clock.wall())
     const whole = session.whole
-    const parents = [
+    const createParents = (): Promise<void>[] => [
       ...(stored.stat ? [] : createScaffolds(session, parentOf(this.#rate.path))),
       ...createScaffolds(whole, LOGS),
     ]
+    let parents = session.hasWholeTree ? createParents() : []
     try {
-      const result = (await whole.multi(ops)).at(-1)
-      return result !== undefined && 'stat' in result ? result.stat : undefined
+      return writtenBy(this.#paths, ops, await whole.multi(ops))
     } catch (error) {
-      if (!CONFLICTS.includes(codeOf(error))) throw error
+      const code = codeOf(error)
+      // The write may have given back the unused permits. A second one would give back permits that were used.
+      if (code === 'OUTCOME_UNKNOWN') this.abandon()
+      if (code === 'UNIMPLEMENTED' && taking.hasTtl) withoutTtl.add(session.origin.identity)
+      else if (!CONFLICTS.includes(code)) throw error
+      if (code === 'NO_NODE' && !session.hasWholeTree) parents = createParents()
     }
     // If a parent could not be created, another attempt would fail too.
     await Promise.all(parents)

@@ -1,5 +1,6 @@
 /**
  * The two znodes of a rate limiter. One multi writes both, and the leader deletes both when their time to live is over.
+ * At a server without times to live, the clients do that (permit-sweep.ts).
  *
  * The limiter's own znode has the format `{"end":1700000000000,"taken":3}`: the end of a fixed interval, and the
  * permits taken in it. Older releases know only this znode, and accept no other format.
@@ -7,7 +8,10 @@
  * The log lists the batches of permits that still count. It is not a child or a sibling of the own znode, because
  * programs list their limiters, and reset one by deleting or emptying its znode. A reset voids the batches of the log.
  */
+import type { OperationResult } from '../../core/protocol/request.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { fetchTexts } from '../common/server-reads.js'
+import type { Znode } from '../common/server-reads.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -73,6 +77,12 @@ type BatchFields = readonly [
   count: number,
 ]
 
+/** A limiter's two znodes at one moment. */
+export interface Found {
+  readonly own: Znode<string> | undefined
+  readonly log: Znode<string> | undefined
+}
+
 export interface Stored {
   /** The stat of the limiter's own znode. */
   readonly stat: Stat | undefined
@@ -89,6 +99,8 @@ export interface Taking {
   readonly count: number
   /** The number of unused permits that the write gives back. `earlier` does not contain them. */
   readonly unused: number
+  /** False if the server refuses znodes with a time to live. */
+  readonly hasTtl: boolean
 }
 
 export function pathsOf({ scope }: Coordinator, { path }: Rate): Paths {
@@ -97,20 +109,30 @@ export function pathsOf({ scope }: Coordinator, { path }: Rate): Paths {
   return { own, log: `${LOGS}/${name}` }
 }
 
+/** @param name The name of the log. */
+export function pathsOfLog(name: string): Paths {
+  return { own: name.replaceAll('%2F', '/').replaceAll('%25', '%'), log: `${LOGS}/${name}` }
+}
+
 export function batchSizeMax({ limit }: Rate): number {
   return Math.ceil(limit / BATCHES)
 }
 
-/**
- * Reads both znodes from this process's copy of the tree.
- *
- * @throws ZooKeeperError `BAD_DATA` if a znode has other data.
- */
-export function readPermits(session: Coordinator, rate: Rate, paths: Paths): Stored {
-  const own = readText(session, rate.path)
+/** Reads both znodes from a replica's tree. */
+export function readPermits(session: Coordinator, rate: Rate, paths: Paths): Found {
+  return { own: readText(session, rate.path), log: readText(session.whole, paths.log) }
+}
+
+/** Reads both znodes from a client's server. */
+export async function fetchPermits(session: Coordinator, paths: Paths): Promise<Found> {
+  const [own, log] = await fetchTexts(session.whole, [paths.own, paths.log])
+  return { own, log }
+}
+
+/** @throws ZooKeeperError `BAD_DATA` if a znode has other data. */
+export function parsePermits(rate: Rate, paths: Paths, { own, log: found }: Found): Stored {
   const stat = own?.stat
   const interval = parseInterval(rate.path, own?.data ?? '')
-  const found = readText(session.whole, paths.log)
   if (found === undefined) {
     return { stat, interval, log: undefined, batches: unlogged(rate, stat, interval, 0) }
   }
@@ -136,9 +158,8 @@ export function opsToTake(
   wall: number,
 ): Op[] {
   const { stat, log } = stored
-  const { earlier, holdMs, count } = taking
-  const longestMs = Math.max(HOLD_MS_MAX, holdMs, ...earlier.map((batch) => batch.holdMs))
-  const ttl = Math.max(Math.ceil(rate.intervalMs + longestMs + SKEW_MS), log?.ttlMs ?? 0)
+  const { earlier, holdMs, count, hasTtl } = taking
+  const ttl = ttlOf(rate, stored, taking)
   // A time to live cannot be changed. So znodes with a shorter one are created again.
   const kept = log?.ttlMs === ttl ? log : undefined
   const interval = nextInterval(rate, stored.interval, taking, wall)
@@ -153,14 +174,50 @@ export function opsToTake(
   } satisfies Log)
   const text = JSON.stringify(interval)
   // The own znode must outlive the log. Otherwise its end would look like a reset.
-  const createOwn = op.create(paths.own, text, { ttl: ttl + 1 })
-  const createLog = op.create(paths.log, data, { ttl })
+  const createOwn = op.create(paths.own, text, hasTtl ? { ttl: ttl + 1 } : {})
+  const createLog = op.create(paths.log, data, hasTtl ? { ttl } : {})
   const own = stat === undefined ? createOwn : op.setData(paths.own, text, stat.version)
   if (log === undefined) return [own, createLog]
   if (kept !== undefined) return [own, op.setData(paths.log, data, log.stat.version)]
   const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0
   const owns = isReplaceable ? [op.delete(paths.own, stat.version), createOwn] : [own]
   return [...owns, op.delete(paths.log, log.stat.version), createLog]
+}
+
+/** Returns the znodes as the operations of `opsToTake` have left them. */
+export function writtenBy(
+  paths: Paths,
+  ops: readonly Op[],
+  results: readonly OperationResult<Coordinator['id']>[],
+): Found {
+  const at = (path: string): Znode<string> | undefined => {
+    const index = ops.findLastIndex((one) => one.path === path)
+    const [write, result] = [ops[index], results[index]]
+    const isSet = write !== undefined && 'data' in write && result !== undefined && 'stat' in result
+    return isSet ? { data: String(write.data), stat: result.stat } : undefined
+  }
+  return { own: at(paths.own), log: at(paths.log) }
+}
+
+/** Returns the time for which the log must stay after the write. */
+export function ttlOf(rate: Rate, { log }: Stored, { earlier, holdMs }: Taking): number {
+  const longestMs = Math.max(HOLD_MS_MAX, holdMs, ...earlier.map((batch) => batch.holdMs))
+  return Math.max(Math.ceil(rate.intervalMs + longestMs + SKEW_MS), log?.ttlMs ?? 0)
+}
+
+/**
+ * Returns the operations that delete what a leader with times to live would have deleted.
+ *
+ * @param now By the leader's clock.
+ */
+export function opsToDelete(paths: Paths, { own, log }: Found, now: number): Op[] {
+  if (log === undefined) return []
+  const { ttlMs, isMade } = parseLog(paths.log, log.data)
+  if (now - Math.max(log.stat.mtime, own?.stat.mtime ?? 0) <= ttlMs) return []
+  const ops = [op.delete(paths.log, log.stat.version)]
+  const isOwnMade = isMade && own !== undefined && own.stat.czxid <= log.stat.mzxid
+  const isUnused = isOwnMade && own.stat.numChildren === 0
+  return isUnused ? [...ops, op.delete(paths.own, own.stat.version)] : ops
 }
 
 function batchesOf(rate: Rate, log: Log, { czxid, mzxid, mtime, version }: Stat): Batch[] {

@@ -8,10 +8,17 @@ import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { itemCreation, multiInFolders } from './queue-folders.js'
+import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
 import { childrenOf } from '../common/requests.js'
+import { fetchChildren, fetchZnode } from '../common/server-reads.js'
+import type { Znode } from '../common/server-reads.js'
 import { dateOf } from '../common/time.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
+
+interface Failure {
+  readonly error: string
+  readonly attempts: number
+}
 
 /** An item that has failed for good. */
 export class DeadLetter {
@@ -26,10 +33,23 @@ export class DeadLetter {
   readonly #session: Coordinator
   readonly #queue: string
 
-  /** Called only by `Queue`. */
-  constructor(session: Coordinator, path: string, queue: string) {
-    const { data, stat } = session.local.getDataSync(path)
-    const { error, attempts } = failureAt(session, path)
+  /**
+   * Called only by `Queue`.
+   *
+   * @param fetched On a client: the znode and its child.
+   */
+  constructor(
+    session: Coordinator,
+    path: string,
+    queue: string,
+    fetched?: readonly [Znode, Znode],
+  ) {
+    const { local } = session
+    const [{ data, stat }, failure] = fetched ?? [
+      local.getDataSync(path),
+      local.getDataSync(`${path}/failure`),
+    ]
+    const { error, attempts } = JSON.parse(String(failure.data)) as Failure
     this.data = data
     this.error = error
     this.attempts = attempts
@@ -49,7 +69,9 @@ export class DeadLetter {
     // The name of a dead letter is that of its item, a hyphen and the item's token.
     const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
     assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
-    const { data, stat } = this.#session.local.getDataSync(this.path)
+    const { data, stat } = this.#session.hasWholeTree
+      ? this.#session.local.getDataSync(this.path)
+      : await this.#session.patient.getData(this.path)
     const anew = itemCreation(this.#queue, item, data, stat.czxid)
     await multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
   }
@@ -66,18 +88,40 @@ export class DeadLetter {
 
 /** Returns the operations that create the dead letter. */
 export function deadLetterOps(path: string, data: Buffer, error: unknown, attempts: number): Op[] {
-  const failure = { error: explain(error), attempts }
+  const failure: Failure = { error: explain(error), attempts }
   return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
 }
 
-export function deadLettersOf(session: Coordinator, queue: string): DeadLetter[] {
-  const path = joinPath(queue, DEAD_LETTERS)
-  const names = childrenOf(session, path)
-  const letters = names.map((name) => new DeadLetter(session, `${path}/${name}`, queue))
+export async function deadLettersOf(
+  session: Coordinator,
+  queue: string,
+  signal: AbortSignal | undefined,
+): Promise<DeadLetter[]> {
+  const letters = session.hasWholeTree
+    ? readLetters(session, queue)
+    : await fetchLetters(session, queue, signal)
   return letters.toSorted((left, right) => left.time.getTime() - right.time.getTime())
 }
 
-function failureAt(session: Coordinator, path: string): { error: string; attempts: number } {
-  const { data } = session.local.getDataSync(`${path}/failure`, { encoding: 'utf8' })
-  return JSON.parse(data) as { error: string; attempts: number }
+function readLetters(session: Coordinator, queue: string): DeadLetter[] {
+  const names = childrenOf(session, joinPath(queue, DEAD_LETTERS))
+  return names.map((name) => new DeadLetter(session, pathIn(queue, DEAD_LETTERS, name), queue))
+}
+
+/** Leaves out the dead letters that other processes remove meanwhile. */
+async function fetchLetters(
+  session: Coordinator,
+  queue: string,
+  signal: AbortSignal | undefined,
+): Promise<DeadLetter[]> {
+  const names = await fetchChildren(session, joinPath(queue, DEAD_LETTERS), signal)
+  const fetching = names.map(async (name) => {
+    const path = pathIn(queue, DEAD_LETTERS, name)
+    const [letter, failure] = await Promise.all([
+      fetchZnode(session, path, signal),
+      fetchZnode(session, `${path}/failure`, signal),
+    ])
+    return letter && failure ? [new DeadLetter(session, path, queue, [letter, failure])] : []
+  })
+  return (await Promise.all(fetching)).flat()
 }

@@ -15,6 +15,8 @@ import { warn } from '../../app/api/warning.js'
 import { PerQueue } from './per-queue.js'
 import { itemCreation, pathIn } from './queue-folders.js'
 import { isThere } from '../common/requests.js'
+import type { Stat } from '../common/persistent-watch.js'
+import { fetchZnode, unlessGone } from '../common/server-reads.js'
 import { folderOf } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
 
@@ -37,15 +39,21 @@ const all = new PerQueue<Delays>()
 /** Ends the item's delay when it is due. Does nothing if the item does not exist or the session cannot read. */
 export function awaitDelay(session: Coordinator, queue: string, item: ItemName): void {
   const path = pathIn(queue, folderOf(item), item.name)
-  let stat
-  try {
-    stat = session.local.existsSync(path)
-  } catch {
-    return
+  const add = (stat: Stat | null): void => {
+    if (stat === null || session.endReason !== undefined) return
+    const delayed = { item, path, czxid: stat.czxid, dueAt: stat.ctime + item.delayMs }
+    all.get(session, queue, (forget) => new Delays(session, queue, forget)).add(delayed)
   }
-  if (stat === null) return
-  const delayed = { item, path, czxid: stat.czxid, dueAt: stat.ctime + item.delayMs }
-  all.get(session, queue, (forget) => new Delays(session, queue, forget)).add(delayed)
+  if (session.hasWholeTree) add(statOf(session, path))
+  else session.patient.exists(path).then(add, () => undefined)
+}
+
+function statOf(session: Coordinator, path: string): Stat | null {
+  try {
+    return session.local.existsSync(path)
+  } catch {
+    return null
+  }
 }
 
 /** Call it when a delayed item was deleted. */
@@ -141,8 +149,12 @@ class Delays {
    */
   async #leaderTime(): Promise<number | undefined> {
     const first = this.#dropGone()
-    const data = first && this.#read(first)
-    if (first === undefined || data === undefined) return undefined
+    if (first === undefined) return undefined
+    const data = this.#session.hasWholeTree ? this.#read(first) : await this.#fetch(first)
+    if (data === undefined) {
+      this.delete(first.item.name)
+      return undefined
+    }
     const stat = await this.#session.patient.setData(first.path, data).catch(unlessGone)
     if (stat !== undefined) this.#offsetMs = stat.mtime - this.#session.clock.mono()
     return stat?.mtime
@@ -178,7 +190,7 @@ class Delays {
   async #replace(delayed: Delayed): Promise<void> {
     const { item, path, czxid } = delayed
     try {
-      const data = this.#read(delayed)
+      const data = this.#session.hasWholeTree ? this.#read(delayed) : await this.#fetch(delayed)
       if (data !== undefined) {
         const ops = [op.delete(path), itemCreation(this.#queue, item, data, czxid)]
         await this.#session.patient.multi(ops).catch(unlessGone)
@@ -196,6 +208,12 @@ class Delays {
     return this.#session.local.getDataSync(path).data
   }
 
+  /** Like `#read`, for a client. */
+  async #fetch({ path, czxid }: Delayed): Promise<Buffer | undefined> {
+    const found = await fetchZnode(this.#session, path)
+    return found?.stat.czxid === czxid ? found.data : undefined
+  }
+
   #end(): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -207,9 +225,4 @@ class Delays {
 
 function compare(left: Delayed, right: Delayed): number {
   return left.dueAt - right.dueAt || left.czxid - right.czxid
-}
-
-function unlessGone(error: unknown): undefined {
-  if (codeOf(error) !== 'NO_NODE') throw error
-  return undefined
 }

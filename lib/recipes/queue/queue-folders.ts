@@ -35,21 +35,26 @@ export function itemCreation(queue: string, item: ItemName, data: Data, zxid: nu
   return op.create(stem, data, { sequential: true })
 }
 
-/** Sends a multi. The creates of the missing folders go in front of it, in the same round trip. */
+/**
+ * Sends a multi. The creates of the missing folders go in front of it, in the same round trip. A client creates folders
+ * only after the multi has missed one.
+ */
 export async function multiInFolders(
   session: Coordinator,
   ops: readonly Op[],
   isTemporary: boolean,
 ): Promise<OperationResult<Coordinator['id']>[]> {
   const create = isTemporary ? createScaffolds : createLasting
+  const createFolders = (): Promise<unknown>[] =>
+    foldersOf(ops).flatMap((path) => create(session, path))
   for (;;) {
-    const folders = foldersOf(ops).flatMap((path) => create(session, path))
+    const folders = session.hasWholeTree ? createFolders() : undefined
     try {
       return await session.patient.multi(ops)
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE' || failedOp(ops, error)?.kind !== 'create') throw error
     }
-    await Promise.all(folders)
+    await Promise.all(folders ?? createFolders())
   }
 }
 

@@ -1,6 +1,7 @@
 /**
  * The items of a queue as one session sees them: which exist, which are locked, which this session is using, and their
  * order. The list of items may be long, so it is read once. Later the events of one recursive watch keep it up to date.
+ * A client gets only names (queue-names.ts), and waits after it has lost a race for an item (queue-backoff.ts).
  *
  * All `Queue` objects of a session and path share one index. It closes itself when nobody has used it for a while. So a
  * dropped `Queue` leaves nothing behind.
@@ -14,6 +15,8 @@ import { leave } from '../common/entry.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 import { PerQueue } from './per-queue.js'
+import { Backoff } from './queue-backoff.js'
+import { followNames } from './queue-names.js'
 import { awaitDelay, forgetDelay } from './queue-delays.js'
 import { pathIn } from './queue-folders.js'
 import { markedItem } from './queue-mark.js'
@@ -30,11 +33,16 @@ import type { ItemName } from '../common/znode-names.js'
 /** An unused index is closed after this time, or up to twice as late. */
 const IDLE_MS = 5000
 
+/** Stands for the czxid of a znode of which a client has only the name. */
+const UNKNOWN = 0
+
 /** An item of the queue. Items are taken by `priority`, then by `order`, lower numbers first. */
 export interface Item extends ItemName {
   readonly path: string
   /** The sequence number; for a temporary item the czxid. */
   readonly order: number
+  /** True while a client asks for the czxid. Until then, `order` is less than it. */
+  readonly isEstimate?: boolean
 }
 
 /** An item that no other call of this session gets. */
@@ -45,6 +53,8 @@ export interface Claim {
   readonly item: Item
   /** Returns the paths of the item's marks (queue-mark.ts). */
   readonly marks: () => string[]
+  /** Tells whether this session has got the item. Otherwise another process was faster. */
+  readonly report: (hasWon: boolean) => void
   /** Ends the claim. Call it once, also if the item was processed or could not be locked. */
   readonly giveBack: () => void
   /** Claims another item, if one is free at once. */
@@ -96,6 +106,11 @@ class QueueIndex {
   /** In the order of the calls. */
   readonly #waiters = new SortedSet<Waiter>(() => 0)
   readonly #stop: () => void
+  /** Only a client has one. */
+  readonly #backoff: Backoff | undefined
+  /** On a client: the marks that may have lost their item, and the greatest czxid of an item that it has asked for. */
+  readonly #doubtful = new Set<string>()
+  #lastCzxid = 0
   #timer: TimerHandle
   /** True if the index was used since its timer was set. */
   #wasUsed = false
@@ -106,6 +121,15 @@ class QueueIndex {
     this.#session = session
     this.#queue = queue
     this.#forget = forget
+    if (!session.hasWholeTree) {
+      this.#backoff = new Backoff(session, () => this.#serve(true))
+      this.#stop = followNames(session, queue, {
+        onName: (folder, name, exists) => this.#record(folder, name, exists ? UNKNOWN : undefined),
+        onUpdate: () => this.#onUpdate(),
+        onEnd: (error) => this.#close(error),
+      })
+      return
+    }
     this.#load()
     this.#stop = observe(session, queue, 'persistentRecursive', {
       onEvent: (event) => this.#onEvent(event),
@@ -162,6 +186,7 @@ class QueueIndex {
     this.#isClosed = true
     this.#forget()
     this.#stop()
+    this.#backoff?.cancel()
     if (this.#timer !== undefined) this.#session.clock.clearTimer(this.#timer)
     while (this.#waiters.size > 0) this.#waiters.shift()?.fail(error)
   }
@@ -205,7 +230,11 @@ class QueueIndex {
   /** Reads whether the znode of that name exists in that folder, and records it. */
   #update(folder: string, name: string): void {
     const path = pathIn(this.#queue, folder, name)
-    const czxid = this.#session.local.existsSync(path)?.czxid
+    this.#record(folder, name, this.#session.local.existsSync(path)?.czxid)
+  }
+
+  /** @param czxid `undefined` if the znode does not exist. */
+  #record(folder: string, name: string, czxid: number | undefined): void {
     if (folder === LOCKS) this.#setLocked(name, czxid !== undefined)
     else if (folder === MARKS) this.#setMarked(name, czxid !== undefined)
     else if (folder !== ITEMS && folder !== TEMPORARY_ITEMS) return
@@ -218,8 +247,38 @@ class QueueIndex {
     if (item === undefined || folderOf(item) !== folder) return
     if (item.delayMs > 0) return awaitDelay(this.#session, this.#queue, item)
     const path = pathIn(this.#queue, folder, name)
-    this.#existing.set(name, Object.assign(item, { path, order: item.sequence ?? czxid }))
+    const added = Object.assign(item, { path, order: item.sequence ?? czxid })
+    this.#existing.set(name, item.isTemporary && czxid === UNKNOWN ? this.#estimate(added) : added)
     this.#place(name)
+  }
+
+  /** Asks the server for the czxid. The item is newer than all whose czxid is known, so it need not hold those up. */
+  #estimate(item: Item): Item {
+    const estimate = { ...item, order: this.#lastCzxid + 0.5, isEstimate: true }
+    const replace = (order: number): void => {
+      if (this.#isClosed || this.#existing.get(item.name) !== estimate) return
+      this.#lastCzxid = Math.max(this.#lastCzxid, order)
+      this.#free.delete(estimate)
+      this.#existing.set(item.name, { ...item, order })
+      this.#place(item.name)
+      this.#serve()
+    }
+    // The attempt to take the item reports an error, or that it is gone.
+    const keep = (): void => replace(estimate.order)
+    this.#session.patient
+      .exists(item.path)
+      .then((stat) => (stat ? replace(stat.czxid) : keep()), keep)
+    return estimate
+  }
+
+  #onUpdate(): void {
+    for (const mark of this.#doubtful) {
+      const name = markedItem(nameOf(mark))
+      if (!this.#existing.has(name) && this.#marks.get(name)?.has(nameOf(mark)) === true)
+        sweepAsClient(this.#session, this.#queue, mark).catch(() => undefined)
+    }
+    this.#doubtful.clear()
+    this.#serve()
   }
 
   #remove(name: string): void {
@@ -244,12 +303,10 @@ class QueueIndex {
     else names.delete(name)
     if (names.size > 0) this.#marks.set(item.name, names)
     else this.#marks.delete(item.name)
-    if (
-      isThere &&
-      !this.#session.local.existsSync(pathIn(this.#queue, folderOf(item), item.name))
-    ) {
+    const { hasWholeTree, local } = this.#session
+    const path = pathIn(this.#queue, folderOf(item), item.name)
+    if (isThere && !(hasWholeTree && local.existsSync(path)))
       this.#sweep(pathIn(this.#queue, MARKS, name))
-    }
   }
 
   #marksOf(item: string): string[] {
@@ -258,7 +315,8 @@ class QueueIndex {
 
   /** Deletes a mark whose item is gone. The taker of the item removes only its own mark. */
   #sweep(mark: string): void {
-    if (this.#session.local.existsSync(mark) !== null)
+    if (!this.#session.hasWholeTree) this.#doubtful.add(mark)
+    else if (this.#session.local.existsSync(mark) !== null)
       leave(this.#session, mark).catch(() => undefined)
   }
 
@@ -271,7 +329,11 @@ class QueueIndex {
   }
 
   /** Gives the first free items to the waiting claims. The claim that has waited longest comes first. */
-  #serve(): void {
+  #serve(hasWaited = false): void {
+    if (this.#backoff?.isNeeded === true && !hasWaited) {
+      if (this.#waiters.size > 0 && this.#free.size > 0) this.#backoff.begin()
+      return
+    }
     while (this.#waiters.size > 0) {
       const claim = this.#claimFirst()
       if (claim === undefined) return
@@ -280,7 +342,7 @@ class QueueIndex {
   }
 
   #claimFirst(): Claim | undefined {
-    const item = this.#free.shift()
+    const item = this.#free.first()?.isEstimate === true ? undefined : this.#free.shift()
     if (item === undefined) return undefined
     this.#claimed.add(item.name)
     return {
@@ -288,13 +350,21 @@ class QueueIndex {
       queue: this.#queue,
       item,
       marks: () => this.#marksOf(item.name),
+      report: this.#report,
       giveBack: () => this.#giveBack(item.name),
       next: this.#next,
     }
   }
 
   /** It overtakes nobody, because claims wait only while no item is free. */
-  readonly #next = (): Claim | undefined => (this.#isClosed ? undefined : this.#claimFirst())
+  readonly #next = (): Claim | undefined =>
+    this.#isClosed || this.#backoff?.isNeeded === true ? undefined : this.#claimFirst()
+
+  readonly #report = (hasWon: boolean): void => {
+    if (this.#backoff === undefined) return
+    this.#backoff.report(hasWon)
+    if (hasWon) this.#serve()
+  }
 
   #giveBack(name: string): void {
     this.#claimed.delete(name)
@@ -302,6 +372,15 @@ class QueueIndex {
     this.#serve()
     this.#afterUse()
   }
+}
+
+/** A client's copy can show a mark before its item. So the server must confirm that the item is gone. */
+async function sweepAsClient(session: Coordinator, queue: string, mark: string): Promise<void> {
+  const item = parseItemName(markedItem(nameOf(mark)))
+  if (item === undefined) return
+  const paths = [pathIn(queue, folderOf(item), item.name), mark]
+  const [itemStat, markStat] = await Promise.all(paths.map((path) => session.patient.exists(path)))
+  if (itemStat === null && markStat !== null) await leave(session, mark)
 }
 
 function compare(left: Item, right: Item): number {

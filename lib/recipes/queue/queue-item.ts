@@ -22,6 +22,8 @@ export interface LockedPlace {
   readonly failures: number
   /** The time in ms between the latest failure and the moment when this process locked the item. */
   readonly idleMs: number
+  /** On a client: the item's data, which the consumer does not get. */
+  readonly stored?: Buffer | undefined
 }
 
 export interface RequeueOptions {
@@ -87,6 +89,12 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.#controller().signal
   }
 
+  /** Returns the data of the znode, because the consumer may have changed `data`. Used only by `Queue`. */
+  storedData(): Buffer {
+    const { stored, claim } = this.place
+    return stored ?? claim.session.local.getDataSync(this.path).data
+  }
+
   /** Aborts `signal`. Used only by `Queue`. */
   interrupt(reason: unknown): void {
     this.#controller().abort(reason)
@@ -125,10 +133,9 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    * @throws ZooKeeperError if `held` is false.
    */
   async bury(error: unknown): Promise<void> {
-    const { session, queue, item } = this.place.claim
+    const { queue, item } = this.place.claim
     if (!this.held) throw this.#ownership.whyNotHeld()
-    // The data is read again, because the consumer may have changed its copy.
-    const { data } = session.local.getDataSync(item.path)
+    const data = this.storedData()
     const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
     await this.#settle(deadLetterOps(path, data, error, this.attempt))
   }

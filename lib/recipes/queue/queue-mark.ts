@@ -9,6 +9,7 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
+import { fetchZnode } from '../common/server-reads.js'
 import { pathIn } from './queue-folders.js'
 import { MARKS } from '../common/znode-names.js'
 
@@ -70,6 +71,15 @@ export class Mark {
 /** Returns the name of the item to which the mark of that name belongs. */
 export function markedItem(name: string): string {
   return name.split('@', 1)[0] ?? name
+}
+
+/** For a client: true if `wasAlone` holds for one of the marks. */
+export async function fetchWasAlone(
+  session: Coordinator,
+  marks: readonly string[],
+): Promise<boolean> {
+  const reads = marks.map((mark) => fetchZnode(session, mark).catch(() => undefined))
+  return (await Promise.all(reads)).some((found) => String(found?.data) === ALONE)
 }
 
 /** True if the mark's session processed no other item of the queue. False if the mark cannot be read. */

@@ -4,16 +4,18 @@
  * A session's requests keep their order, but a put that misses its folder is sent again. So all puts wait here until the
  * folder exists. The leader may delete the folder of temporary items whenever it is empty. An ephemeral child, the
  * anchor, prevents that until the puts are answered. The anchor's czxid also makes the names of the items unique.
+ *
+ * A client does not know whether the folder exists. So its further puts wait until one has succeeded, or it has asked.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { joinPath } from '../../core/protocol/path.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { PerQueue } from './per-queue.js'
 import { multiInFolders } from './queue-folders.js'
-import { folderOf } from '../common/znode-names.js'
+import { ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
 
 export interface NewItem {
   readonly label: string
@@ -29,14 +31,37 @@ interface Put {
   readonly reject: (error: unknown) => void
 }
 
+/**
+ * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets one above this limit puts only temporary items from
+ * then on, because their names need none. The rest is for the first put of each later process.
+ */
+const SEQUENCE_MAX = 2 ** 31 - 2 ** 27
+
 const all = new PerQueue<Puts>()
+/** For each origin, the folders that have reached that limit, as paths in the whole tree. */
+const usedUp = new WeakMap<object, Set<string>>()
 
 /** @returns The path of the item. */
 export function putItem(session: Coordinator, queue: string, item: NewItem): Promise<string> {
   item.signal?.throwIfAborted()
-  const folder = joinPath(queue, folderOf(item))
-  const make = (forget: () => void): Puts => new Puts(session, folder, item.isTemporary, forget)
+  const isTemporary = item.isTemporary || isUsedUp(session, joinPath(queue, ITEMS))
+  const folder = joinPath(queue, folderOf({ isTemporary }))
+  const make = (forget: () => void): Puts => new Puts(session, folder, isTemporary, forget)
   return all.get(session, folder, make).add(item)
+}
+
+function isUsedUp(session: Coordinator, folder: string): boolean {
+  if (session.hasWholeTree) return false
+  return usedUp.get(session.origin.identity)?.has(session.scope.toTreePath(folder)) === true
+}
+
+function noteSequence(session: Coordinator, folder: string, path: string): void {
+  // Only Apache ZooKeeper has such ids.
+  if (typeof session.id !== 'bigint') return
+  if ((parseItemName(nameOf(path))?.sequence ?? 0) <= SEQUENCE_MAX) return
+  const { identity } = session.origin
+  const folders = usedUp.get(identity) ?? new Set<string>()
+  usedUp.set(identity, folders.add(session.scope.toTreePath(folder)))
 }
 
 class Puts {
@@ -47,6 +72,7 @@ class Puts {
   readonly #endJob: () => void
   #calls = 0
   #unanswered = 0
+  #isFolderKnown = false
   #anchor: { readonly path: string; readonly czxid: number } | undefined
   /** The puts that wait for the folder, each with the function that stops listening to its signal. */
   #waiting: Map<Put, (() => void) | undefined> | undefined
@@ -70,6 +96,7 @@ class Puts {
 
   #hasFolder(): boolean {
     if (this.#isTemporary) return this.#anchor !== undefined
+    if (!this.#session.hasWholeTree) return this.#isFolderKnown || this.#unanswered === 0
     try {
       return this.#session.local.existsSync(this.#folder) !== null
     } catch {
@@ -84,7 +111,10 @@ class Puts {
     const options = { sequential: !this.#isTemporary, signal }
     this.#unanswered += 1
     try {
-      put.resolve(await this.#session.create(`${this.#folder}/${label}${id}`, data, options))
+      const path = await this.#session.create(`${this.#folder}/${label}${id}`, data, options)
+      this.#isFolderKnown = true
+      noteSequence(this.#session, this.#folder, path)
+      put.resolve(path)
     } catch (error) {
       if (codeOf(error) === 'NO_NODE') this.#hold(put)
       else put.reject(error)
@@ -109,7 +139,9 @@ class Puts {
     let proceed = (put: Put): void => void this.#send(put)
     try {
       if (this.#isTemporary) await this.#createAnchor()
-      else await this.#session.createPath(this.#folder, '')
+      else if (this.#session.hasWholeTree || (await this.#isFolderMissing()))
+        await this.#session.createPath(this.#folder, '')
+      this.#isFolderKnown = true
     } catch (error) {
       proceed = (put) => put.reject(error)
     }
@@ -119,6 +151,11 @@ class Puts {
       proceed(put)
     }
     this.#endIfIdle()
+  }
+
+  /** After an error the folder exists but may not be read, or the session has ended. The answers to the puts will tell. */
+  async #isFolderMissing(): Promise<boolean> {
+    return (await this.#session.exists(this.#folder).catch(() => undefined)) === null
   }
 
   async #createAnchor(): Promise<void> {

@@ -9,18 +9,36 @@ import type { Claim } from './queue-index.js'
 import { QueueItem } from './queue-item.js'
 import { Mark } from './queue-mark.js'
 import { abortable } from '../common/requests.js'
-import { historyOf } from './retries.js'
+import { fetchZnode } from '../common/server-reads.js'
+import type { Znode } from '../common/server-reads.js'
+import { historyIn, historyOf } from './retries.js'
 import { LOCKS } from '../common/znode-names.js'
 
-/** @returns The item's data; `undefined` if another process has taken the item. */
-export async function deleteItem(claim: Claim): Promise<Buffer | undefined> {
+/** The stat of an item's lock. A client reads the item only when it has got the lock. */
+interface Locked {
+  readonly stat: Stat
+  readonly fetched?: Znode | undefined
+}
+
+/**
+ * A client awaits the data before it sends the delete. After a lost connection, a read could otherwise come too late.
+ *
+ * @param signal Ends only that read.
+ * @returns The item's data; `undefined` if another process has taken the item.
+ */
+export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buffer | undefined> {
+  const { session, item } = claim
   try {
-    const data = read(claim)
+    const data = session.hasWholeTree
+      ? read(claim)
+      : (await fetchZnode(session, item.path, signal))?.data
     if (data !== undefined) await claim.session.patient.delete(claim.item.path)
+    claim.report(data !== undefined)
     return data
   } catch (error) {
-    if (codeOf(error) === 'NO_NODE') return undefined
-    throw error
+    if (codeOf(error) !== 'NO_NODE') throw error
+    claim.report(false)
+    return undefined
   } finally {
     claim.giveBack()
   }
@@ -41,7 +59,7 @@ export async function lockItem(
   let isTaken = false
   try {
     signal?.throwIfAborted()
-    const data = read(claim)
+    const data = session.hasWholeTree ? read(claim) : null
     if (data === undefined) return undefined
     const lock = pathIn(queue, LOCKS, item.name)
     const mark = new Mark(session, queue, item.name)
@@ -50,38 +68,65 @@ export async function lockItem(
       name: `the item ${item.path}`,
       onClose: () => mark.remove(),
     })
-    const undo = (made: Stat | undefined): void => {
+    const undo = (made: Locked | undefined): void => {
       mark.remove()
       if (made !== undefined) leave(session, lock).catch(() => undefined)
       endJob()
     }
-    const locking = createLock(claim, lock, mark, marking)
+    const locking = (data === null ? lockAndFetch : createLock)(claim, lock, mark, marking)
     locking.catch(endJob)
     const made = await abortable(locking, signal, undo)
+    claim.report(made !== undefined)
     if (made === undefined) {
       endJob()
       return undefined
     }
     isTaken = true
-    const history = historyOf(session, item.path, made.ctime)
-    return new QueueItem(data, { claim, lock, token: made.czxid, mark, ...history }, endJob)
+    const { stat, fetched } = made
+    const history = fetched
+      ? historyIn(fetched.stat, stat.ctime)
+      : historyOf(session, item.path, stat.ctime)
+    const place = { claim, lock, token: stat.czxid, mark, ...history, stored: fetched?.data }
+    return new QueueItem(data ?? Buffer.from(fetched!.data), place, endJob)
   } finally {
     if (!isTaken) claim.giveBack()
   }
 }
 
-/** @returns The stat of the lock; `undefined` if the item was taken or locked by another process. */
+/** Like `createLock`, for a client. It removes the lock and the mark if it cannot read the item. */
+async function lockAndFetch(
+  claim: Claim,
+  lock: string,
+  mark: Mark,
+  marking: { readonly isAlone: boolean } | undefined,
+): Promise<Locked | undefined> {
+  const { session, item } = claim
+  const locked = await createLock(claim, lock, mark, marking)
+  if (locked === undefined) return undefined
+  let fetched: Znode | undefined
+  try {
+    fetched = await fetchZnode(session, item.path)
+    return fetched && { ...locked, fetched }
+  } finally {
+    if (fetched === undefined) {
+      mark.remove()
+      leave(session, lock).catch(() => undefined)
+    }
+  }
+}
+
+/** @returns `undefined` if the item was taken or locked by another process. */
 async function createLock(
   { session, item }: Claim,
   lock: string,
   mark: Mark,
   marking: { readonly isAlone: boolean } | undefined,
-): Promise<Stat | undefined> {
+): Promise<Locked | undefined> {
   const locking = [op.check(item.path), op.create(lock, '', { ephemeral: true })]
   const ops = marking === undefined ? locking : [...locking, mark.set(marking.isAlone)]
   try {
     const [, made] = await multiInFolders(session, ops, item.isTemporary)
-    return made?.kind === 'create' ? made.stat : undefined
+    return made?.kind === 'create' ? made : undefined
   } catch (error) {
     mark.forget()
     const isTaken = codeOf(error) === 'NO_NODE' || codeOf(error) === 'NODE_EXISTS'

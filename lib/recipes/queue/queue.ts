@@ -85,7 +85,8 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
  * try the next.
  *
  * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
- * queue for thousands of items, not for millions.
+ * queue for thousands of items, not for millions. A client knows the names of the items, and reads the data only of those
+ * that it takes.
  */
 export class Queue<S extends Coordinator = DefaultSession> {
   readonly path: string
@@ -232,13 +233,13 @@ export class Queue<S extends Coordinator = DefaultSession> {
   async #deadLetters(options: RequestOptions | undefined): Promise<DeadLetter[]> {
     checkOptions(options, ['signal'])
     await this.#session.patient.sync(this.path, options)
-    return deadLettersOf(this.#session, this.path)
+    return deadLettersOf(this.#session, this.path, options?.signal)
   }
 
   /** Calls `take` in an endless loop and yields each item. `drain` waits until the loop's body has processed its item. */
   async *items(options?: RequestOptions): AsyncGenerator<Buffer, never, undefined> {
     for (;;) {
-      const taking = this.#takeFirst(options, (claim) => this.#takeForLoop(claim))
+      const taking = this.#takeFirst(options, (claim, stop) => this.#takeForLoop(claim, stop))
       const { data, endJob } = await quiet(this.#session, options?.signal, taking)
       try {
         yield data
@@ -249,8 +250,11 @@ export class Queue<S extends Coordinator = DefaultSession> {
   }
 
   /** Begins the job of the loop's body while the take still runs. Otherwise a drain could end between the two. */
-  async #takeForLoop(claim: Claim): Promise<{ data: Buffer; endJob: () => void } | undefined> {
-    const data = await deleteItem(claim)
+  async #takeForLoop(
+    claim: Claim,
+    stop: AbortSignal,
+  ): Promise<{ data: Buffer; endJob: () => void } | undefined> {
+    const data = await deleteItem(claim, stop)
     return data && { data, endJob: this.#session.jobs.begin({ name: `a loop over ${this.path}` }) }
   }
 

@@ -20,7 +20,8 @@ import { leave } from '../common/entry.js'
 import { multiInFolders } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
-import { wasAlone } from './queue-mark.js'
+import { fetchWasAlone, wasAlone } from './queue-mark.js'
+import type { Stat } from '../common/persistent-watch.js'
 import { isThere } from '../common/requests.js'
 
 const DELAY_MS = 1000
@@ -88,11 +89,14 @@ export class Retries {
     this.#rules = rules
   }
 
-  /** Estimates the step by this process's state and clock. `prepare` corrects the estimate. */
+  /**
+   * Estimates the step by this process's state and clock. A client knows only the names of the marks. `prepare` corrects
+   * the estimate.
+   */
   stepBeforeLock(claim: Claim): Step {
     const deaths = claim.marks()
     const history = historyOf(this.#session, claim.item.path, this.#session.clock.wall())
-    const step = this.#step(history, deaths)
+    const step = this.#step(history, deaths, this.#isDeadly(deaths))
     // This clock may be behind the leader's. After the lock it is too late to ask for a run alone.
     return step === 'wait' && this.#isLastChance(deaths) ? 'runAlone' : step
   }
@@ -108,7 +112,12 @@ export class Retries {
     const { place } = item
     const { claim, mark } = place
     const deaths = claim.marks().filter((path) => path !== mark.path)
-    const step = this.#step(place, deaths)
+    const isDeadly =
+      this.#session.hasWholeTree || deaths.length < this.#rules.deaths
+        ? this.#isDeadly(deaths)
+        : await fetchWasAlone(this.#session, deaths)
+    if (!item.held) return false
+    const step = this.#step(place, deaths, isDeadly)
     if (step === 'run' || (step === 'runAlone' && isAlone)) {
       if (mark.isSet) return true
       const ops = [op.check(place.lock), mark.set(isAlone)]
@@ -138,11 +147,13 @@ export class Retries {
     }
   }
 
-  /** @param deaths The marks that other sessions have left. */
-  #step(history: History, deaths: readonly string[]): Step {
+  #isDeadly(deaths: readonly string[]): boolean {
     const deathsMax = this.#rules.deaths
-    const isDeadly =
-      deaths.length >= deathsMax && deaths.some((mark) => wasAlone(this.#session, mark))
+    return deaths.length >= deathsMax && deaths.some((mark) => wasAlone(this.#session, mark))
+  }
+
+  /** @param deaths The marks that other sessions have left. */
+  #step(history: History, deaths: readonly string[], isDeadly: boolean): Step {
     if (isDeadly) return 'bury'
     if (this.#restMs(history) > 0) return 'wait'
     return this.#isLastChance(deaths) ? 'runAlone' : 'run'
@@ -159,7 +170,7 @@ export class Retries {
 
   async #count(item: QueueItem<Coordinator>): Promise<void> {
     const { lock, mark } = item.place
-    const { data } = this.#session.local.getDataSync(item.path)
+    const data = item.storedData()
     await mark.removeWith((unmarking) =>
       this.#session.patient.multi([op.check(lock), op.setData(item.path, data), ...unmarking]),
     )
@@ -188,8 +199,15 @@ export class Retries {
 
   #unlock(lock: Lock): void {
     this.#kept.delete(lock)
-    if (!isThere(this.#session, lock.path, lock.czxid)) return
-    leave(this.#session, lock.path).catch(() => undefined)
+    if (!this.#session.hasWholeTree) void this.#unlockAsClient(lock)
+    else if (isThere(this.#session, lock.path, lock.czxid))
+      leave(this.#session, lock.path).catch(() => undefined)
+  }
+
+  /** Never rejects. */
+  async #unlockAsClient({ path, czxid }: Lock): Promise<void> {
+    const stat = await this.#session.patient.exists(path).catch(() => ({ czxid }))
+    if (stat?.czxid === czxid) await leave(this.#session, path).catch(() => undefined)
   }
 }
 
@@ -205,10 +223,14 @@ function deadly(deaths: number): string {
  */
 export function historyOf(session: Coordinator, item: string, now: number): History {
   try {
-    const stat = session.local.existsSync(item)
-    if (stat !== null) return { failures: stat.version, idleMs: Math.max(now - stat.mtime, 0) }
+    const stat = session.hasWholeTree ? session.local.existsSync(item) : null
+    if (stat !== null) return historyIn(stat, now)
   } catch {
     // The read failed: the replica has diverged, or the session has ended. Assume that the item has never failed.
   }
   return { failures: 0, idleMs: 0 }
+}
+
+export function historyIn({ version, mtime }: Stat, now: number): History {
+  return { failures: version, idleMs: Math.max(now - mtime, 0) }
 }

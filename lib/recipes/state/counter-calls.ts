@@ -21,8 +21,13 @@ export interface CounterZnode {
    * Makes one attempt to add. `choose` gets the present value, and returns what to add.
    *
    * @param last The outcome of the attempt before this one.
+   * @param signal Ends the read of a client.
    */
-  readonly tryAdd: (choose: (value: number) => Addition, last: Attempt) => Promise<Attempt>
+  readonly tryAdd: (
+    choose: (value: number) => Addition,
+    last: Attempt,
+    signal: AbortSignal | undefined,
+  ) => Promise<Attempt>
   readonly overwrite: (value: number, signal: AbortSignal | undefined) => Promise<void>
 }
 
@@ -85,7 +90,8 @@ class CounterCalls {
     this.#signal = signal
     try {
       if (kind === 'add') {
-        this.#last = await znode.tryAdd((value) => this.#choose(first.call, value), this.#last)
+        const choose = (value: number): Addition => this.#choose(first.call, value)
+        this.#last = await znode.tryAdd(choose, this.#last, signal)
         if (typeof this.#last === 'number') this.#resolveAdditions(this.#last)
         else this.#signal?.throwIfAborted()
       } else {

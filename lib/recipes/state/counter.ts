@@ -9,16 +9,23 @@ import { badArguments, checkPath, checkRequestOptions, describe } from '../../ap
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
+import { mirrored, notReady } from '../common/mirrors.js'
+import { fetchTexts } from '../common/server-reads.js'
+import type { Znode } from '../common/server-reads.js'
 import { createParents } from '../common/requests.js'
 import { quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { callCounter } from './counter-calls.js'
 import type { Addition, Attempt, CounterZnode } from './counter-calls.js'
-import { addThroughQueue, isShared } from './shared-number.js'
+import { addThroughQueue, fetchIsShared, isShared } from './shared-number.js'
 import type { Count } from './shared-number.js'
 
 /** An empty string counts as 0, because another program may create the znode without data. */
 const DECIMAL = /^(-?\d+)?$/
+
+/** A service may make a counter for each request, and a replica needs no `close`. */
+const dropped = new FinalizationRegistry<Mirror>((mirror) => mirror.release())
 
 /**
  * Guarantees: each `add` counts exactly once, also under contention and after crashes. It is a compare-and-set by
@@ -30,11 +37,16 @@ const DECIMAL = /^(-?\d+)?$/
  *
  * Not guaranteed: that `value` includes the latest writes of other processes; call `await session.patient.sync()` first. If the
  * znode is deleted, the count starts at 0 again.
+ *
+ * A client keeps a copy of the znode from `ready` until `close`. Only `value` needs it.
  */
 export class Counter {
   readonly path: string
   readonly #session: Coordinator
   readonly #znode: CounterZnode
+  #mirror: Mirror | undefined
+  /** On a client: the czxid at the latest read. It names the queue of additions. */
+  #czxid: number | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
@@ -44,7 +56,7 @@ export class Counter {
     this.#znode = {
       session,
       path,
-      tryAdd: (choose, last) => this.#tryAdd(choose, last),
+      tryAdd: (choose, last, signal) => this.#tryAdd(choose, last, signal),
       overwrite: (value, signal) => this.#overwrite(value, signal),
     }
   }
@@ -54,9 +66,43 @@ export class Counter {
    *
    * @throws ZooKeeperError `BAD_DATA` if the data is not a safe integer.
    * @throws The error of `session.getDataSync` if the read fails, for example after the session has ended.
+   * @throws ZooKeeperError `CONNECTION_LOSS` on a client before `ready` and after `close`.
    */
   get value(): number {
+    const session = this.#session
+    if (!session.hasWholeTree && this.#mirror === undefined)
+      throw session.endReason ?? notReady(this.path)
     return this.#read().value
+  }
+
+  /** Resolves with a value that includes all additions committed before the call. From then on a client can read `value`. */
+  ready(options?: RequestOptions): Promise<number> {
+    return quiet(this.#session, options?.signal, this.#ready(options))
+  }
+
+  async #ready(options: RequestOptions | undefined): Promise<number> {
+    checkRequestOptions(options)
+    const session = this.#session
+    if (!session.hasWholeTree && this.#mirror === undefined) {
+      this.#mirror = session.mirror(this.path, 'znode')
+      dropped.register(this, this.#mirror, this.#mirror)
+    }
+    return mirrored(session, this.path, 'znode', async () => {
+      await session.patient.sync(this.path, options)
+      return this.#read().value
+    })
+  }
+
+  /** Drops a client's copy of the znode. `add` and `set` still work. */
+  close(): void {
+    if (this.#mirror === undefined) return
+    dropped.unregister(this.#mirror)
+    this.#mirror.release()
+    this.#mirror = undefined
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
   }
 
   /**
@@ -98,9 +144,14 @@ export class Counter {
     }
   }
 
-  async #tryAdd(choose: (value: number) => Addition, last: Attempt): Promise<Attempt> {
+  async #tryAdd(
+    choose: (value: number) => Addition,
+    last: Attempt,
+    first: AbortSignal | undefined,
+  ): Promise<Attempt> {
     const session = this.#session
-    const { value, stat } = this.#read()
+    const fetched = session.hasWholeTree ? undefined : await this.#fetch(first)
+    const { value, stat } = fetched ?? this.#read()
     const { amount, signal } = choose(value)
     const sum = value + amount
     if (!Number.isSafeInteger(sum)) {
@@ -110,9 +161,15 @@ export class Counter {
     }
     if (stat === null) return (await this.#create(sum, signal)) ? sum : undefined
     const { czxid } = stat
-    if (last !== 'overtaken' && !isShared({ session, czxid }))
+    if (last !== 'overtaken' && !(fetched?.isShared ?? isShared({ session, czxid })))
       return (await this.#replace(stat, sum, signal)) ? sum : 'overtaken'
-    const tally = { session, path: this.path, czxid, read: () => this.#read() }
+    const tally = {
+      session,
+      path: this.path,
+      czxid,
+      read: () => this.#read(),
+      parse: (found: Znode<string> | undefined) => this.#parse(found),
+    }
     return addThroughQueue(tally, amount, signal)
   }
 
@@ -143,9 +200,29 @@ export class Counter {
   }
 
   #read(): Count {
-    const stat = this.#session.local.existsSync(this.path)
-    if (stat === null) return { value: 0, stat }
-    const { data } = this.#session.local.getDataSync(this.path, { encoding: 'utf8' })
+    const { local } = this.#session
+    const isThere = local.existsSync(this.path) !== null
+    return this.#parse(isThere ? local.getDataSync(this.path, { encoding: 'utf8' }) : undefined)
+  }
+
+  /** Reads the znode and its queue of additions from the server. From the second call on, they share a round trip. */
+  async #fetch(signal: AbortSignal | undefined): Promise<Count & { readonly isShared: boolean }> {
+    const session = this.#session
+    for (;;) {
+      const czxid = this.#czxid
+      const [[found], isShared] = await Promise.all([
+        fetchTexts(session, [this.path], signal),
+        czxid !== undefined && fetchIsShared({ session, czxid }, signal),
+      ])
+      signal?.throwIfAborted()
+      this.#czxid = found?.stat.czxid
+      if (found === undefined || this.#czxid === czxid) return { ...this.#parse(found), isShared }
+    }
+  }
+
+  #parse(found: Znode<string> | undefined): Count {
+    if (found === undefined) return { value: 0, stat: null }
+    const { data, stat } = found
     const value = Number(data)
     const isCount = DECIMAL.test(data) && Number.isSafeInteger(value)
     if (isCount) return { value, stat }

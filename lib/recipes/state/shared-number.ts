@@ -4,6 +4,9 @@
  * With a compare-and-set alone, the process with the lowest latency to the leader would always succeed, and the others
  * never. So each process writes its addition into a queue. The first process in the queue applies all queued additions:
  * one transaction sets the number and writes each sum into the queue.
+ *
+ * A replica watches the whole queue. A client watches only its own addition and the one before it, because a thousand
+ * clients would otherwise each read every addition.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -12,15 +15,19 @@ import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock } from '../../app/session/port.js'
 import { abortable } from '../common/requests.js'
-import { contendersOf } from '../common/contenders.js'
+import { contendersAmong, contendersOf } from '../common/contenders.js'
 import { enter, leave } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
+import { fetchChildren, fetchTexts } from '../common/server-reads.js'
+import type { Znode } from '../common/server-reads.js'
 import { LABEL } from '../common/znode-names.js'
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
 const PATIENCE_ROUNDS = 3
+/** A client needs this many times as long, because it must read before it writes. */
+const CLIENT_PATIENCE = 3
 /** A round trip that took longer may have included an election, and says nothing about the next ones. */
 const ROUND_TRIP_MS_MAX = 50
 /** The greatest number of additions in one transaction. */
@@ -47,16 +54,38 @@ export interface SharedNumber {
   readonly path: string
   /** The czxid of the counter's znode. It distinguishes the counter from a later one at the same path. */
   readonly czxid: number
+  /** Only for a replica. */
   readonly read: () => Count
+  readonly parse: (found: Znode<string> | undefined) => Count
+}
+
+interface Queued {
+  readonly path: string
+  readonly n: number
 }
 
 /** True if other processes are adding to the number now, as far as this process sees. */
 export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>): boolean {
   const queue = queueOf(czxid)
   if (session.local.existsSync(queue) === null) return false
-  return session.local
-    .getChildrenSync(queue)
-    .children.some((name) => !name.startsWith(`${session.id}-`))
+  return hasOthers(session, session.local.getChildrenSync(queue).children)
+}
+
+/** Like `isShared`, for a client. False if it may not read the queue. */
+export async function fetchIsShared(
+  { session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  try {
+    return hasOthers(session, await fetchChildren(session, queueOf(czxid), signal))
+  } catch (error) {
+    if (codeOf(error) !== 'NO_AUTH') throw error
+    return false
+  }
+}
+
+function hasOthers({ id }: Coordinator, names: readonly string[]): boolean {
+  return names.some((name) => !name.startsWith(`${id}-`))
 }
 
 /**
@@ -109,28 +138,32 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
       answers.set(path, UNREAD)
     }
   }
-  const stop = observe(session, queue, 'persistentRecursive', { onEvent, onEnd: alarm.ring })
+  const stop = session.hasWholeTree
+    ? observe(session, queue, 'persistentRecursive', { onEvent, onEnd: alarm.ring })
+    : undefined
   let own: string | undefined
   try {
     const sentMs = session.clock.mono()
     own = await writeAddition(session, queue, n)
     if (own === undefined) return undefined
     const roundTripMs = Math.min(session.clock.mono() - sentMs, ROUND_TRIP_MS_MAX)
-    return await awaitSum(tally, own, PATIENCE_ROUNDS * roundTripMs, alarm)
+    const wait = session.hasWholeTree ? awaitSum : awaitSumAsClient
+    return await wait(tally, own, PATIENCE_ROUNDS * roundTripMs, alarm)
   } catch (error) {
     const end = session.endReason
     if (end === undefined) throw error
     const answer = own === undefined ? undefined : answers.get(own)
     if (answer !== undefined && isAnswer(answer)) return sumIn(answer)
-    // After a snapshot the error has a cause. The watch may then have missed the answer.
-    const isCertain = codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined
+    // After a snapshot the error has a cause. The watch may then have missed the answer. A client always may have.
+    const isCertain =
+      session.hasWholeTree && codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined
     if (isCertain && answer === undefined) throw end
     throw outcomeUnknown(
       'the session ended, but the addition to the counter may have been applied',
       end,
     )
   } finally {
-    stop()
+    stop?.()
     if (own !== undefined) leave(session, own).catch(() => undefined)
   }
 }
@@ -160,13 +193,87 @@ async function awaitSum(
       const before = additionsIn(session, queueOf(czxid)).findIndex(({ path }) => path === own)
       const restMs = before * patienceMs - (session.clock.mono() - startMs)
       if (restMs > 0) await alarm.wait(Math.ceil(restMs))
-      else await addAll(tally, value, stat.version)
+      else await addAll(tally, additionsIn(session, queueOf(czxid)), value, stat.version)
     } catch (error) {
       // CONNECTION_LOSS: the replica has diverged. The sync waits for its repair.
       if (codeOf(error) !== 'CONNECTION_LOSS') throw error
       await session.patient.sync()
     }
   }
+}
+
+/** Like `awaitSum`. */
+async function awaitSumAsClient(
+  tally: SharedNumber,
+  own: string,
+  patienceMs: number,
+  alarm: Alarm,
+): Promise<number | undefined> {
+  const { session, czxid } = tally
+  const startMs = session.clock.mono()
+  const stop = alarm.watch(session, own)
+  try {
+    for (;;) {
+      // This read also waits until the copy has `own`.
+      const queued = await fetchQueue(session, queueOf(czxid))
+      const before = queued.indexOf(own)
+      const untilMs = startMs + before * patienceMs * CLIENT_PATIENCE
+      const hasTurn = await awaitTurn(session, own, queued[before - 1], untilMs, alarm)
+      const answer = answerTo(session, own)
+      if (isAnswer(answer)) return sumIn(answer)
+      if (!hasTurn) continue
+      const near = queued.slice(Math.max(before - ADDITIONS_MAX / 2, 0)).slice(0, ADDITIONS_MAX)
+      const [found, ...texts] = await fetchTexts(session, [tally.path, ...near])
+      const additions = near.flatMap((path, index) => unanswered(path, texts[index]?.data))
+      if (!additions.some(({ path }) => path === own)) continue
+      const { value, stat } = tally.parse(found)
+      if (stat === null) return undefined
+      await addAll(tally, additions, value, stat.version)
+      const outcome = answerTo(session, own)
+      if (isAnswer(outcome)) return sumIn(outcome)
+    }
+  } finally {
+    stop()
+  }
+}
+
+/**
+ * Waits until `own` or the addition before it has an answer, or until the time is over.
+ *
+ * @returns false if the addition before it is gone. An earlier one may still be waiting then.
+ */
+async function awaitTurn(
+  session: Coordinator,
+  own: string,
+  previous: string | undefined,
+  untilMs: number,
+  alarm: Alarm,
+): Promise<boolean> {
+  if (previous === undefined || isAnswer(answerTo(session, own))) return true
+  const stop = alarm.watch(session, previous)
+  try {
+    for (;;) {
+      const restMs = untilMs - session.clock.mono()
+      if (restMs <= 0 || isAnswer(answerTo(session, own))) return true
+      try {
+        const stat = session.local.existsSync(previous)
+        if (stat?.version !== 0) return stat !== null
+      } catch (error) {
+        // CONNECTION_LOSS: the copy is being loaded.
+        if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+      }
+      await alarm.wait(Math.ceil(restMs))
+    }
+  } finally {
+    stop()
+  }
+}
+
+/** Returns the paths of all additions in their order, also of those with an answer. */
+async function fetchQueue(session: Coordinator, queue: string): Promise<string[]> {
+  // When Apache ZooKeeper has used up its sequence numbers, it can give negative ones.
+  const labels = [LABEL.addition, `${LABEL.addition}-`]
+  return contendersAmong(queue, await fetchChildren(session, queue), labels).map(({ path }) => path)
 }
 
 /** Lets one caller wait for news, but not longer than a given time. */
@@ -187,6 +294,12 @@ class Alarm {
         resolve()
       }
     })
+  }
+
+  /** Rings when a client's copy of the znode is loaded or changes. Returns the function that ends this. */
+  watch(session: Coordinator, path: string): () => void {
+    const { ring } = this
+    return observe(session, path, 'persistent', { onEvent: ring, onState: ring, onEnd: ring })
   }
 
   readonly ring = (): void => this.#ring?.()
@@ -212,7 +325,7 @@ async function writeAddition(
   n: number,
 ): Promise<string | undefined> {
   try {
-    const options = { session, path: queue, label: LABEL.addition, data: String(n) }
+    const options = { session, path: queue, label: LABEL.addition, data: String(n), isOnce: true }
     return (await enter(options, undefined)).path
   } catch (error) {
     if (codeOf(error) === 'NO_AUTH' || codeOf(error) === 'QUOTA_EXCEEDED') return undefined
@@ -230,11 +343,15 @@ function answerTo(session: Coordinator, own: string): string {
 }
 
 /** Returns the additions that no process has applied or refused yet. */
-function additionsIn(session: Coordinator, queue: string): { path: string; n: number }[] {
-  return contendersOf(session, queue, [LABEL.addition]).flatMap(({ path }) => {
-    const n = Number(session.local.getDataSync(path, { encoding: 'utf8' }).data)
-    return Number.isSafeInteger(n) ? [{ path, n }] : []
-  })
+function additionsIn(session: Coordinator, queue: string): Queued[] {
+  return contendersOf(session, queue, [LABEL.addition]).flatMap(({ path }) =>
+    unanswered(path, session.local.getDataSync(path, { encoding: 'utf8' }).data),
+  )
+}
+
+function unanswered(path: string, data: string | undefined): Queued[] {
+  const n = Number(data)
+  return Number.isSafeInteger(n) ? [{ path, n }] : []
 }
 
 /**
@@ -242,12 +359,13 @@ function additionsIn(session: Coordinator, queue: string): { path: string; n: nu
  * the first process in the queue tries again.
  */
 async function addAll(
-  { session, path, czxid }: SharedNumber,
+  { session, path }: SharedNumber,
+  queued: readonly Queued[],
   before: number,
   version: number,
 ): Promise<void> {
   let value = before
-  const additions = additionsIn(session, queueOf(czxid)).slice(0, ADDITIONS_MAX)
+  const additions = queued.slice(0, ADDITIONS_MAX)
   const answers = additions.map(({ path: addition, n }) => {
     const isSafe = Number.isSafeInteger(value + n)
     if (isSafe) value += n

@@ -1,11 +1,12 @@
-// The state and group recipes on clients, under virtual time.
+// Recipes on clients, under virtual time.
 import test from 'ava'
 import { Cache, Config, GroupMembership } from '../../../lib/recipes/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { connectFrom, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import { USES } from './recipe-uses.js'
+import { WORK_USES } from './work-uses.js'
 
-for (const [name, use] of Object.entries(USES)) {
+for (const [name, use] of Object.entries({ ...USES, ...WORK_USES })) {
   test(`${name}, and leaves no watch`, async (t) => {
     const { world, gateways, machine, client: one, other } = await simulated(t, { chroot: '/app' })
     const two = await connectFrom(

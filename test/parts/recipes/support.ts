@@ -1,4 +1,6 @@
 /** An ensemble that ends with its test, with one session in each process, and functions for errors and names. */
+import type { Coordinator } from '../../../lib/app/session/coordinator.js'
+import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import type { ExecutionContext } from 'ava'
 import type { Session } from '../../../lib/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
@@ -20,7 +22,8 @@ export async function scene(t: ExecutionContext, options?: EnsembleOptions): Pro
 }
 
 /** Changes the wall clock of that session's machine. */
-export function stepClock({ clock }: Session, ms: number): void {
+export function stepClock({ clock }: Coordinator, ms: number): void {
+  if (clock instanceof ClientMachine) return void (clock.wallOffsetMs += ms)
   if (!(clock instanceof ViewHost)) throw new Error('only in virtual time')
   clock.process.machine.wallOffset += ms
 }

@@ -32,6 +32,8 @@ export class ClientMachine implements Clock, Network {
   delayMs: { readonly up: number; readonly down: number } = { up: 0, down: 0 }
   /** Called with each chunk before it is sent. It may cause a fault. */
   onWrite: ((direction: 'up' | 'down', bytes: Uint8Array) => void) | undefined
+  /** The time by which this machine's wall clock is ahead. */
+  wallOffsetMs = 0
   readonly #gateways: Gateways
   readonly #scheduler: Scheduler
   readonly #dice: Random
@@ -125,7 +127,7 @@ export class ClientMachine implements Clock, Network {
   }
 
   wall(): number {
-    return Math.floor(this.#scheduler.now) + WALL_MS
+    return Math.floor(this.#scheduler.now) + WALL_MS + this.wallOffsetMs
   }
 
   setTimer(delayMs: number, fire: () => void): TimerHandle {

@@ -1,9 +1,10 @@
-// The state and group recipes on clients over real sockets, at a gateway and at Apache ZooKeeper.
+// Recipes on clients over real sockets, at a gateway and at Apache ZooKeeper.
 import test from 'ava'
 import { setTimeout } from 'node:timers/promises'
 import { connect } from '../../../lib/client/index.js'
 import { linkOf } from '../../parts/client/simulated.js'
 import { USES } from '../../parts/copy/recipe-uses.js'
+import { WORK_USES } from '../../parts/copy/work-uses.js'
 import { targets } from './targets.js'
 
 async function until(condition: () => boolean): Promise<void> {
@@ -12,7 +13,7 @@ async function until(condition: () => boolean): Promise<void> {
 
 for (const target of targets(test)) {
   const run = target.missing === undefined ? test.serial : test.serial.skip
-  for (const [index, [name, use]] of Object.entries(USES).entries()) {
+  for (const [index, [name, use]] of Object.entries({ ...USES, ...WORK_USES }).entries()) {
     run(`${target.name}: ${name}`, async (t) => {
       const { port } = await target.server()
       const open = (): ReturnType<typeof connect> =>

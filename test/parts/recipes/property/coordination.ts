@@ -260,8 +260,9 @@ const doubleBarrier: Property<Coordinator> = {
 }
 
 /** Each addition gets its own sum, and the final count is the number of additions. */
-const counter: Property = {
+const counter: Property<Coordinator> = {
   name: 'counter',
+  clients: true,
   start: (trial) => {
     const sums = new Set<number>()
     let began = 0

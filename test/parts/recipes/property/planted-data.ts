@@ -171,6 +171,47 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     edits: [['op.delete(item.path), op.delete(lock),', 'op.delete(item.path),']],
   },
   {
+    name: 'client-adds-again',
+    recipe: 'counter',
+    bug: 'a client applies queued additions that have their answer',
+    file: 'state/shared-number.js',
+    edits: [
+      ['unanswered(path, texts[index]?.data)', 'texts[index] ? [{ path, n: 1 }] : []'],
+      ['${value}`, 0)', '${value}`, -1)'],
+    ],
+  },
+  {
+    name: 'client-takes-plainly',
+    recipe: 'queue-at-most-once',
+    bug: 'a client does not find out whether it has deleted an item',
+    file: 'queue/queue-taking.js',
+    edits: [
+      [
+        'await claim.session.patient.delete(claim.item.path);',
+        "await session.delete(item.path).catch((error) => { if (session.hasWholeTree || codeOf(error) === 'NO_NODE') throw error });",
+      ],
+    ],
+  },
+  {
+    name: 'client-keeps-aborted-lock',
+    recipe: 'queue-at-least-once',
+    bug: 'a client keeps the lock of an item that it has got after an abort',
+    file: 'queue/queue-taking.js',
+    edits: [['if (made !== undefined)', 'if (made !== undefined && session.hasWholeTree)']],
+  },
+  {
+    name: 'client-ignores-log',
+    recipe: 'rate-limiter',
+    bug: 'a client counts only its own permits',
+    file: 'limits/permit-stock.js',
+    edits: [
+      [
+        'this.#window.look(stored);',
+        'this.#window.look(fetched ? { ...stored, batches: stored.batches.filter((one) => this.#contains(one)) } : stored);',
+      ],
+    ],
+  },
+  {
     name: 'requeue-loses',
     recipe: 'queue-at-least-once',
     bug: 'a requeued item is deleted and not created again',

@@ -3,7 +3,12 @@ import { Queue } from '../../../../lib/recipes/index.js'
 import type { Consumer, QueueItem } from '../../../../lib/recipes/index.js'
 import { childrenOf } from '../../../../lib/recipes/common/requests.js'
 import type { Session } from '../../../../lib/index.js'
-import type { Property, User } from './frame.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import type * as frame from './frame.js'
+
+type Property = frame.Property<Coordinator>
+type User = frame.User<Coordinator>
+type Item = QueueItem<Coordinator>
 
 const PATIENCE_MS_MAX = 400
 
@@ -21,7 +26,7 @@ class Ledger {
     this.#path = path
   }
 
-  async put(user: User, queue: Queue): Promise<void> {
+  async put(user: User, queue: Queue<Coordinator>): Promise<void> {
     this.#next += 1
     const item = String(this.#next)
     await queue.put(item, { priority: user.dice.integer(3) })
@@ -44,9 +49,10 @@ class Ledger {
 
 const atMostOnce: Property = {
   name: 'queue-at-most-once',
+  clients: true,
   start: (trial) => {
     const ledger = new Ledger('/queue')
-    const takeOne = async (user: User, queue: Queue): Promise<void> => {
+    const takeOne = async (user: User, queue: Queue<Coordinator>): Promise<void> => {
       const abort = new AbortController()
       const taking = queue.take({ signal: abort.signal })
       const noted = taking.then(
@@ -95,11 +101,12 @@ const atMostOnce: Property = {
 
 const atLeastOnce: Property = {
   name: 'queue-at-least-once',
+  clients: true,
   start: (trial) => {
     const ledger = new Ledger('/jobs')
-    const held = new Set<QueueItem>()
+    const held = new Set<Item>()
     let unknown = 0
-    const settle = async (user: User, item: QueueItem): Promise<void> => {
+    const settle = async (user: User, item: Item): Promise<void> => {
       if (!item.held) return
       if (user.dice.integer(4) === 0) {
         return item.requeue({ atEnd: user.dice.integer(2) === 0 })
@@ -111,7 +118,7 @@ const atLeastOnce: Property = {
       if (ledger.taken.has(name)) trial.fail(`${name} was done twice`)
       ledger.taken.add(name)
     }
-    const takeOne = async (user: User, queue: Queue): Promise<void> => {
+    const takeOne = async (user: User, queue: Queue<Coordinator>): Promise<void> => {
       const abort = new AbortController()
       const taking = queue.takeLocked({ signal: abort.signal })
       taking.catch(() => undefined)
@@ -169,6 +176,7 @@ function dataIn(session: Session, path: string): string[] {
 
 const retries: Property = {
   name: 'queue-retries',
+  clients: true,
   start: (trial) => {
     const put = new Set<string>()
     const processed = new Set<string>()
@@ -177,7 +185,7 @@ const retries: Property = {
       use: async (user) => {
         const queue = new Queue(user.session, '/tries')
         const ending = new AbortController()
-        const consumer = async (data: Buffer, { attempt }: QueueItem): Promise<void> => {
+        const consumer = async (data: Buffer, { attempt }: Item): Promise<void> => {
           if (attempt > 3) trial.fail(`attempt ${attempt} of 3`)
           await user.sleep(user.dice.integer(100))
           user.achieved += 1
@@ -204,6 +212,8 @@ const retries: Property = {
           queue.close()
         }
       },
+      // A replica learns of an item before a client does.
+      isUnfair: trial.hasClients,
       violation: () => undefined,
       leftover: (session) => {
         const [left, dead] = [dataIn(session, '/tries/items'), dataIn(session, '/tries/dead')]
@@ -225,13 +235,14 @@ const DEATHS = 2
 /** Consumes with all options: delays, concurrency, a timeout, a limit of deaths, and items of both kinds. */
 const allOptions: Property = {
   name: 'queue-options',
+  clients: true,
   start: (trial) => {
     const dueAt = new Map<string, number>()
     const put = new Set<string>()
     const processed = new Set<string>()
-    const running = new Set<QueueItem>()
-    const consumerOf = (user: User): Consumer => {
-      const own = new Set<QueueItem>()
+    const running = new Set<Item>()
+    const consumerOf = (user: User): Consumer<Coordinator> => {
+      const own = new Set<Item>()
       return async (data, item) => {
         const name = String(data)
         if (trial.now() < (dueAt.get(name) ?? 0)) trial.fail(`${name} was given early`)

@@ -4,7 +4,8 @@
  * Any limiter may do so when the leader's clock is set forward.
  */
 import { RateLimiter } from '../../../../lib/recipes/index.js'
-import type { Session } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { Session } from '../../../../lib/app/session/session.js'
 import { stepClock } from '../support.js'
 import type { Property } from './frame.js'
 
@@ -15,10 +16,11 @@ const START = 1_700_000_000_000
 /** A limiter that has not looked for this long goes by the wall clocks, like a new one. */
 const AWAY_MS = 5000
 
-export const rateLimiterProperty: Property = {
+export const rateLimiterProperty: Property<Coordinator> = {
   name: 'rate-limiter',
+  clients: true,
   start: (trial) => {
-    const limiters = new Map<Session['replica'], RateLimiter>()
+    const limiters = new Map<object, RateLimiter>()
     const hasSteps = trial.dice.chance(0.5)
     /** The times of all permits, ascending. */
     const permits: number[] = []
@@ -26,11 +28,11 @@ export const rateLimiterProperty: Property = {
     const usedAt = new Map<RateLimiter, number>()
     /** The latest time at which a limiter began to go by the wall clocks, or the leader's clock was set forward. */
     let newAt = -Infinity
-    const limiterOf = (session: Session): RateLimiter => {
-      const known = limiters.get(session.replica)
+    const limiterOf = (session: Coordinator): RateLimiter => {
+      const known = limiters.get(session.origin.identity)
       if (known !== undefined) return known
       const limiter = new RateLimiter(session, '/rate', { limit: LIMIT, interval: INTERVAL_MS })
-      limiters.set(session.replica, limiter)
+      limiters.set(session.origin.identity, limiter)
       return limiter
     }
     const count = (limiter: RateLimiter): void => {
@@ -56,7 +58,7 @@ export const rateLimiterProperty: Property = {
             if (user.dice.chance(0.8) || !(await limiter.tryAcquire())) await limiter.acquire()
           } catch (error) {
             // The limiter used the session of another user of this process, which has ended.
-            limiters.delete(user.session.replica)
+            limiters.delete(user.session.origin.identity)
             if (user.isOver) throw error
             continue
           }
@@ -65,7 +67,9 @@ export const rateLimiterProperty: Property = {
           if (hasSteps && user.dice.chance(0.01)) {
             const stepMs = user.dice.range(-1, 1) * 3_600_000
             stepClock(user.session, stepMs)
-            if (stepMs > 0 && user.session.replica.status().role === 'leading') newAt = trial.now()
+            const { session } = user
+            const leads = session instanceof Session && session.replica.status().role === 'leading'
+            if (stepMs > 0 && leads) newAt = trial.now()
           }
           if (user.dice.chance(0.3)) await user.sleep(user.dice.integer(300))
         }

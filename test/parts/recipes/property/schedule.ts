@@ -4,6 +4,7 @@
  */
 import { schedule } from '../../../../lib/recipes/index.js'
 import type { ScheduledRun } from '../../../../lib/recipes/index.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { stepClock } from '../support.js'
 import type { Property } from './frame.js'
 
@@ -11,15 +12,16 @@ const PATH = '/schedules/job/turns'
 /** Clocks are wrong only while there are other faults. */
 const STEPS_UNTIL_MS = 9000
 
-export const scheduleProperty: Property = {
+export const scheduleProperty: Property<Coordinator> = {
   name: 'schedule',
+  clients: true,
   // This recipe is unfair: the first process in the queue has all runs.
   start: (trial) => {
-    const running = new Set<ScheduledRun>()
+    const running = new Set<ScheduledRun<Coordinator>>()
     const hasSteps = trial.dice.chance(0.5)
     const times = new Set<number>()
     let newest = { time: 0, token: 0 }
-    const begin = (run: ScheduledRun): void => {
+    const begin = (run: ScheduledRun<Coordinator>): void => {
       const [time, { token }] = [run.time.getTime(), run]
       if (times.has(time)) trial.fail(`the time ${time} has two runs`)
       if (time < newest.time && !hasSteps) {
@@ -34,7 +36,7 @@ export const scheduleProperty: Property = {
       isUnfair: true,
       use: async (user) => {
         const ending = new AbortController()
-        const job = async (_: AbortSignal, run: ScheduledRun): Promise<void> => {
+        const job = async (_: AbortSignal, run: ScheduledRun<Coordinator>): Promise<void> => {
           begin(run)
           user.achieved += 1
           // The run ends with the session, because a later session has another user.

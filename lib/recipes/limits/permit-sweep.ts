@@ -1,0 +1,64 @@
+/**
+ * Deletes the znodes of unused rate limiters where the server cannot: Apache ZooKeeper has no time to live by default.
+ *
+ * Once a minute, one of the clients that create such znodes takes the turn. It sets the data of the parent of all logs,
+ * and so learns the leader's time. It then deletes the old znodes of all limiters, also those that dead processes have
+ * written. Each deletion checks that no other client has taken the turn since.
+ */
+import { op } from '../../app/api/op.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Stat } from '../common/persistent-watch.js'
+import { fetchChildren, fetchTexts } from '../common/server-reads.js'
+import { sleep } from '../common/time.js'
+import { LOGS, opsToDelete, pathsOfLog } from './permit-znodes.js'
+
+const PERIOD_MS = 60_000
+const LIMITERS_AT_ONCE = 64
+
+/** For each session that sweeps, the time until which it goes on, by the monotonic clock. */
+const sweeping = new WeakMap<object, number>()
+
+/** Sweeps now, and then once a minute until the znodes of a write with that time to live are gone. */
+export function sweepFor(session: Coordinator, ttlMs: number): void {
+  const { target } = session.scope
+  const known = sweeping.get(target)
+  sweeping.set(target, Math.max(known ?? 0, session.clock.mono() + ttlMs + 2 * PERIOD_MS))
+  if (known === undefined) void sweepInTurns(session.whole, target)
+}
+
+/** Never rejects. */
+async function sweepInTurns(whole: Coordinator, key: object): Promise<void> {
+  const ending = new AbortController()
+  const onState = (): void => {
+    if (whole.endReason !== undefined) ending.abort()
+  }
+  whole.on('state', onState)
+  while (whole.endReason === undefined && whole.clock.mono() < (sweeping.get(key) ?? 0)) {
+    // After an error another client has the turn, or the session has ended.
+    await sweep(whole).catch(() => undefined)
+    if (whole.endReason === undefined)
+      await sleep(whole, PERIOD_MS, ending.signal).catch(() => undefined)
+  }
+  whole.off('state', onState)
+  sweeping.delete(key)
+}
+
+async function sweep(whole: Coordinator): Promise<void> {
+  const last = await whole.exists(LOGS)
+  // A time that is far ahead comes from a wrong clock.
+  if (last === null || Math.abs(whole.clock.wall() - last.mtime) < PERIOD_MS / 2) return
+  const turn = await whole.setData(LOGS, '', last.version)
+  const names = [...(await fetchChildren(whole, LOGS))]
+  while (names.length > 0) {
+    const some = names.splice(-LIMITERS_AT_ONCE)
+    await Promise.allSettled(some.map((name) => deleteIfOld(whole, name, turn)))
+    if ((await whole.exists(LOGS))?.version !== turn.version) return
+  }
+}
+
+async function deleteIfOld(whole: Coordinator, name: string, turn: Stat): Promise<void> {
+  const paths = pathsOfLog(name)
+  const [own, log] = await fetchTexts(whole, [paths.own, paths.log])
+  const ops = opsToDelete(paths, { own, log }, turn.mtime)
+  if (ops.length > 0) await whole.multi([op.check(LOGS, turn.version), ...ops])
+}

@@ -1,0 +1,117 @@
+// What a queue costs its clients, and what they do without the data and the stats of its znodes.
+import test from 'ava'
+import type { Client } from '../../../../lib/client/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import { ClientMachine } from '../../../simulation/clients/client-machine.js'
+import { connectFrom, simulated } from '../../client/simulated.js'
+import type { Scene } from '../../client/simulated.js'
+
+const ITEM_BYTES = 20_000
+
+/** Returns a function that tells how many bytes the machine has received since. */
+function downloads(machine: ClientMachine): () => number {
+  let bytes = 0
+  machine.onWrite = (direction, { length }) => void (bytes += direction === 'down' ? length : 0)
+  return () => bytes
+}
+
+function further({ gateways }: Scene, name: string): Promise<Client> {
+  return connectFrom(new ClientMachine(gateways, name), gateways.connectString)
+}
+
+test('a producer watches nothing, and a consumer downloads only the items that it takes', async (t) => {
+  const { gateways, machine, client, other } = await simulated(t)
+  const data = Buffer.alloc(ITEM_BYTES)
+  for (const temporary of [false, true]) {
+    const queue = new Queue(other, '/jobs', { temporary })
+    await Promise.all([0, 0, 0, 0, 0, 0, 60_000, 60_000].map((delay) => queue.put(data, { delay })))
+  }
+  const received = downloads(machine)
+  const queue = new Queue(client, '/jobs')
+  await Promise.all([queue.put(data), queue.put(data, { delay: 60_000 })])
+  t.true(received() < 1500)
+  for (const replica of gateways.inside.replicas.values()) t.is(replica.status().watches, 0)
+  await queue.take()
+  await (await queue.takeLocked()).done()
+  t.true(received() > 2 * ITEM_BYTES && received() < 3 * ITEM_BYTES)
+})
+
+test('puts keep their order if another process creates the folder between them', async (t) => {
+  const { world, client, other } = await simulated(t)
+  await client.patient.create('/jobs')
+  const { patient } = client
+  const create = patient.create.bind(patient)
+  // The first put misses the folder, and each later request finds it.
+  patient.create = (async (path: string, data: string, options: object) => {
+    if (data !== 'first' || other.existsSync('/jobs/items') !== null) {
+      await world.until(() => other.existsSync('/jobs/items') !== null)
+      return create(path, data, options)
+    }
+    const missed: unknown = await create(path, data, options).catch((error: unknown) => error)
+    await other.create('/jobs/items')
+    throw missed
+  }) as typeof create
+  const queue = new Queue(client, '/jobs')
+  const paths = await Promise.all(['first', 'second', 'third'].map((data) => queue.put(data)))
+  t.deepEqual(paths, paths.toSorted())
+})
+
+test('temporary items of two producers are taken in the order of their puts', async (t) => {
+  const { client, other } = await simulated(t)
+  // The names have the zxids of the producers' anchors.
+  for (const [name, data] of Object.entries({ '7.1': 'a', '9.1': 'b', '7.2': 'c', '8.1': 'd' }))
+    await other.createPath(`/jobs/temporary/item-0100-${name}`, data)
+  await client.sync()
+  const queue = new Queue(client, '/jobs')
+  const taken = await Promise.all([queue.take(), queue.take(), queue.take(), queue.take()])
+  t.deepEqual(taken.map(String), ['a', 'b', 'c', 'd'])
+})
+
+test('idle clients do not all try to lock each new item', async (t) => {
+  const [consumers, items] = [12, 30]
+  const scene = await simulated(t)
+  const { world, other } = scene
+  let [attempts, processed] = [0, 0]
+  for (let number = 0; number < consumers; number++) {
+    const client = await further(scene, `consumer ${number}`)
+    const multi = client.patient.multi.bind(client.patient)
+    client.patient.multi = (ops) => {
+      if (ops[0]?.kind === 'check') attempts += 1
+      return multi(ops)
+    }
+    void new Queue(client, '/jobs').consume(() => void (processed += 1))
+  }
+  for (let number = 1; number <= items; number++) {
+    await new Queue(other, '/jobs').put('')
+    await world.until(() => processed === number)
+    await world.advance(100)
+  }
+  t.true(attempts < (consumers * items) / 3, `${attempts} attempts`)
+})
+
+test('a client buries an item on which processes have died, and sweeps the marks', async (t) => {
+  const { world, client, other } = await simulated(t)
+  const path = await new Queue(other, '/jobs').put('poison')
+  const mark = path.replace('items', 'begun')
+  await other.createPath(`${mark}@1`)
+  await other.createPath(`${mark}@-72057594037927937`, 'alone')
+  await other.createPath('/jobs/begun/item-0100-0000000099@1')
+  const queue = new Queue(client, '/jobs')
+  void queue.consume(() => t.fail('the item was processed'), { attempts: 3, deaths: 2 })
+  await world.until(() => other.existsSync('/jobs/begun')?.numChildren === 0)
+  t.like(await queue.deadLetters(), [{ error: '2 processes have died while processing this item' }])
+})
+
+test("near the end of Apache's sequence numbers, a client puts temporary items", async (t) => {
+  const { client, other } = await simulated(t)
+  await other.createPath('/jobs/items')
+  const { patient } = client
+  const create = patient.create.bind(patient)
+  Object.defineProperty(patient, 'id', { value: 2n ** 56n })
+  patient.create = (async (path: string, data: string, options: object) =>
+    (await create(path, data, options)).replace(/\d{10}$/, '2100000000')) as typeof create
+  const queue = new Queue(client, '/jobs')
+  t.regex(await queue.put('a'), /^\/jobs\/items\//)
+  t.regex(await queue.put('b'), /^\/jobs\/temporary\//)
+  t.deepEqual([await queue.take(), await queue.take()].map(String), ['a', 'b'])
+})
