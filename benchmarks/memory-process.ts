@@ -10,7 +10,7 @@ export const ZNODES = 100_000
 const KEYS = 100
 const OUTSTANDING = 1000
 
-type Task = 'write' | 'fill' | 'resident' | 'most'
+type Task = 'write' | 'fill' | 'sync' | 'resident' | 'most'
 type Message = Task | { readonly checkout: string; readonly dir: string }
 
 /** Each answer is a number of bytes above those of the process before it has loaded the library. */
@@ -59,7 +59,7 @@ function serve(): void {
       const data = Buffer.alloc(100, 'x')
       await zk.create('/many')
       await repeat(ZNODES, (number) => zk.create(`/many/${number}`, data))
-    }
+    } else if (message === 'sync') await zk.sync()
     return message === 'most' ? process.resourceUsage().maxRSS * 1024 : process.memoryUsage.rss()
   }
   process.on('disconnect', () => process.exit())

@@ -33,6 +33,7 @@ async function measure(checkout: string): Promise<number[][]> {
     const rows = [[await writer.join(checkout, dir), await follower.join(checkout, dir)]]
     for (const task of ['write', 'fill'] as const) {
       await writer.ask(task)
+      await follower.ask('sync')
       await delay(IDLE_MS)
       rows.push(await both('resident'))
     }

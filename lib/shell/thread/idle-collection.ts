@@ -61,6 +61,11 @@ export class ReplicaCollection {
     this.#leastBytes = heap.heldBytes()
   }
 
+  /** True between two collections in steps. These make the thread look busy. */
+  get isUnfinished(): boolean {
+    return this.#rounds > 0
+  }
+
   /** Call it at intervals while the thread is idle. */
   async onIdle(): Promise<void> {
     const heap = this.#heap
@@ -111,7 +116,7 @@ export function collectWhenIdle(): void {
   if (!IS_NODE) return
   const collection = new ReplicaCollection(OWN_HEAP, () => performance.now())
   whileIdle((checks) => {
-    if (checks >= IDLE_CHECKS_MIN) void collection.onIdle()
+    if (checks >= IDLE_CHECKS_MIN || collection.isUnfinished) void collection.onIdle()
   })
 }
 
