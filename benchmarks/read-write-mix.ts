@@ -28,7 +28,7 @@ const PAUSE_MS = 300
 /** A rate is steady if the median of this many rounds is at most `STEADY_GROWTH` times that of the rounds before. */
 const STEADY_ROUNDS = 3
 const STEADY_GROWTH = 1.05
-const WARM_UP_MS_MAX = 70_000
+const WARM_UP_MS_MAX = 60_000
 
 type Ensemble = readonly Writer[]
 
