@@ -136,6 +136,11 @@ export class Consumption {
         await (await taking?.locking)?.requeue()
         return
       }
+      // A write before the removal may have put a more urgent item. `run` claims that one.
+      if (taking?.claim.isOvertaken() === true) {
+        const next = await taking.locking
+        return void next?.requeue().catch((error: unknown) => this.#fail(error))
+      }
     }
   }
 

@@ -59,6 +59,8 @@ export interface Claim {
   readonly giveBack: () => void
   /** Claims another item, if one is free at once. */
   readonly next: () => Claim | undefined
+  /** True if a free item comes before this one by now. */
+  readonly isOvertaken: () => boolean
 }
 
 interface Waiter {
@@ -353,7 +355,15 @@ class QueueIndex {
       report: this.#report,
       giveBack: () => this.#giveBack(item.name),
       next: this.#next,
+      isOvertaken: () => this.#isOvertaken(item),
     }
+  }
+
+  #isOvertaken(item: Item): boolean {
+    const first = this.#free.first()
+    if (first === undefined) return false
+    // A client's copy may still show an older item as free that another process has taken.
+    return this.#session.hasWholeTree ? compare(first, item) < 0 : first.priority < item.priority
   }
 
   /** It overtakes nobody, because claims wait only while no item is free. */

@@ -35,3 +35,36 @@ test('if an item cannot be removed, `consume` rejects, and the next item neither
   await world.advance(100)
   t.deepEqual([seen, namesIn(zk, '/queue/locks'), namesIn(zk, '/queue/begun')], [['a'], [], []])
 })
+
+for (const options of [{}, { attempts: 2 }]) {
+  test(`an urgent item that a consumer puts without waiting comes next, with ${JSON.stringify(options)}`, async (t) => {
+    const { world, sessions } = await scene(t)
+    const [zk] = sessions
+    const queue = new Queue(zk, '/queue')
+    for (const item of ['a', 'b', 'c']) await queue.put(item)
+    const seen: string[] = []
+    const consuming = queue.consume((data, { attempt }) => {
+      seen.push(`${String(data)}${attempt}`)
+      if (String(data) === 'a') void queue.put('urgent', { priority: 0 })
+    }, options)
+    await world.advance(200)
+    t.deepEqual(seen, ['a1', 'urgent1', 'b1', 'c1'])
+    t.deepEqual([namesIn(zk, '/queue/locks'), namesIn(zk, '/queue/begun')], [[], []])
+    queue.close()
+    t.is(await codeOf(consuming), 'SESSION_CLOSED')
+  })
+}
+
+test('an item that a consumer gives back without waiting keeps its place', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/queue')
+  for (const item of ['a', 'b', 'c']) await queue.put(item)
+  const first = await queue.takeLocked()
+  const seen: string[] = []
+  void queue.consume((data) => {
+    seen.push(String(data))
+    void first.requeue()
+  })
+  await world.advance(200)
+  t.deepEqual(seen, ['b', 'a', 'c'])
+})
