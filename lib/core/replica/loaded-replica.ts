@@ -293,7 +293,7 @@ export class LoadedReplica {
     this.carryOut(now)
     const released = this.#leader.waiters?.releaseToViews(now.mono) ?? Infinity
     const pinned = Math.min(this.#views.pinned, this.#zab.pinned, released)
-    this.#snapshots.advance(now, this.#tree, pinned)
+    this.#snapshots.advance(now, this.#tree, pinned, this.#views.sent)
     this.#feedViews(released)
     for (const effect of this.#diskBatches.takeDue(now.mono)) this.#effects.push(effect)
     for (const effect of this.#traces.take()) this.#effects.push(effect)

@@ -44,6 +44,11 @@ export class ViewFeed {
     return this.#walk?.start ?? Infinity
   }
 
+  /** The View will get the txns after this zxid from the log; `Infinity` if it gets a snapshot instead. */
+  get sent(): Zxid {
+    return this.#needsSnapshot ? Infinity : this.#sent
+  }
+
   /** True if no snapshot has been started for this View yet. */
   get isNew(): boolean {
     return this.snapshots === 0

@@ -171,6 +171,13 @@ export class Views {
     return pinned
   }
 
+  /** All Views that follow the log were sent the txns up to this zxid. */
+  get sent(): Zxid {
+    let sent = Infinity
+    for (const feed of this.#feeds.values()) sent = Math.min(sent, feed.sent)
+    return sent
+  }
+
   get ids(): readonly number[] {
     return [...this.#feeds.keys()]
   }

@@ -92,10 +92,13 @@ export class SnapshotTaker {
    * Begins a snapshot if it is due, or continues the running one.
    *
    * @param pinned The log after this zxid must be kept for learners and Views.
+   * @param sent The slowest View lacks the txns after this zxid.
    */
-  advance(nowMs: number, tree: Tree, history: History<Txn>, pinned: Zxid): void {
-    if (!this.isRunning && (this.#isDue(tree, history) || this.#isAfterBurst(nowMs, tree, history)))
-      this.#begin(tree)
+  advance(nowMs: number, tree: Tree, history: History<Txn>, pinned: Zxid, sent: Zxid): void {
+    const begins =
+      !this.isRunning &&
+      (this.#isDue(tree, history) || this.#isAfterBurst(nowMs, tree, history, sent))
+    if (begins) this.#begin(tree)
     const running = this.#running
     // Between snapshots, trims the log entries that learners or Views still needed when the last snapshot ended.
     if (running === undefined) return this.#trim(history, Math.min(this.#lastStart, pinned))
@@ -124,12 +127,14 @@ export class SnapshotTaker {
     return history.bytesBetween(from, history.committed) > limit * this.#jitter
   }
 
-  #isAfterBurst(nowMs: number, tree: Tree, history: History<Txn>): boolean {
+  #isAfterBurst(nowMs: number, tree: Tree, history: History<Txn>, sent: Zxid): boolean {
     const { ms, zxid } = this.#mark
     if (nowMs < ms + QUIET_MS * this.#jitter) return false
     const { base, committed } = history
     this.#mark = { ms: nowMs, zxid: committed }
     if (history.bytesBetween(zxid, committed) >= QUIET_BYTES) return false
+    // The burst is not over for a blocked View. With a snapshot instead of the txns, its watches would miss changes.
+    if (history.bytesBetween(sent, committed) >= QUIET_BYTES) return false
     // A log that a learner or a View pins stays long after a snapshot. A further snapshot would not shorten it.
     if (history.bytesBetween(this.#lastStart, committed) < QUIET_BYTES) return false
     const freedBytes = history.bytesBetween(base, committed) - this.#bounds.logBytesRetained

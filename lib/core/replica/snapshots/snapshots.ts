@@ -71,13 +71,14 @@ export class Snapshots {
    * Takes a snapshot if it is due, or continues the running one, and trims the log before it.
    *
    * @param pinned The log after this zxid must be kept for learners and Views.
+   * @param sent The slowest View lacks the txns after this zxid.
    */
-  advance(now: Instant, tree: Tree, pinned: Zxid): void {
+  advance(now: Instant, tree: Tree, pinned: Zxid, sent: Zxid): void {
     const { history } = this.#zab
     if (history.needsSnapshot) return
     const { taken } = this.#taker
     const needed = Math.min(pinned, this.#pinnedBySenders())
-    this.#taker.advance(now.mono, tree, history, needed)
+    this.#taker.advance(now.mono, tree, history, needed, sent)
     if (this.#taker.isRunning) this.#takingSince ??= now
     if (this.#taker.taken === taken) return
     assert(this.#takingSince !== undefined, 'a finished snapshot must have a start time')
