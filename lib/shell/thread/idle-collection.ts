@@ -121,7 +121,7 @@ export function collectWhenIdle(): void {
 }
 
 /**
- * Shrinks the young generation of an application's thread after a burst of txns. It causes only collections of that
+ * Shrinks the young generation of an application's thread after a burst of txns. It asks only for collections of that
  * generation. These are short in a heap of any size, and the thread has several a second while it works.
  */
 export class YoungCollection {
