@@ -31,6 +31,9 @@ export class Backend<T> {
   readonly #timeoutMs: number
   readonly #opening: Promise<Opened<T>>
   #overdue = 0
+  /** True when a client has read the store. */
+  #isLoaded = false
+  #loading: Promise<unknown> | undefined
   /** The last `sync` that was sent. */
   #sent: Promise<unknown> = Promise.resolve()
   /** The `sync` that follows it, and has not been sent yet. */
@@ -64,7 +67,7 @@ export class Backend<T> {
       throw new DOMException(message, 'TimeoutError')
     }
     return new Promise((resolve, reject) => {
-      const working = Promise.resolve(work(opened))
+      const working = Promise.resolve(this.#whenLoaded(opened, work))
       let isOverdue = false
       const timer = clock.setTimer(this.#timeoutMs, () => {
         isOverdue = true
@@ -81,11 +84,25 @@ export class Backend<T> {
 
   /** Like `run`, but `work` sees all that any process has written before this call. */
   runFresh<R>(work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {
-    return this.run((opened) => this.#sync(opened.session).then(() => work(opened)))
+    return this.run((opened) => this.#sync(opened).then(() => work(opened)))
+  }
+
+  #whenLoaded<R>(opened: Opened<T>, work: (opened: Opened<T>) => R | Promise<R>): R | Promise<R> {
+    if (this.#isLoaded || opened.session.hasWholeTree) return work(opened)
+    if (this.#loading === undefined) {
+      this.#loading = opened.store.ready()
+      this.#loading.then(
+        () => (this.#isLoaded = true),
+        () => (this.#loading = undefined),
+      )
+    }
+    return this.#loading.then(() => work(opened))
   }
 
   /** A `sync` costs a write, so calls share one. But a call cannot use one that was sent before it. */
-  #sync(session: Coordinator): Promise<void> {
+  #sync({ session, store }: Opened<T>): Promise<unknown> {
+    // After a sync, a client's copy may not show one moment yet.
+    if (!session.hasWholeTree) return store.ready()
     this.#next ??= this.#sent.then(() => {
       this.#next = undefined
       const synced = session.patient.sync()

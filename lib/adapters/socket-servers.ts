@@ -8,6 +8,7 @@ import { GroupMembership } from '../recipes/groups/group-membership.js'
 import type { Member } from '../recipes/groups/group-membership.js'
 import type { Membership } from '../recipes/groups/membership.js'
 import { Topic } from '../recipes/sharing/topic.js'
+import type { Subscription } from '../recipes/sharing/topic-subscription.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { fromText } from './packet-text.js'
 
@@ -28,6 +29,8 @@ export interface Receiver extends Envelope {
 }
 
 export class SocketServers {
+  /** Resolves when this server knows the others and gets their messages. Never rejects. */
+  readonly ready: Promise<SocketServers>
   readonly #session: Coordinator
   readonly #topic: Topic<string>
   readonly #group: GroupMembership<Coordinator>
@@ -44,8 +47,9 @@ export class SocketServers {
     this.#group = new GroupMembership(session, joinPath(path, 'servers'), { temporary: true })
     this.#group.on('join', (member) => this.#onMember(member, true))
     this.#group.on('leave', (member) => this.#onMember(member, false))
-    for (const member of this.#group.members.values()) this.#onMember(member, true)
-    void this.#receive()
+    const messages = this.#topic.subscribe({ signal: this.#closing.signal, onMissed: this.#onMissed })
+    void this.#receive(messages)
+    this.ready = this.#load(messages)
   }
 
   /** Makes the namespace known to the other servers. Returns a function that undoes it. Neither rejects. */
@@ -84,16 +88,26 @@ export class SocketServers {
     this.#receivers.get(nsp as string)?.onServer(name, isPresent)
   }
 
-  async #receive(): Promise<void> {
-    const { signal } = this.#closing
-    const onMissed = (error: unknown): void => {
-      for (const receiver of this.#receivers.values()) receiver.onMissed()
-      this.#onError(error)
-    }
+  async #load(messages: Subscription<string>): Promise<this> {
     try {
-      for await (const text of this.#topic.subscribe({ signal, onMissed })) this.#deliver(text)
+      if (!this.#session.hasWholeTree) await Promise.all([this.#group.ready(), messages.ready()])
+      for (const member of this.#group.members.values()) this.#onMember(member, true)
     } catch (error) {
-      if (!signal.aborted) onMissed(error)
+      this.report(error)
+    }
+    return this
+  }
+
+  readonly #onMissed = (error: unknown): void => {
+    for (const receiver of this.#receivers.values()) receiver.onMissed()
+    this.#onError(error)
+  }
+
+  async #receive(messages: Subscription<string>): Promise<void> {
+    try {
+      for await (const text of messages) this.#deliver(text)
+    } catch (error) {
+      if (!this.#closing.signal.aborted) this.#onMissed(error)
     }
   }
 

@@ -127,7 +127,7 @@ export function createAdapter(
     open: () => {
       users += 1
       return (servers ??= Promise.resolve(session).then(
-        (zk) => new SocketServers(zk, path, onError),
+        (zk) => new SocketServers(zk, path, onError).ready,
       ))
     },
     release: () => {

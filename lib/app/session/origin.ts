@@ -26,6 +26,8 @@ export interface Origin extends SessionOpener {
   readonly identity: object
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   stateLimitBytes(): number
+  /** False for Apache ZooKeeper, which by default refuses the option `ttl`. */
+  hasTtl(): boolean
   /** A number that never falls. The `id` of a session's core is the position at which it was opened. */
   position(): number
 }

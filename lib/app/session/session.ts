@@ -104,6 +104,7 @@ export class Session extends Coordinator<SessionId> {
         return this.#prefix === '' ? opened : opened.namespace(this.#prefix)
       },
       stateLimitBytes: () => replica.status().bytesLimit,
+      hasTtl: () => true,
       position: () => localState.tree.lastZxid,
     }
   }

@@ -29,7 +29,7 @@ import { nextPosition } from './client-host.js'
 import type { ClientHost } from './client-host.js'
 import type { ReadBody, ReadResult } from './flights.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
-import { codeOfErr } from './wire.js'
+import { codeOfErr, isGateway } from './wire.js'
 
 /** A server that restarts is no reason for a warning. */
 const PATIENCE_MS = 2000
@@ -200,6 +200,7 @@ export class ClientCore extends SessionCore {
   #onConnected(): void {
     this.#failures.clear()
     this.#hasWarned = false
+    this.#host.isAtGateway = isGateway(this.#link)
     this.#host.copy.onConnected()
     this.#host.watches.onConnected()
     if (this.#isEnded) return

@@ -35,6 +35,8 @@ export class ClientHost implements SessionHost {
   readonly isGone = false
   readonly superDigest: undefined = undefined
   bytesInFlight = 0
+  /** As of the latest connection. */
+  isAtGateway = false
   #newest: ClientCore | undefined
 
   constructor(settings: ClientSettings, jobs: Jobs = new Jobs()) {

@@ -96,6 +96,7 @@ export class Client extends Coordinator {
       identity,
       openSession: (options) => this.#openSession(options),
       stateLimitBytes: () => Infinity,
+      hasTtl: () => this.#host.isAtGateway,
       position: nextPosition,
     }
   }

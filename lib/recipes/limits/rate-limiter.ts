@@ -19,6 +19,8 @@ import { checkSession } from '../common/endings.js'
 import { judge } from '../sharing/key-points.js'
 import type { Consumption } from '../sharing/key-points.js'
 import type { Command } from '../sharing/key-table.js'
+import type { Claim } from '../sharing/key-readers.js'
+import { SYNC } from '../sharing/key-writes.js'
 import { PerPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
 import type { Rate } from './permit-znodes.js'
@@ -53,6 +55,8 @@ export class RateLimiter {
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
   #shared: SharedKeys | undefined
+  /** On a client it keeps the copy of the keys for `peek`, as long as this object exists. */
+  #claim: Claim | undefined
 
   /**
    * Sends no request.
@@ -97,12 +101,27 @@ export class RateLimiter {
       const { limit, intervalMs } = this.#rate
       const signal = options?.signal
       if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-      if (points === 0 || points > limit) return Promise.resolve(this.#judge(key, points))
+      const { writes, copy } = this.#keys()
+      if (points === 0 || points > limit) {
+        if (copy.isLoaded) return Promise.resolve(this.#judge(key, points))
+        return writes.submit(SYNC, () => this.#judge(key, points), signal)
+      }
       const command: Command = ['take', key, points, limit, Math.ceil(intervalMs)]
-      const { writes } = this.#keys()
       const refusal = writes.refusalOf(command)
       if (refusal !== undefined) return Promise.resolve(refusal)
       return writes.submit(command, (result) => ({ ...(result as Consumption) }), signal)
+    })
+  }
+
+  /** Resolves when `peek` shows all points that any process had consumed before this call. A client needs it for `peek`. */
+  ready(options?: RequestOptions): Promise<this> {
+    return attempt(() => {
+      checkRequestOptions(options)
+      const signal = options?.signal
+      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      const { writes, readers } = this.#keys()
+      if (!this.#session.hasWholeTree) this.#claim ??= readers.add()
+      return writes.submit(SYNC, () => this, signal)
     })
   }
 

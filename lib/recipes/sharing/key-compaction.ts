@@ -2,10 +2,10 @@
  * Replaces the batches of one set of keys by a checkpoint. An ephemeral lets one session do that at a time, and a
  * session that has lost it can write no more. The keys are the same after each step, so a process may die at any point.
  */
-import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
+import { notReady } from '../common/mirrors.js'
 import type { KeyCopy } from './key-copy.js'
 import type { Row } from './key-table.js'
 import {
@@ -15,9 +15,11 @@ import {
   listKeysZnodes,
   lockPath,
   nextPosition,
+  storedIdOf,
   useReserve,
 } from './key-znodes.js'
 import type { KeysPlace, RowFields } from './key-znodes.js'
+import { multisOf } from './multis.js'
 
 /** A part has at most this many UTF-16 units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
@@ -34,9 +36,11 @@ export async function compact(
   const place = { ...given, session: given.session.current.patient }
   const { session } = place
   const lock = lockPath(place)
+  if (place.folder?.isKnown === false) await place.folder.learn()
   // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
   await send(place, [op.create(lock, '', { ephemeral: true }), createBatch(place, [], done)])
   try {
+    if (place.folder !== undefined) await catchUp(place, copy)
     await replaceBatches(place, copy)
   } catch (error) {
     if (session.local.existsSync(lock)?.ephemeralOwner === session.id) await session.delete(lock)
@@ -44,9 +48,32 @@ export async function compact(
   }
 }
 
+/** Drops the results that no writer needs any more. */
+export function dropAnswers({ session, folder }: KeysPlace, { answers, table }: KeyCopy): void {
+  const { sessions } = session.scope.core.localState.tree
+  const own = storedIdOf(session)
+  for (const { position, session: writer, until = 0 } of answers.values()) {
+    const isNeeded =
+      folder === undefined
+        ? typeof writer === 'number' && sessions.has(writer)
+        : writer === own || until > table.time
+    if (!isNeeded) answers.delete(position)
+  }
+}
+
+async function catchUp({ folder }: KeysPlace, copy: KeyCopy): Promise<void> {
+  do {
+    await folder?.learn()
+    await copy.catchUp()
+  } while (folder?.isKnown === false && folder.stat !== undefined)
+}
+
 async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
-  const { path } = place
+  const { path, folder } = place
+  // The table and the list of znodes must show the same moment.
+  if (folder?.isExact === false) throw notReady(path)
   const { rows, time, shiftMs } = copy.read()
+  if (folder !== undefined) dropAnswers(place, copy)
   const { base, isMisplaced } = copy
   const position = isMisplaced ? nextPosition(place) - 1 : copy.position
   const keys = rows.size
@@ -55,10 +82,8 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   const items = [...Array.from(rows.values(), fieldsOf), ...answers]
   const lock = lockPath(place)
   const start = [op.check(lock), ...useReserve(place)]
-  const step = MULTI_OPERATIONS_MAX - start.length
   const write = async (ops: readonly Op[]): Promise<void> => {
-    for (let at = 0; at < ops.length; at += step)
-      await send(place, [...start, ...ops.slice(at, at + step)])
+    for (const multi of multisOf(place.session, start, ops)) await send(place, multi)
   }
   const needed: Op[] = []
   const leftovers: Op[] = []

@@ -1,6 +1,8 @@
 /**
  * A process's copy of the keys of one path. It applies each new batch. After any unusual event, such as a snapshot or a
  * deletion by hand, it reads all znodes again. So it always equals the copy of a process that has just started.
+ *
+ * A client collects its events, and applies them when its znodes show one moment (key-folder.ts).
  */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
@@ -12,15 +14,22 @@ import type { OnChange, Row } from './key-table.js'
 import {
   checkpointPath,
   listKeysZnodes,
+  lockPath,
   nextPosition,
   parseKeysName,
   readKeysZnode,
 } from './key-znodes.js'
 import type { Answer, Batch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
+import { notReady } from '../common/mirrors.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
 /** The bytes that a znode takes in the state besides its data. */
 const ZNODE_BYTES = 640
+/** A client keeps the results of another writer for this many of that writer's session timeouts. */
+const ANSWER_TIMEOUTS = 4
+
+/** An event of one of the znodes. */
+type Step = readonly [type: WatchEvent['type'], name: KeysName]
 
 export class KeyCopy {
   table: KeyTable = new KeyTable()
@@ -32,6 +41,8 @@ export class KeyCopy {
   /** The bytes of the batches since the newest checkpoint. */
   logBytes = 0
   isCompacting = false
+  /** False on a client until it has read the znodes. */
+  isLoaded: boolean
   /** They are called after each batch, for each of its changes. */
   readonly listeners: Set<OnChange> = new Set()
   readonly #place: KeysPlace
@@ -39,25 +50,37 @@ export class KeyCopy {
   /** The tree that the copy was read from; `undefined` if it must be read again. */
   #tree: object | undefined
   #readZxid = 0
+  /** A client's first reading is no change. */
+  #hasShown: boolean
   /** What decided the session's permissions when the copy was read. */
   #access: readonly unknown[] = []
   #isRefreshDue = false
+  /** The events that a client has not applied yet. */
+  #steps: Step[] = []
   /** The leader's wall clock is ahead of this process's by this time. */
   #aheadMs = 0
 
   constructor(place: KeysPlace) {
     this.#place = place
     this.#clock = place.session.clock
+    this.isLoaded = place.folder === undefined
+    this.#hasShown = this.isLoaded
   }
 
   /**
-   * Returns the table as of this replica's state.
+   * Returns the table as of the local state.
    *
    * @throws The error of `session.getDataSync`, or `BAD_DATA`.
    */
   read(): KeyTable {
     const { syncRefusal, localState } = this.#place.session.scope.core
     if (syncRefusal !== undefined) throw refusalError(syncRefusal)
+    const { folder, path } = this.#place
+    if (folder?.isExact === false) {
+      if (this.isLoaded) return this.table
+      throw notReady(path)
+    }
+    if (folder !== undefined && this.#steps.length > 0) this.#applySteps()
     if (this.#tree !== localState.tree) this.#readAll()
     return this.table
   }
@@ -71,6 +94,19 @@ export class KeyCopy {
     }
   }
 
+  /** For a client: resolves when the table has all that its copy of the znodes has now, or the session has ended. */
+  async catchUp(): Promise<void> {
+    await this.#place.folder?.whenExact()
+    this.tryRead()
+  }
+
+  /** Returns the answer to the batch that was created with this name and zxid. */
+  answerTo(name: string, zxid: number): Answer | undefined {
+    const position = parseKeysName(name)?.position
+    if (position !== undefined) return this.answers.get(position)
+    return [...this.answers.values()].find((answer) => answer.zxid === zxid)
+  }
+
   /** A watch is silent about znodes that its session may not read. So the copy is read again if that may have changed. */
   checkAccess(): void {
     if (this.#accessNow().some((part, at) => part !== this.#access[at])) this.#tree = undefined
@@ -78,7 +114,8 @@ export class KeyCopy {
 
   #accessNow(): readonly unknown[] {
     const { scope } = this.#place.session
-    const znode = scope.core.localState.tree.get(scope.toTreePath(this.#place.path))
+    const { folder, path } = this.#place
+    const znode = folder?.stat ?? scope.core.localState.tree.get(scope.toTreePath(path))
     return [scope.core.auth, znode?.czxid, znode?.aversion]
   }
 
@@ -101,25 +138,52 @@ export class KeyCopy {
 
   onEvent({ type, path, zxid }: WatchEvent): void {
     const { session, path: folder, kind } = this.#place
+    const isCopied = this.#place.folder !== undefined
     if (path === folder) {
       this.checkAccess()
-      return void this.tryRead()
+      return isCopied ? this.refreshSoon() : void this.tryRead()
     }
     const name = parentOf(path) === folder ? parseKeysName(nameOf(path)) : undefined
     if (name?.kind !== kind) return
+    if (isCopied) {
+      this.#steps.push([type, name])
+      return this.refreshSoon()
+    }
     if (type === 'NodeCreated') this.checkAccess()
     if (this.#tree === session.scope.core.localState.tree) {
       if (zxid <= this.#readZxid || this.#follow(type, name)) return
       this.#tree = undefined
     }
     if (type === 'NodeCreated' && name.role === 'batch') return void this.tryRead()
-    // Thousands of deletions in a row must not cause as many readings.
+    this.refreshSoon()
+  }
+
+  /** Thousands of deletions in a row must not cause as many readings. */
+  refreshSoon(): void {
     if (this.#isRefreshDue) return
     this.#isRefreshDue = true
     microtask(() => {
       this.#isRefreshDue = false
       this.tryRead()
     })
+  }
+
+  /** A client can miss whole batches. It finds that out before it applies a later one. */
+  #applySteps(): void {
+    const { session, folder } = this.#place
+    const steps = this.#steps.filter(([, { role }]) => role !== 'lock')
+    this.#steps = []
+    this.checkAccess()
+    if (this.#tree === undefined) return
+    // The lock of a compaction may have come and gone.
+    this.isCompacting = true
+    const isUsual = steps.sort(byUrgency).every(([type, name]) => {
+      const isAhead = type === 'NodeCreated' && name.role === 'head' && name.position > this.position
+      return !isAhead && this.#follow(type, name)
+    })
+    if (!isUsual) this.#tree = undefined
+    this.isCompacting = session.local.existsSync(lockPath(this.#place)) !== null
+    if (folder?.nextPosition !== Infinity) folder?.checkPosition(this.position)
   }
 
   /** @returns false if the event is unusual. */
@@ -156,12 +220,13 @@ export class KeyCopy {
 
   #apply(name: string, position: number): void {
     const path = joinPath(this.#place.path, name)
-    readKeysZnode<Batch>(this.#place.session, path, (batch, time, bytes) => {
-      const { session, seen, done = -1, commands } = batch
+    readKeysZnode<Batch>(this.#place.session, path, (batch, { ctime, czxid: zxid }, bytes) => {
+      const { session, seen, done = -1, timeoutMs = 0, commands } = batch
       const version = [position, seen.toString(36)].join('-')
-      const results = this.table.apply(splitRuns(commands), time, version)
+      const results = this.table.apply(splitRuns(commands), ctime, version)
+      const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
       if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
-      if (results.length > 0) this.answers.set(position, { position, session, results })
+      if (results.length > 0) this.answers.set(position, { position, zxid, until, session, results })
       this.position = position
       this.logBytes += bytes + ZNODE_BYTES
     })
@@ -176,6 +241,9 @@ export class KeyCopy {
 
   #readAll(): void {
     const { tree } = this.#place.session.scope.core.localState
+    const { folder } = this.#place
+    this.#steps = []
+    this.isLoaded = folder === undefined
     const names = listKeysZnodes(this.#place)
     const before = this.table
     this.table = new KeyTable()
@@ -194,9 +262,12 @@ export class KeyCopy {
       throw error
     }
     this.#tree = tree
+    this.isLoaded = true
+    folder?.checkPosition(this.position)
     this.#access = this.#accessNow()
     this.#readZxid = tree.lastZxid
-    if (this.listeners.size > 0) this.#tellDifference(before, this.table)
+    if (this.listeners.size > 0 && this.#hasShown) this.#tellDifference(before, this.table)
+    this.#hasShown = true
   }
 
   #readCheckpoint(): void {
@@ -233,4 +304,14 @@ export class KeyCopy {
   #tell(before: Row | undefined, after: Row | undefined): void {
     for (const listener of this.listeners) listener(before, after)
   }
+}
+
+/** New checkpoints come first, and new batches last. */
+function byUrgency(left: Step, right: Step): number {
+  return rankOf(left) - rankOf(right) || left[1].position - right[1].position
+}
+
+function rankOf([type, { role }]: Step): number {
+  if (type !== 'NodeCreated') return 1
+  return role === 'batch' ? 2 : 0
 }

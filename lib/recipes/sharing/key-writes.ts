@@ -17,8 +17,9 @@ import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import { growthOf } from './key-table.js'
 import type { Command, Result } from './key-table.js'
-import { createBatch, parseKeysName, useReserve } from './key-znodes.js'
+import { createBatch, useReserve } from './key-znodes.js'
 import type { KeysPlace } from './key-znodes.js'
+import { CLIENT_BYTES_MAX } from './multis.js'
 import { createScaffolds } from '../common/parents.js'
 
 const COMMANDS_MAX = 1000
@@ -60,7 +61,7 @@ export class KeyWrites {
   /** The numbers of the last batch that was sent, and of the last one that was written. */
   #sent = 0
   #written = 0
-  /** The number of batches that have found no path and are not settled. No later batch is sent meanwhile. */
+  /** The number of batches that have found no path, or wait until a client knows it. No later batch is sent meanwhile. */
   #repeating = 0
 
   /** @param prepare Called before each batch, which waits for the promise. Must not fail. */
@@ -78,6 +79,11 @@ export class KeyWrites {
   get done(): number | undefined {
     if (!this.#copy.answers.has(this.#last ?? -1)) this.#last = undefined
     return this.#last
+  }
+
+  /** False while a client must read before it can write. */
+  get #isKnown(): boolean {
+    return this.#copy.isLoaded && this.#place.folder?.isKnown !== false
   }
 
   submit<T>(command: Command, convert: Convert<T>, signal: AbortSignal | undefined): Promise<T> {
@@ -142,7 +148,7 @@ export class KeyWrites {
   }
 
   readonly #sendInOrder = (): void => {
-    if (this.#repeating === 0 && !this.#copy.isMisplaced) this.#sendAll()
+    if (this.#repeating === 0 && !this.#copy.isMisplaced && this.#isKnown) this.#sendAll()
   }
 
   /** Sends one batch, and one sync for all calls that want one. Never rejects. */
@@ -156,12 +162,38 @@ export class KeyWrites {
         // The batch may have to be sent again. So its own answer must come first.
         await Promise.all([sending, scope.core.held.overtake(() => patient.sync())])
         this.#copy.checkAccess()
+        if (this.#place.folder !== undefined) await this.#catchUp()
         for (const call of syncs) settle(call, true)
       } catch (error) {
         this.#reject(syncs, error)
       }
     }
     await sending
+  }
+
+  /** A client also asks for the ACL, so that its next write need not wait. */
+  async #catchUp(): Promise<void> {
+    const { session, folder } = this.#place
+    await this.#copy.catchUp()
+    if (!this.#copy.isLoaded) session.scope.checkOpen()
+    await folder?.learn().catch(() => undefined)
+  }
+
+  /** Lets a client read the znodes, and create the path. */
+  async #getToKnow(): Promise<void> {
+    const { folder } = this.#place
+    this.#repeating += 1
+    try {
+      while (!this.#isKnown) {
+        await this.#copy.catchUp()
+        this.#copy.read()
+        await folder?.create()
+        await folder?.learn()
+      }
+      if (this.#copy.isMisplaced) await this.#prepare()
+    } finally {
+      this.#repeating -= 1
+    }
   }
 
   #reject(calls: readonly Call[], error: unknown): void {
@@ -175,6 +207,7 @@ export class KeyWrites {
   #takeCalls(): Call[] {
     const calls: Call[] = []
     const fullError = this.#fullError()
+    const bytesMax = this.#place.folder === undefined ? DATA_BYTES_MAX : CLIENT_BYTES_MAX
     let bytes = 0
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
       // The batch before may have used up the key's points.
@@ -183,7 +216,7 @@ export class KeyWrites {
       else if (fullError && this.#copy.table.isGrownBy(call.command)) call.answer.reject(fullError)
       if (call.answer.isOpen) {
         bytes += bytesAtMost(call.command)
-        if (calls.length === COMMANDS_MAX || (bytes > DATA_BYTES_MAX && calls.length > 0)) break
+        if (calls.length === COMMANDS_MAX || (bytes > bytesMax && calls.length > 0)) break
         call.isSent = call.command !== SYNC
         calls.push(call)
       } else this.#countRefund(call.command, -1)
@@ -225,6 +258,7 @@ export class KeyWrites {
 
   async #write(calls: readonly Call[], usesReserve: boolean): Promise<readonly Result[]> {
     const { session, path } = this.#place
+    if (!this.#isKnown) await this.#getToKnow()
     // Nothing may be written after a batch that cannot be read.
     if (session.scope.core.syncRefusal === undefined) this.#copy.read()
     if (this.#copy.isMisplaced) {
@@ -239,10 +273,11 @@ export class KeyWrites {
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
     if (calls.length === 0) return []
-    this.#last = parseKeysName(nameOf(created.path))?.position
+    if (this.#place.folder !== undefined) await this.#copy.catchUp()
     this.#copy.tryRead()
-    const results = this.#copy.answers.get(this.#last ?? -1)?.results
-    if (results?.length === calls.length) return results
+    const answer = this.#copy.answerTo(nameOf(created.path), created.stat.czxid)
+    this.#last = answer?.position
+    if (answer?.results.length === calls.length) return answer.results
     throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
   }
 
@@ -276,8 +311,9 @@ export class KeyWrites {
     }
   }
 
-  #countRefund([kind, key]: Command, change: 1 | -1): void {
-    if (kind === 'take' || this.#place.kind !== 'limits') return
+  #countRefund(command: Command, change: 1 | -1): void {
+    const { 0: kind, 1: key } = command
+    if (kind === 'take' || this.#place.kind !== 'limits' || command === SYNC) return
     const count = (this.#refunds.get(key) ?? 0) + change
     if (count === 0) this.#refunds.delete(key)
     else this.#refunds.set(key, count)

@@ -15,6 +15,8 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Stat } from '../common/persistent-watch.js'
+import type { KeyFolder } from './key-folder.js'
 import { joinRuns } from './key-runs.js'
 import type { Run } from './key-runs.js'
 import type { Command, Result, Stored } from './key-table.js'
@@ -26,6 +28,8 @@ export interface KeysPlace {
   readonly session: Coordinator
   readonly path: string
   readonly kind: KeysKind
+  /** Only a client has it. */
+  readonly folder?: KeyFolder | undefined
 }
 
 /** A session's id in JSON. An id that a number cannot hold is a decimal string. */
@@ -37,12 +41,18 @@ export interface Batch {
   readonly seen: number
   /** The writer has got the results of its batches up to this position. */
   readonly done?: number | undefined
+  /** The writer's session timeout. */
+  readonly timeoutMs?: number | undefined
   readonly commands: readonly (Command | Run)[]
 }
 
 /** The results of a batch. Checkpoints keep them for a writer that catches up by a snapshot. */
 export interface Answer {
   readonly position: number
+  /** The batch's czxid. After a lost answer, a client may know only that. */
+  readonly zxid?: number | undefined
+  /** A client cannot see which sessions live. It drops the results after this time of the table. */
+  readonly until?: number | undefined
   readonly session: StoredId
   readonly results: readonly Result[]
 }
@@ -98,7 +108,8 @@ export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
 }
 
 /** The position that the next batch gets; `Infinity` if the path is missing. */
-export function nextPosition({ session: { scope }, path }: KeysPlace): number {
+export function nextPosition({ session: { scope }, path, folder }: KeysPlace): number {
+  if (folder !== undefined) return folder.nextPosition
   return scope.core.localState.tree.get(scope.toTreePath(path))?.created ?? Infinity
 }
 
@@ -111,15 +122,19 @@ export function checkpointPath({ path, kind }: KeysPlace, position: number, part
   return joinPath(path, `${kind}-keys-${position}${part === undefined ? '' : `-${part}`}`)
 }
 
+export function storedIdOf({ id }: Coordinator): StoredId {
+  return typeof id === 'number' ? id : String(id)
+}
+
 export function createBatch(
   place: KeysPlace,
   commands: readonly Command[],
   done: number | undefined,
 ): Op {
-  const { session, path, kind } = place
-  const seen = session.scope.core.localState.tree.lastZxid
-  const id = typeof session.id === 'number' ? session.id : String(session.id)
-  const batch: Batch = { session: id, seen, done, commands: joinRuns(commands) }
+  const { session, path, kind, folder } = place
+  const seen = folder?.stat?.pzxid ?? session.scope.core.localState.tree.lastZxid
+  const [id, timeoutMs] = [storedIdOf(session), session.timeout]
+  const batch: Batch = { session: id, seen, done, timeoutMs, commands: joinRuns(commands) }
   const data = JSON.stringify({ format: FORMAT, ...batch })
   return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
 }
@@ -142,7 +157,10 @@ export function useReserve({ path, kind }: KeysPlace): Op[] {
 }
 
 /** Keys and values get the ACL of the path, because they may be secrets. */
-function aclOf({ session: { scope }, path }: KeysPlace): readonly Acl[] | undefined {
+function aclOf({ session: { scope }, path, folder }: KeysPlace): readonly Acl[] | undefined {
+  const error = folder?.aclError
+  if (error !== undefined) throw error
+  if (folder !== undefined) return folder.acl
   const acl = scope.core.localState.tree.get(scope.toTreePath(path))?.acl
   return acl === OPEN_ACL ? undefined : acl
 }
@@ -155,14 +173,14 @@ function aclOf({ session: { scope }, path }: KeysPlace): readonly Acl[] | undefi
 export function readKeysZnode<T>(
   session: Coordinator,
   path: string,
-  use: (content: T, time: number, bytes: number) => void,
+  use: (content: T, stat: Stat, bytes: number) => void,
 ): void {
   // With an encoding, the tree would keep the decoded text as long as the znode exists.
   const { data, stat } = session.local.getDataSync(path)
   try {
     const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
     if (content.format !== FORMAT) throw new TypeError(`its format is not ${FORMAT}`)
-    use(content, stat.ctime, data.length)
+    use(content, stat, data.length)
   } catch (cause) {
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })

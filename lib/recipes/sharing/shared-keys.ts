@@ -2,6 +2,7 @@
  * The keys of one path, for all stores or rate limiters of a session. They are a state machine on top of the tree:
  * key-writes.ts appends batches of commands, key-copy.ts applies all batches to a key-table.ts, and key-compaction.ts
  * replaces them by a checkpoint. This file decides when, and ends the watch when no key and no znode is left.
+ * A client also ends it when it has no reader, and need not remove expired keys.
  */
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -10,12 +11,15 @@ import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
-import { compact } from './key-compaction.js'
+import { compact, dropAnswers } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
+import { KeyFolder } from './key-folder.js'
+import { KeyReaders } from './key-readers.js'
 import { KeyWrites } from './key-writes.js'
-import { listKeysZnodes } from './key-znodes.js'
+import { listKeysZnodes, storedIdOf } from './key-znodes.js'
 import type { KeysKind, KeysPlace } from './key-znodes.js'
 import { observe } from '../common/persistent-watch.js'
+import type { WatchCallbacks } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
 import { sleep } from '../common/time.js'
 
@@ -29,6 +33,8 @@ const LOG_BYTES_MIN = 1024 * 1024
 /** They are also compacted after this time, and later if checkpoints would write more than `IDLE_BYTES_PER_MS`. */
 const LOG_MS_MIN = 5000
 const IDLE_BYTES_PER_MS = 20
+/** A client keeps its copy this long after its last call, because the next call would have to read it again. */
+const UNUSED_MS = 30_000
 
 const open = new PerPath<SharedKeys>()
 
@@ -43,6 +49,7 @@ export function checkKey(key: unknown): asserts key is string {
 export class SharedKeys {
   readonly copy: KeyCopy
   readonly writes: KeyWrites
+  readonly readers: KeyReaders = new KeyReaders()
   /** If false, the object no longer follows the tree. `of` then makes a new one. */
   isOpen = true
   readonly #place: KeysPlace
@@ -56,26 +63,40 @@ export class SharedKeys {
   #offsetMs: number
   /** The positions of the last batch and checkpoint at the last check, and since when that checkpoint is known. */
   #seen: { readonly position: number; readonly base: number; readonly baseAt: number }
+  /** The first check after the last call, and the position of the last batch then. */
+  #used: { readonly at: number; readonly position: number } | undefined
 
   private constructor(place: KeysPlace) {
-    const { session, path, kind } = place
+    const { session, path, kind, folder } = place
     this.#place = place
     this.copy = new KeyCopy(place)
     this.writes = new KeyWrites(place, this.copy, () => this.#beforeWrite())
     this.#seen = { position: -1, base: -1, baseAt: session.clock.mono() }
     this.#offsetMs = session.clock.wall() - session.clock.mono()
     // Each call reports the end of the session.
-    if (session.endReason !== undefined) return
-    const stop = observe(session, path, 'persistentRecursive', {
+    if (session.endReason !== undefined) {
+      folder?.release()
+      return
+    }
+    const callbacks: WatchCallbacks = {
       onEvent: (event) => this.copy.onEvent(event),
+      onState: () => folder && this.copy.refreshSoon(),
       onEnd: () => this.#close(),
-    })
+    }
+    const stop = observe(session, path, 'persistentRecursive', callbacks, 'atomicSubtree')
     this.#stops.push(stop, open.set(session, path, this, kind))
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
   }
 
   static of(session: Coordinator, path: string, kind: KeysKind): SharedKeys {
-    return open.get(session, path, kind) ?? new SharedKeys({ session, path, kind })
+    const known = open.get(session, path, kind)
+    if (known !== undefined) return known
+    const folder = session.hasWholeTree ? undefined : new KeyFolder(session, path)
+    return new SharedKeys({ session, path, kind, folder })
+  }
+
+  get #isWanted(): boolean {
+    return this.writes.isBusy || this.copy.listeners.size > 0 || !this.readers.isEmpty
   }
 
   readonly #onTimer = (): void => {
@@ -87,7 +108,7 @@ export class SharedKeys {
       if (session.alive && !session.draining) this.#check()
     } catch {
       // The calls of the application report why the znodes cannot be read.
-      if (!this.writes.isBusy && this.copy.listeners.size === 0) this.#close()
+      if (!this.#isWanted && this.#compaction === undefined) this.#close()
     }
   }
 
@@ -99,18 +120,15 @@ export class SharedKeys {
     if (this.#isTimeInDoubt()) writes.flush()
     const isQuiet = position === this.#seen.position && !writes.isBusy
     this.#seen = { position, base, baseAt: base === this.#seen.base ? this.#seen.baseAt : now }
-    const { sessions } = session.scope.core.localState.tree
-    for (const answer of answers.values()) {
-      if (typeof answer.session === 'number' && !sessions.has(answer.session))
-        answers.delete(answer.position)
-    }
+    dropAnswers(this.#place, copy)
+    if (this.#place.folder !== undefined && this.#checkCopy(now, isQuiet)) return
     // An empty table has a checkpoint until every writer has said that it has got its results.
     if (table.rows.size === 0 && answers.size > 1 && writes.done !== undefined)
       return writes.flush()
     if (this.#compaction !== undefined || copy.isCompacting || now < this.#retryAt) return
     const names = listKeysZnodes(this.#place)
     if (names.length === 0) {
-      if (isQuiet && copy.listeners.size === 0) this.#close()
+      if (isQuiet && !this.#isWanted) this.#close()
       return
     }
     const expired = table.expiredAt(copy.now()).length
@@ -122,6 +140,29 @@ export class SharedKeys {
       : hasLog && isOld
     if (isDue) void this.#compact()
     else if (expired > 0 && isQuiet) writes.flush()
+  }
+
+  /** The checks of a client. Returns true if it has taken a step. */
+  #checkCopy(now: number, isQuiet: boolean): boolean {
+    const { copy, writes } = this
+    const own = storedIdOf(this.#place.session)
+    const others = [...copy.answers.values()].filter(({ session }) => session !== own)
+    const used = (this.#used ??= { at: now, position: copy.position })
+    const isUnused = now - used.at >= UNUSED_MS && !this.#isWanted && this.#compaction === undefined
+    // The last writer stays until the keys have expired, so that it can remove their znodes.
+    const mayLeave =
+      isUnused && (others.some(({ position }) => position > used.position) || this.#hasLasting())
+    // Only a batch moves the table's time past the end of the others' results.
+    const isOverdue = others.some(({ until = 0 }) => until < copy.now())
+    const isStuck = isQuiet && isOverdue && copy.table.rows.size === 0
+    if (mayLeave && writes.done === undefined) this.#close()
+    else if (mayLeave || isStuck) writes.flush()
+    return mayLeave || isStuck
+  }
+
+  #hasLasting(): boolean {
+    for (const { expiresAt } of this.copy.table.rows.values()) if (expiresAt === Infinity) return true
+    return false
   }
 
   /** Only a write of its own tells a process that its clock is ahead of the leader's, or that the clocks went back. */
@@ -137,6 +178,7 @@ export class SharedKeys {
   }
 
   #beforeWrite(): Promise<void> | undefined {
+    this.#used = undefined
     if (this.copy.isMisplaced) return this.#adoptImport()
     const { logBytes, table, isCompacting } = this.copy
     const bytesMax = Math.max(LOG_BYTES_MIN, table.bytes)
@@ -175,6 +217,7 @@ export class SharedKeys {
 
   #close(): void {
     this.isOpen = false
+    this.#place.folder?.release()
     this.#place.session.clock.clearTimer(this.#timer)
     for (const stop of this.#stops.splice(0)) stop()
   }

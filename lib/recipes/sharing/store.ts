@@ -19,6 +19,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import type { Validate } from '../state/config.js'
 import { checkSession, writing } from '../common/endings.js'
+import type { Claim } from './key-readers.js'
 import type { Command, Condition, OnChange, Result, Row } from './key-table.js'
 import { SYNC } from './key-writes.js'
 import type { Convert } from './key-writes.js'
@@ -81,6 +82,8 @@ const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
  * except for `update`. A read shows one point of that order, with the session's own resolved writes.
  *
  * Not guaranteed: that a read shows the latest writes of other processes; call `await ready()` first.
+ *
+ * On a client, reads throw until `ready()` or a write has resolved.
  */
 export class Store<T = unknown> {
   readonly path: string
@@ -90,10 +93,12 @@ export class Store<T = unknown> {
   readonly #validate: Validate<T> | undefined
   readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
   #shared: SharedKeys
+  /** On a client it keeps the copy, until `close`. */
+  #claim: Claim | undefined
   #isWarned = false
 
   /**
-   * Sends no request. Stores of one session and path share their memory, so a new object costs little.
+   * A replica sends no request. Stores of one session and path share their memory, so a new object costs little.
    *
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    */
@@ -112,6 +117,7 @@ export class Store<T = unknown> {
     this.#room = (maxKeys ?? 0) * (evict === true ? -1 : 1)
     this.#validate = validate
     this.#shared = SharedKeys.of(session, path, 'store')
+    this.#keys()
   }
 
   /** The number of keys that have not expired. It includes those whose value `validate` refuses. */
@@ -218,6 +224,7 @@ export class Store<T = unknown> {
       const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
       const kind = options?.ttl === undefined ? 'replace' : 'set'
       const run = async (): Promise<Next> => {
+        if (!this.#keys().copy.isLoaded) await this.#submit(SYNC, () => this, options)
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
@@ -278,9 +285,11 @@ export class Store<T = unknown> {
     return this
   }
 
-  /** Removes all listeners of this object. A store without listeners need not be closed. */
+  /** Removes all listeners of this object, and lets a client drop its copy. A store without listeners need not be closed. */
   close(): void {
     this.#listeners.clear()
+    if (this.#claim !== undefined) this.#claim.readers -= 1
+    this.#claim = undefined
     this.#shared.copy.listeners.delete(this.#onChange)
   }
 
@@ -310,6 +319,7 @@ export class Store<T = unknown> {
 
   #keys(): SharedKeys {
     if (!this.#shared.isOpen) this.#shared = SharedKeys.of(this.#session, this.path, 'store')
+    if (!this.#session.hasWholeTree) this.#claim ??= this.#shared.readers.add()
     return this.#shared
   }
 

@@ -1,24 +1,11 @@
-/** Reads each write to a topic from the local state, and finds out whether a write was missed. */
-import { codeOf } from '../../core/base/kind.js'
+/** Reads each write to a topic from a replica's state, while its txn is applied. */
 import { parentOf } from '../../core/protocol/path.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { observe } from '../common/persistent-watch.js'
-
-export interface FeedCallbacks {
-  /** Gets the lines of one write. */
-  readonly onLines: (lines: string) => void
-  /** Writes were missed, or may have been. */
-  readonly onGap: (cause: string) => void
-  readonly onEnd: (error: Error) => void
-}
+import { reportWrites } from './topic-writes.js'
+import type { FeedCallbacks, Position } from './topic-writes.js'
 
 type Tree = Coordinator['scope']['core']['localState']['tree']
-
-/** The last write that was read. */
-interface Position {
-  readonly czxid: number
-  readonly version: number
-}
 
 const SNAPSHOT = 'its replica has caught up by a snapshot'
 
@@ -32,23 +19,16 @@ export function feed(session: Coordinator, path: string, callbacks: FeedCallback
   const { localState } = session.scope.core
   const at = session.scope.toTreePath(path)
   let { tree } = localState
-  let last: Position | undefined = tree.get(at)?.stat
+  const position = (): Position | undefined => {
+    const znode = tree.get(at)
+    return znode && { stat: znode.stat, created: znode.created }
+  }
+  let last = position()
 
   const read = (cause: string, isGap: boolean): void => {
     const before = last
-    last = tree.get(at)?.stat
-    const isSame = before?.czxid === last?.czxid
-    // Versions wrap around at 32 bits.
-    const writes =
-      last === undefined ? 0 : (last.version - (isSame ? (before?.version ?? 0) : 0)) | 0
-    if (isGap || writes > 1 || writes < 0) callbacks.onGap(cause)
-    if (last === undefined || (isSame && writes <= 0)) return
-    try {
-      callbacks.onLines(session.local.getDataSync(path, { encoding: 'utf8' }).data.trim())
-    } catch (error) {
-      if (codeOf(error) === 'BAD_DATA') callbacks.onGap('a write was not UTF-8')
-      else callbacks.onEnd(error as Error)
-    }
+    last = position()
+    reportWrites({ session, path, callbacks }, before, last, cause, isGap)
   }
   const onEvent = (): void => {
     // A state that has diverged must not be read. The snapshot that repairs it follows.
@@ -57,12 +37,12 @@ export function feed(session: Coordinator, path: string, callbacks: FeedCallback
   const onSnapshot = (): void => {
     const since = tree.lastZxid
     tree = localState.tree
-    const isKept = last !== undefined && last.czxid === tree.get(at)?.stat.czxid
+    const isKept = last !== undefined && last.stat.czxid === tree.get(at)?.stat.czxid
     if (session.scope.core.syncRefusal === undefined)
       read(SNAPSHOT, !isKept && (last !== undefined || mayHaveExisted(tree, at, since)))
   }
 
-  const stop = observe(session, path, 'persistent', { onEvent, onEnd: callbacks.onEnd })
+  const stop = observe(session, path, 'persistentRecursive', { onEvent, onEnd: callbacks.onEnd })
   localState.onSnapshot.add(onSnapshot)
   return () => {
     localState.onSnapshot.delete(onSnapshot)

@@ -3,8 +3,12 @@
  *
  * A write replaces the data of one znode, with one message in each line. A line is JSON, or `b` and bytes in Base64.
  * Subscribers read the data while the txn is applied, so the tree keeps no history. The znode's version counts the writes.
+ *
+ * A client can read only after the txn. So it enters its subscription in the znode's child `subscribers`. While that has
+ * an entry, each write is *kept* instead: it creates a sequential child `kept-<number>`, which a subscriber deletes later.
  */
 import { isBytes } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
 import { argumentError } from '../../app/api/arguments.js'
 import { toJson } from '../common/requests.js'
 
@@ -12,6 +16,24 @@ import { toJson } from '../common/requests.js'
 export const MESSAGE_BYTES_MAX: number = 512 * 1024
 /** The leader deletes the znode this long after the last write. */
 export const IDLE_MS = 30_000
+
+const KEPT = 'kept-'
+const DIGITS = 10
+
+/** @param path The znode of the messages. */
+export function subscribersPath(path: string): string {
+  return joinPath(path, 'subscribers')
+}
+
+/** Without a number it is the path for a sequential create. */
+export function keptPath(path: string, number?: number): string {
+  return joinPath(path, KEPT + (number?.toString().padStart(DIGITS, '0') ?? ''))
+}
+
+/** @returns `undefined` for the name of any other znode. */
+export function keptNumber(name: string): number | undefined {
+  return /^kept-\d{10,}$/.test(name) ? Number(name.slice(KEPT.length)) : undefined
+}
 
 /** No JSON text begins with this letter. */
 const BYTES = 'b'

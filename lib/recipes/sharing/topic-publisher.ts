@@ -3,13 +3,15 @@
  * the session share a write. So each message has the place of its call in the session's order.
  */
 import { codeOf } from '../../core/base/kind.js'
+import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
 import { createScaffolds } from '../common/parents.js'
 import { PerPath } from '../common/per-path.js'
-import { IDLE_MS } from './topic-messages.js'
+import { Audience } from './topic-audience.js'
+import { IDLE_MS, keptPath, subscribersPath } from './topic-messages.js'
 
 /** UTF-16 code units of the lines that share a write. As UTF-8 they fit in a znode. */
 const BATCH_UNITS_MAX = 64 * 1024
@@ -44,11 +46,15 @@ class Publisher {
   #held: { readonly refused: Map<Batch, unknown>; readonly later: Batch[] } | undefined
   /** The requests that create the znode, while they are unanswered. */
   #creating: Promise<unknown> | undefined
+  /** Only a client has it. */
+  readonly #audience: Audience | undefined
 
   constructor(session: Coordinator, path: string) {
     this.#session = session.patient
     this.#path = path
+    this.#audience = session.hasWholeTree ? undefined : Audience.of(this.#session, path)
     this.#stops = [
+      ...(this.#audience === undefined ? [] : [this.#audience.use()]),
       all.set(session, path, this),
       session.jobs.begin({ name: `a message to ${parentOf(path)}` }),
     ]
@@ -71,27 +77,44 @@ class Publisher {
     const batch: Batch = { lines: [], answers: [], signal, units: 0 }
     this.#session.scope.core.collect(() => {
       this.#open = undefined
-      if (this.#held === undefined) this.#send(batch, false)
-      else this.#held.later.push(batch)
+      if (this.#held !== undefined) this.#held.later.push(batch)
+      else if (this.#audience?.isKnown === false) void this.#learn(this.#audience, [batch])
+      else this.#send(batch, false)
     })
     this.#open = batch
     return batch
   }
 
+  /** Holds the batches back until a client knows how to write them. */
+  async #learn(audience: Audience, later: Batch[]): Promise<void> {
+    this.#held = { refused: new Map(), later }
+    this.#unanswered += 1
+    try {
+      await audience.learn()
+    } catch (error) {
+      for (const batch of later.splice(0)) this.#reject(batch, error)
+    }
+    this.#unanswered -= 1
+    if (this.#unanswered === 0) this.#onAnswered()
+  }
+
   #send(batch: Batch, isMissing: boolean): void {
     this.#unanswered += 1
-    if (this.#creating === undefined && (isMissing || this.#mayExpire())) this.#create()
+    const mayCreate = this.#audience === undefined && this.#creating === undefined
+    if (mayCreate && (isMissing || this.#mayExpire())) this.#create()
     void this.#write(batch)
   }
 
   async #write(batch: Batch): Promise<void> {
     const creation = this.#creating
     try {
-      await this.#session.setData(this.#path, batch.lines.join('\n'), -1, { signal: batch.signal })
+      await this.#request(batch)
       this.#rejectOvertaken()
       for (const answer of batch.answers) answer.resolve()
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') this.#reject(batch, error)
+      else if (this.#audience?.onMissing() === 'nobody')
+        for (const answer of batch.answers) answer.resolve()
       else (this.#held ??= { refused: new Map(), later: [] }).refused.set(batch, error)
       const refusal = await creation
       if (refusal !== undefined && this.#held?.refused.delete(batch) === true)
@@ -101,10 +124,30 @@ class Publisher {
     if (this.#unanswered === 0) this.#onAnswered()
   }
 
+  #request({ lines, signal }: Batch): Promise<unknown> {
+    const [session, data] = [this.#session, lines.join('\n')]
+    const acl = this.#audience === undefined ? this.#aclToKeep() : this.#audience.aclToKeep
+    if (acl === undefined) return session.setData(this.#path, data, -1, { signal })
+    const ttl = session.hasWholeTree || this.#audience?.hasTtl === true ? IDLE_MS : undefined
+    return session.create(keptPath(this.#path), data, { sequential: true, ttl, acl, signal })
+  }
+
+  /** Returns the ACL for a kept write; `undefined` if no client subscribes. */
+  #aclToKeep(): readonly Acl[] | undefined {
+    const { scope } = this.#session
+    const { tree } = scope.core.localState
+    const at = scope.toTreePath(this.#path)
+    const znode = tree.get(at)
+    if (znode === undefined || znode.created === 0) return undefined
+    return (tree.get(subscribersPath(at))?.stat.numChildren ?? 0) > 0 ? znode.acl : undefined
+  }
+
   /** True unless the znode is so young that the leader will keep it until the write arrives. */
   #mayExpire(): boolean {
     const { scope, clock, state } = this.#session
     const znode = scope.core.localState.tree.get(scope.toTreePath(this.#path))
+    // A client's entry keeps the znode.
+    if (this.#aclToKeep() !== undefined) return false
     if (znode === undefined || state !== 'connected') return true
     return clock.wall() - znode.stat.mtime > IDLE_MS / 3
   }
@@ -153,8 +196,10 @@ class Publisher {
     // The open batch joins the held ones, so that it does not overtake them.
     if (held !== undefined) this.#session.scope.core.submitCollected()
     this.#held = undefined
-    if (held !== undefined)
-      for (const batch of [...held.refused.keys(), ...held.later]) this.#send(batch, true)
+    const batches = held === undefined ? [] : [...held.refused.keys(), ...held.later]
+    if (batches.length > 0 && this.#audience?.isKnown === false)
+      void this.#learn(this.#audience, batches)
+    else for (const batch of batches) this.#send(batch, true)
     if (this.#unanswered === 0 && this.#open === undefined) for (const stop of this.#stops) stop()
   }
 }

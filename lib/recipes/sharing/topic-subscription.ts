@@ -3,10 +3,15 @@ import { Fifo } from '../../core/base/fifo.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../app/api/abort.js'
-import { Deferred } from '../../app/api/deferred.js'
+import { checkRequestOptions } from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { attempt, Deferred } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { codeOf } from '../../core/base/kind.js'
+import { abortable } from '../common/requests.js'
+import { CopiedFeed } from './topic-copied-feed.js'
 import { feed } from './topic-feed.js'
+import type { FeedCallbacks } from './topic-writes.js'
 import { fromLine } from './topic-messages.js'
 
 export interface SubscribeOptions {
@@ -22,6 +27,11 @@ export interface SubscribeOptions {
 }
 
 export interface Subscription<T> extends AsyncIterableIterator<T, undefined>, AsyncDisposable {
+  /**
+   * Resolves when the subscription gets the messages of all processes, or has ended. On a replica that is so from the
+   * start. On a client it holds at first only for the messages of its own session.
+   */
+  ready(options?: RequestOptions): Promise<this>
   /** Ends the subscription, and drops the messages that wait. */
   return(): Promise<IteratorResult<T, undefined>>
 }
@@ -40,6 +50,7 @@ export class TopicSubscription<T> implements Subscription<T> {
   readonly #buffer = new Fifo<string | ZooKeeperError>()
   readonly #waiting = new Fifo<Deferred<IteratorResult<T, undefined>>>()
   readonly #stops: (() => void)[] = []
+  #started: Promise<void> | undefined
   #bytes = 0
   /** Where the next line begins in the first write of the buffer. */
   #offset = 0
@@ -58,15 +69,25 @@ export class TopicSubscription<T> implements Subscription<T> {
       this.#end({ reason })
       return
     }
-    const stop = feed(session, path, {
+    const callbacks: FeedCallbacks = {
       onLines: (lines) => this.#onLines(lines),
       onGap: (cause) => this.#onGap(cause),
       onEnd: (error) =>
         this.#end(codeOf(error) === 'SESSION_CLOSED' ? undefined : { reason: error }),
-    })
-    this.#stops.push(stop)
+    }
+    const copied = session.hasWholeTree ? undefined : new CopiedFeed(session, path, callbacks)
+    this.#started = copied?.started
+    this.#stops.push(copied?.stop ?? feed(session, path, callbacks))
     if (signal !== undefined)
       this.#stops.push(onAbort(signal, () => this.#drop({ reason: signal.reason })))
+  }
+
+  ready(options?: RequestOptions): Promise<this> {
+    return attempt(() => {
+      checkRequestOptions(options)
+      const started = Promise.resolve(this.#started).then(() => this)
+      return abortable(started, options?.signal, () => undefined)
+    })
   }
 
   next(): Promise<IteratorResult<T, undefined>> {

@@ -47,7 +47,7 @@ export class Topic<T = unknown> {
 
   /**
    * Iterates over all messages that are published after this call, also those of this session. Bytes arrive as a
-   * `Buffer`. The iterator ends when the session is closed.
+   * `Buffer`. The iterator ends when the session is closed. On a client, await its `ready()` for the messages of others.
    */
   subscribe(options?: SubscribeOptions): Subscription<T> {
     checkOptions(options, ['signal', 'onMissed', 'maxBufferBytes'])

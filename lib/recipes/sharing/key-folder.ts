@@ -1,0 +1,116 @@
+/**
+ * What a client knows of the znode of one set of keys: a copy of its children, its ACL and its next sequence number. A
+ * replica reads all that from its tree.
+ *
+ * The children describe the keys only while the copy shows one moment. Otherwise it could lack a batch that a compaction
+ * has deleted, and lack the checkpoint too.
+ */
+import type { Acl } from '../../core/protocol/acl.js'
+import { Deferred } from '../../app/api/deferred.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
+import { createScaffolds } from '../common/parents.js'
+import type { Stat } from '../common/persistent-watch.js'
+import { maskError, nextNumberOf, readAcl, unlessLost } from './inherited-acl.js'
+
+/** From about here on, a stat's 32 bits cannot tell the next sequence number. */
+const POSITION_MAX = 2 ** 31 - 2 ** 24
+
+export class KeyFolder {
+  acl: readonly Acl[] | undefined
+  /** The position that the next batch gets, if that is not after the last one. */
+  nextPosition: number = Infinity
+  readonly #session: Coordinator
+  readonly #path: string
+  readonly #mirror: Mirror
+  /** The stat that the copy had when the ACL was asked for. */
+  #asked: Stat | undefined
+  /** The position of the last batch, while the server must confirm that the next one comes after it. */
+  #doubt: { readonly position: number } | undefined
+  #learning: Promise<void> | undefined
+  #change: Deferred<void> | undefined
+  #isReleased = false
+
+  constructor(session: Coordinator, path: string) {
+    this.#session = session
+    this.#path = path
+    this.#mirror = session.mirror(path, 'atomicSubtree', { onState: () => this.#wake() })
+  }
+
+  /** True if the copy shows one moment, and all its events have fired. */
+  get isExact(): boolean {
+    return this.#mirror.isExact && this.#mirror.firing === undefined
+  }
+
+  /** `undefined` if the znode is missing, hidden or not loaded. */
+  get stat(): Stat | undefined {
+    try {
+      return this.#session.local.existsSync(this.#path) ?? undefined
+    } catch {
+      return undefined
+    }
+  }
+
+  /** True if the znode exists, and `acl` and `nextPosition` are right for it. */
+  get isKnown(): boolean {
+    const { stat } = this
+    if (stat === undefined || this.#doubt !== undefined) return false
+    return stat.czxid === this.#asked?.czxid && stat.aversion === this.#asked.aversion
+  }
+
+  get aclError(): Error | undefined {
+    return this.acl && maskError(this.#path, this.acl)
+  }
+
+  /** Resolves when `isExact` is true, or after `release`. */
+  async whenExact(): Promise<void> {
+    while (!this.isExact && !this.#isReleased) await (this.#change ??= new Deferred()).promise
+  }
+
+  /** The copy's `cversion` can be too low. So only the server can confirm that an import has lost the sequence number. */
+  checkPosition(position: number): void {
+    const { stat } = this
+    const isLow = stat !== undefined && nextNumberOf(stat) <= position && position < POSITION_MAX
+    this.nextPosition = Infinity
+    this.#doubt = isLow ? { position } : undefined
+  }
+
+  /** Resolves when `isKnown` is true, or the copy has no such znode. */
+  async learn(): Promise<void> {
+    while (!this.isKnown && this.stat !== undefined) {
+      this.#learning ??= this.#ask().finally(() => (this.#learning = undefined))
+      await this.#learning
+    }
+  }
+
+  /** Creates the znode if it is missing. */
+  async create(): Promise<void> {
+    const session = this.#session
+    if (session.local.existsSync(this.#path) !== null) return
+    await Promise.all(createScaffolds(session, this.#path)).catch(unlessLost)
+    if (this.stat === undefined) await session.patient.sync()
+  }
+
+  release(): void {
+    this.#isReleased = true
+    this.#mirror.release()
+    this.#wake()
+  }
+
+  async #ask(): Promise<void> {
+    const [asked, doubt] = [this.stat, this.#doubt]
+    const found = await readAcl(this.#session, this.#path)
+    if (found === undefined) return
+    this.acl = found.acl
+    this.#asked = asked
+    if (doubt === undefined || doubt !== this.#doubt) return
+    const next = nextNumberOf(found.stat)
+    if (next <= doubt.position) this.nextPosition = next
+    this.#doubt = undefined
+  }
+
+  #wake(): void {
+    this.#change?.resolve()
+    this.#change = undefined
+  }
+}

@@ -1,0 +1,138 @@
+/** What a client must know before it publishes: whether a client subscribes, and the ACL for kept writes. */
+import { codeOf } from '../../core/base/kind.js'
+import type { Acl } from '../../core/protocol/acl.js'
+import { parentOf } from '../../core/protocol/path.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import { createScaffolds } from '../common/parents.js'
+import { PerPath } from '../common/per-path.js'
+import { observe } from '../common/persistent-watch.js'
+import type { Stat } from '../common/persistent-watch.js'
+import { maskError, readAcl, unlessLost } from './inherited-acl.js'
+import { IDLE_MS, subscribersPath } from './topic-messages.js'
+
+/** A client keeps its knowledge this long after its last message. The znode of the messages lasts longer. */
+const LINGER_MS = IDLE_MS / 3
+
+const all = new PerPath<Audience>()
+
+export class Audience {
+  readonly hasTtl: boolean
+  readonly #session: Coordinator
+  readonly #path: string
+  readonly #stops: readonly (() => void)[]
+  /** The subscriptions of this session that have not begun. Its messages wait for them. */
+  readonly #starting = new Set<Promise<void>>()
+  /** The ACL of the messages, if this client can copy it, and the folder of subscribers that the copy had then. */
+  #known: { readonly acl: readonly Acl[] | undefined; readonly czxid: number } | undefined
+  #users = 0
+  #timer: TimerHandle
+
+  private constructor(session: Coordinator, path: string) {
+    this.#session = session
+    this.#path = path
+    this.hasTtl = session.origin.hasTtl()
+    const callbacks = { onEvent: (): void => undefined, onEnd: (): void => this.#close() }
+    this.#stops = [
+      observe(session, subscribersPath(path), 'persistent', callbacks),
+      all.set(session, path, this),
+    ]
+  }
+
+  /** @param path The znode of the messages. */
+  static of(session: Coordinator, path: string): Audience {
+    return all.get(session, path) ?? new Audience(session.patient, path)
+  }
+
+  get isKnown(): boolean {
+    if (this.#known === undefined || this.#starting.size > 0) return false
+    const folder = this.#folder
+    return folder === undefined || folder.czxid === this.#known.czxid
+  }
+
+  /** `undefined` if writes are not kept. */
+  get aclToKeep(): readonly Acl[] | undefined {
+    return (this.#folder?.numChildren ?? 0) > 0 ? this.#known?.acl : undefined
+  }
+
+  /** @returns The function that ends the use. */
+  use(): () => void {
+    const session = this.#session
+    this.#users += 1
+    session.clock.clearTimer(this.#timer)
+    return () => {
+      this.#users -= 1
+      if (this.#users > 0) return
+      if (this.#known === undefined || session.endReason !== undefined) this.#close()
+      else this.#timer = session.clock.setTimer(LINGER_MS, () => this.#close())
+    }
+  }
+
+  /** @param started Must not reject. */
+  waitFor(started: Promise<void>): void {
+    const stop = this.use()
+    this.#starting.add(started)
+    void started.then(() => {
+      this.#starting.delete(started)
+      return stop()
+    })
+  }
+
+  async learn(): Promise<void> {
+    while (!this.isKnown) {
+      await Promise.all(this.#starting)
+      const czxid = this.#folder?.czxid ?? 0
+      const found = await readAcl(this.#session, this.#path).catch((error: unknown) => {
+        // A publisher needs no permission to read.
+        if (codeOf(error) === 'NO_AUTH') return { acl: undefined }
+        throw error
+      })
+      const acl = found?.acl && maskError(this.#path, found.acl) ? undefined : found?.acl
+      if (found === undefined && this.hasTtl) await createMessages(this.#session, this.#path)
+      else this.#known = { acl, czxid }
+    }
+  }
+
+  /** A write has found no znode. At Apache ZooKeeper all subscribers are clients, so there is none then. */
+  onMissing(): 'nobody' | 'again' {
+    if (!this.hasTtl) return 'nobody'
+    this.#known = undefined
+    return 'again'
+  }
+
+  get #folder(): Stat | undefined {
+    try {
+      return this.#session.local.existsSync(subscribersPath(this.#path)) ?? undefined
+    } catch {
+      return undefined
+    }
+  }
+
+  #close(): void {
+    this.#session.clock.clearTimer(this.#timer)
+    for (const stop of this.#stops) stop()
+  }
+}
+
+/** Lets a client create the znode of the messages, with the ACL of the topic's path. It can be gone again afterwards. */
+export async function createMessages(session: Coordinator, path: string): Promise<void> {
+  const parent = parentOf(path)
+  const found = await readAcl(session, parent)
+  if (found === undefined) return void (await Promise.all(createScaffolds(session, parent)).catch(unlessLost))
+  const retention = session.origin.hasTtl() ? { ttl: IDLE_MS } : { container: true }
+  await createLike(session, path, found.acl, retention)
+}
+
+/** Creates an empty znode with the ACL of its parent. Another process may create it first, or delete the parent. */
+export async function createLike(
+  session: Coordinator,
+  path: string,
+  acl: readonly Acl[],
+  retention: { readonly ttl?: number; readonly container?: boolean },
+): Promise<void> {
+  const error = maskError(parentOf(path), acl)
+  if (error !== undefined) throw error
+  await session.patient.create(path, '', { ...retention, acl }).catch((refusal: unknown) => {
+    if (codeOf(refusal) !== 'NODE_EXISTS' && codeOf(refusal) !== 'NO_NODE') unlessLost(refusal)
+  })
+}

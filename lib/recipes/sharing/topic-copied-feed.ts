@@ -1,0 +1,176 @@
+/** Reads the writes to a topic from a client's copy, whenever that shows one moment. */
+import { codeOf } from '../../core/base/kind.js'
+import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { Deferred } from '../../app/api/deferred.js'
+import { microtask } from '../../app/api/microtask.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import { observe } from '../common/persistent-watch.js'
+import type { Stat, WatchEvent } from '../common/persistent-watch.js'
+import { nextNumberOf } from './inherited-acl.js'
+import { Audience } from './topic-audience.js'
+import { TopicEntry } from './topic-entry.js'
+import { keptNumber } from './topic-messages.js'
+import { reportWrites } from './topic-writes.js'
+import type { FeedCallbacks, Position, Reader } from './topic-writes.js'
+
+const SWEEP_MS = 1000
+/** A subscription begins when publishers have seen its entry, or after this many round trips. */
+const START_ROUNDS_MAX = 20
+const CAUSE = 'they were gone before this client could read them'
+
+export class CopiedFeed {
+  /** Resolves when the feed has begun or ended. */
+  readonly started: Promise<void>
+  readonly #start = new Deferred<void>()
+  readonly #reader: Reader
+  readonly #session: Coordinator
+  readonly #mirror: Mirror
+  readonly #entry: TopicEntry
+  readonly #stopWatching: () => void
+  /** The last moment that was reported. `undefined` before the start, and after the znode was deleted. */
+  #last: Position | undefined
+  /** The least number of children that the znode with this czxid has ever had. The stat in a copy can lag. */
+  #created = { czxid: 0, count: 0 }
+  /** The greatest number of a kept write from the events since the last reading. */
+  #eventNumber = -1
+  #hasBegun = false
+  #isReadingDue = false
+  #isCheckDue = false
+  #checking: Promise<void> | undefined
+  #isStopped = false
+  #timer: TimerHandle
+
+  /** @param path The znode of the messages. */
+  constructor(session: Coordinator, path: string, callbacks: FeedCallbacks) {
+    this.started = this.#start.promise
+    this.#reader = { session, path, callbacks }
+    this.#session = session.patient
+    this.#entry = new TopicEntry(session, path)
+    const listener = {
+      onEvent: (event: WatchEvent): void => this.#onEvent(event),
+      onState: (): void => this.#readSoon(),
+      onEnd: callbacks.onEnd,
+    }
+    this.#mirror = session.mirror(path, 'atomicSubtree')
+    this.#stopWatching = observe(session, path, 'persistentRecursive', listener, 'atomicSubtree')
+    Audience.of(session, path).waitFor(this.started)
+    session.on('state', this.#check)
+    this.#check()
+    this.#timer = session.clock.setTimer(SWEEP_MS, this.#onTimer)
+  }
+
+  readonly stop = (): void => {
+    if (this.#isStopped) return
+    this.#isStopped = true
+    this.#reader.session.off('state', this.#check)
+    this.#session.clock.clearTimer(this.#timer)
+    this.#start.resolve()
+    this.#stopWatching()
+    void Promise.resolve(this.#checking)
+      .then(() => this.#entry.remove())
+      .catch(() => undefined)
+      .then(() => this.#mirror.release())
+  }
+
+  #onEvent({ type, path }: WatchEvent): void {
+    const own = this.#reader.path
+    if (type === 'NodeDeleted' && path === own) this.#eventNumber = -1
+    if (type === 'NodeCreated' && parentOf(path) === own)
+      this.#eventNumber = Math.max(this.#eventNumber, keptNumber(nameOf(path)) ?? -1)
+    this.#readSoon()
+  }
+
+  #readSoon(): void {
+    if (this.#isReadingDue) return
+    this.#isReadingDue = true
+    microtask(() => {
+      this.#isReadingDue = false
+      try {
+        if (this.#hasBegun && !this.#isStopped && this.#mirror.isExact) this.#read()
+      } catch (error) {
+        this.#reader.callbacks.onEnd(error as Error)
+      }
+    })
+  }
+
+  #read(): void {
+    const before = this.#last
+    const stat = this.#session.local.existsSync(this.#reader.path)
+    if (stat !== null) this.#count(stat, this.#eventNumber + 1)
+    this.#eventNumber = -1
+    this.#last = stat === null ? undefined : { stat, created: this.#created.count }
+    // The entry keeps the znode. So somebody has deleted it, or this session has expired.
+    const isGap = stat?.czxid !== before?.stat.czxid
+    reportWrites(this.#reader, before, this.#last, CAUSE, isGap)
+    if (this.#checking === undefined && !this.#entry.exists) this.#check()
+  }
+
+  #count({ czxid }: Stat, count: number): void {
+    const known = czxid === this.#created.czxid ? this.#created.count : 0
+    if (czxid >= this.#created.czxid) this.#created = { czxid, count: Math.max(known, count) }
+  }
+
+  /** Creates the entry if it is missing, and asks for writes that have come and gone while there was no connection. */
+  readonly #check = (): void => {
+    this.#isCheckDue = true
+    this.#checking ??= this.#checkAll()
+      .catch((error: unknown) => this.#reader.callbacks.onEnd(error as Error))
+      .then(() => {
+        this.#checking = undefined
+        return this.#readSoon()
+      })
+  }
+
+  async #checkAll(): Promise<void> {
+    while (this.#isCheckDue && !this.#isStopped) {
+      this.#isCheckDue = false
+      await this.#session.sync()
+      while (!this.#isStopped && !this.#entry.exists) await this.#entry.create()
+      const stat = await (this.#hasBegun ? this.#ask() : this.#askUntilKept())
+      if (stat === null) this.#isCheckDue = true
+      else if (this.#hasBegun) this.#count(stat, nextNumberOf(stat))
+      else this.#begin(stat)
+    }
+  }
+
+  #ask(): Promise<Stat | null> {
+    return this.#session.exists(this.#reader.path)
+  }
+
+  /** Waits until the publishers no longer overwrite the znode. */
+  async #askUntilKept(): Promise<Stat | null> {
+    let stat = await this.#ask()
+    for (let round = 0; round < START_ROUNDS_MAX && !this.#isStopped; round++) {
+      const version = stat?.version
+      ;[, stat] = await Promise.all([this.#session.sync(), this.#ask()])
+      if (stat?.version === version) break
+    }
+    return stat
+  }
+
+  #begin(stat: Stat): void {
+    this.#count(stat, nextNumberOf(stat))
+    this.#last = { stat, created: this.#created.count }
+    this.#hasBegun = true
+    this.#start.resolve()
+  }
+
+  readonly #onTimer = (): void => {
+    const session = this.#session
+    const sweeping = session.alive && this.#mirror.isLoaded ? this.#entry.sweep() : undefined
+    void Promise.resolve(sweeping).then(
+      () => this.#sweepLater(),
+      (error: unknown) => {
+        // Otherwise the kept writes would grow without end.
+        if (codeOf(error) === 'NO_AUTH') this.#reader.callbacks.onEnd(error as Error)
+        else this.#sweepLater()
+      },
+    )
+  }
+
+  #sweepLater(): void {
+    if (!this.#isStopped) this.#timer = this.#session.clock.setTimer(SWEEP_MS, this.#onTimer)
+  }
+}

@@ -1,0 +1,127 @@
+/**
+ * The ephemeral by which a client's subscription makes publishers keep their writes (topic-messages.ts). The subscriber
+ * with the oldest entry deletes the kept writes after a while.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Stat } from '../common/persistent-watch.js'
+import { childrenOf } from '../common/requests.js'
+import { readAcl } from './inherited-acl.js'
+import { multisOf } from './multis.js'
+import { createLike, createMessages } from './topic-audience.js'
+import { keptNumber, subscribersPath } from './topic-messages.js'
+
+/** A subscriber can be without a connection for this long, and miss nothing. */
+const KEEP_MS = 10_000
+const KEPT_BYTES_MAX = 32 * 1024 * 1024
+/** The bytes that a znode takes in the state besides its data. */
+const ZNODE_BYTES = 640
+
+/** Counts the entries of this thread. A name without a sequence number is also known after a lost answer. */
+let entries = 0
+
+export class TopicEntry {
+  readonly #session: Coordinator
+  readonly #path: string
+  #own: string | undefined
+  /** The newest kept write, and when this process has first seen it. The server's clock may differ from this one. */
+  #newest = { czxid: 0, ctime: 0, seenAt: 0 }
+
+  /** @param path The znode of the messages. The caller has a mirror of its subtree. */
+  constructor(session: Coordinator, path: string) {
+    this.#session = session.patient
+    this.#path = path
+  }
+
+  get exists(): boolean {
+    if (this.#own === undefined) return false
+    return this.#session.local.existsSync(this.#own)?.ephemeralOwner === this.#session.id
+  }
+
+  /** One attempt. Check `exists` afterwards. */
+  async create(): Promise<void> {
+    const session = this.#session
+    const folder = subscribersPath(this.#path)
+    const found = await readAcl(session, this.#path)
+    if (found === undefined) return createMessages(session, this.#path)
+    if (session.local.existsSync(folder) === null)
+      await createLike(session, folder, found.acl, { container: true })
+    await this.#delete()
+    const own = joinPath(folder, `${session.id}-${(entries += 1)}`)
+    this.#own = own
+    await session.create(own, '', { ephemeral: true }).catch((error: unknown) => {
+      // Between two sessions, all clients have the id 0.
+      if (codeOf(error) === 'NODE_EXISTS') this.#own = undefined
+      else if (!RACES.includes(codeOf(error))) throw error
+    })
+  }
+
+  /** Deletes the entry, and after the last one all kept writes. It reads the copy only before it returns. */
+  async remove(): Promise<void> {
+    const isLast = this.#entries().every(({ path }) => path === this.#own)
+    const kept = isLast ? this.#kept().map(({ path }) => path) : []
+    await Promise.all([this.#delete(), this.#deleteAll(kept)])
+  }
+
+  /** Deletes the old kept writes, if that is the job of this entry. */
+  async sweep(): Promise<void> {
+    if (this.#entries()[0]?.path !== this.#own) return
+    const kept = this.#kept()
+    const newest = kept.at(-1)?.stat
+    if (newest === undefined) return
+    const now = this.#session.clock.mono()
+    if (newest.czxid !== this.#newest.czxid) this.#newest = { ...newest, seenAt: now }
+    const oldTime = this.#newest.ctime + (now - this.#newest.seenAt) - KEEP_MS
+    let bytes = 0
+    const last = kept.findLastIndex(({ stat }) => {
+      bytes += stat.dataLength + ZNODE_BYTES
+      return bytes > KEPT_BYTES_MAX || stat.ctime < oldTime
+    })
+    await this.#deleteAll(kept.slice(0, last + 1).map(({ path }) => path))
+  }
+
+  async #delete(): Promise<void> {
+    const own = this.#own
+    this.#own = undefined
+    if (own !== undefined) await this.#deleteAll([own])
+  }
+
+  /** Another subscriber or the leader may delete them first. The next sweep finds the rest. */
+  async #deleteAll(paths: readonly string[]): Promise<void> {
+    const session = this.#session
+    const ops = paths.map((path) => op.delete(path))
+    const deleting = multisOf(session, [], ops).map((multi) => session.multi(multi))
+    for (const result of await Promise.allSettled(deleting)) {
+      const isRace = result.status === 'rejected' && RACES.includes(codeOf(result.reason))
+      if (result.status === 'rejected' && !isRace) throw result.reason
+    }
+  }
+
+  #entries(): Child[] {
+    return this.#children(subscribersPath(this.#path))
+  }
+
+  #kept(): Child[] {
+    return this.#children(this.#path).filter(({ path }) => keptNumber(nameOf(path)) !== undefined)
+  }
+
+  /** The oldest comes first. */
+  #children(folder: string): Child[] {
+    const session = this.#session
+    const children = childrenOf(session, folder).flatMap((name) => {
+      const path = joinPath(folder, name)
+      const stat = session.local.existsSync(path)
+      return stat === null ? [] : { path, stat }
+    })
+    return children.sort((left, right) => left.stat.czxid - right.stat.czxid)
+  }
+}
+
+const RACES: readonly unknown[] = ['NO_NODE', 'OUTCOME_UNKNOWN']
+
+interface Child {
+  readonly path: string
+  readonly stat: Stat
+}

@@ -1,0 +1,94 @@
+/** Finds the writes to a topic between two moments of the local state, and finds out whether one was missed. */
+import { codeOf } from '../../core/base/kind.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Stat } from '../common/persistent-watch.js'
+import { keptPath, subscribersPath } from './topic-messages.js'
+
+export interface FeedCallbacks {
+  /** Gets the lines of one write. */
+  readonly onLines: (lines: string) => void
+  /** Writes were missed, or may have been. */
+  readonly onGap: (cause: string) => void
+  readonly onEnd: (error: Error) => void
+}
+
+export interface Reader {
+  readonly session: Coordinator
+  /** The znode of the messages. */
+  readonly path: string
+  readonly callbacks: FeedCallbacks
+}
+
+/** The znode of the messages at one moment. */
+export interface Position {
+  readonly stat: Stat
+  /** The number of children that it has ever had. */
+  readonly created: number
+}
+
+interface Write {
+  readonly path: string
+  readonly zxid: number
+}
+
+/**
+ * Reports the writes after `before` in their order. If some are gone, it reports a gap and the writes after it.
+ *
+ * @param now What the local state has now.
+ * @param isGap True if the caller knows of a gap.
+ */
+export function reportWrites(
+  reader: Reader,
+  before: Position | undefined,
+  now: Position | undefined,
+  cause: string,
+  isGap: boolean,
+): void {
+  const { callbacks, path } = reader
+  if (now === undefined) return isGap ? callbacks.onGap(cause) : undefined
+  const since = before?.stat.czxid === now.stat.czxid ? before : undefined
+  // Versions wrap around at 32 bits.
+  const sets = (now.stat.version - (since?.stat.version ?? 0)) | 0
+  try {
+    const { kept, isComplete } = keptSince(reader, since, now)
+    const set = sets > 0 ? [{ path, zxid: now.stat.mzxid }] : []
+    const writes = [...kept, ...set].sort((left, right) => left.zxid - right.zxid)
+    // The missed writes can be anywhere before the last set, or before the first kept write that is left.
+    const firstZxid = Math.max(sets > 1 ? now.stat.mzxid : 0, isComplete ? 0 : (kept[0]?.zxid ?? Infinity))
+    if (isGap || sets > 1 || sets < 0 || !isComplete) callbacks.onGap(cause)
+    for (const write of writes) if (write.zxid >= firstZxid) report(reader, write)
+  } catch (error) {
+    callbacks.onEnd(error as Error)
+  }
+}
+
+function keptSince(
+  { session: { local }, path }: Reader,
+  since: Position | undefined,
+  now: Position,
+): { readonly kept: readonly Write[]; readonly isComplete: boolean } {
+  const kept: Write[] = []
+  const first = since?.created ?? 0
+  if (now.created <= first) return { kept, isComplete: true }
+  // The folder of the subscribers takes a number too.
+  const isFolderNew =
+    now.created === first + 1 &&
+    (local.existsSync(subscribersPath(path))?.czxid ?? 0) > (since?.stat.pzxid ?? 0)
+  let number = now.created - 1
+  for (; number >= first; number--) {
+    const child = keptPath(path, number)
+    const stat = local.existsSync(child)
+    if (stat === null) break
+    kept.push({ path: child, zxid: stat.czxid })
+  }
+  return { kept: kept.reverse(), isComplete: number < first || isFolderNew }
+}
+
+function report({ session, callbacks }: Reader, { path }: Write): void {
+  try {
+    callbacks.onLines(session.local.getDataSync(path, { encoding: 'utf8' }).data.trim())
+  } catch (error) {
+    if (codeOf(error) !== 'BAD_DATA') throw error
+    callbacks.onGap('a write was not UTF-8')
+  }
+}
