@@ -18,6 +18,10 @@ const RUNS = {
     'plants bugs that these properties must catch',
     'parts/recipes/property/planted.js',
   ],
+  'apache-recipes': [
+    'these properties on clients of three Apache servers, with cuts and kills',
+    'system/interop/recipes/run.js',
+  ],
   'million-keys': [
     'a million keys pass through a Store and through consume',
     'parts/recipes/cost/million-keys.js',

@@ -77,11 +77,11 @@ export class User<Kind extends Coordinator = Session> {
   readonly dice: Random
   /** The number of successes. The property counts them. */
   achieved = 0
-  readonly #world: Ensemble
+  readonly #world: Pick<Ensemble, 'now' | 'advance'>
   readonly #isStopping: () => boolean
 
   constructor(
-    world: Ensemble,
+    world: Pick<Ensemble, 'now' | 'advance'>,
     process: number,
     session: Kind,
     dice: Random,

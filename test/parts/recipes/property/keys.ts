@@ -1,9 +1,14 @@
 /** The properties of `Store` and of `RateLimiter.consume`. */
 import { codeOf } from '../../../../lib/core/base/kind.js'
-import type { Session } from '../../../../lib/index.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { Session } from '../../../../lib/app/session/session.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { namesIn, stepClock } from '../support.js'
-import type { Property, Subject, Trial, User } from './frame.js'
+import type * as frame from './frame.js'
+import type { Property, Trial } from './frame.js'
+
+type Subject = frame.Subject<Coordinator>
+type User = frame.User<Coordinator>
 
 const PATH = '/keys'
 const COUNTERS = ['add', 'update'] as const
@@ -80,7 +85,11 @@ function startStore(trial: Trial): Subject {
     isUnfair: true,
     use: (user) => {
       const [store, seen] = [new Store(user.session, PATH), new Map<string, number>()]
-      return repeat(user, () => step(user, store, seen))
+      store.on('change', ({ key, value, previous }) => {
+        const isBack = key === 'add' && Number(value ?? 0) <= Number(previous ?? 0)
+        if (isBack) trial.fail(`an event takes add from ${String(previous)} to ${String(value)}`)
+      })
+      return repeat(user, () => step(user, store, seen)).finally(() => store.close())
     },
     finish: async (sessions, advance) => {
       const stores = sessions.map((session) => new Store(session, PATH))
@@ -94,6 +103,7 @@ function startStore(trial: Trial): Subject {
         if (sum < tallies[key].greatest) trial.fail(`${key} ends with ${sum}`)
       }
       await first.clear()
+      for (const store of stores) store.close()
       await advance(REST_MS)
     },
     violation: () => undefined,
@@ -117,7 +127,8 @@ function startConsume(trial: Trial): Subject {
   return {
     use: (user) => {
       const { session } = user
-      stepClock(session, START + Math.floor(user.now) - session.clock.wall())
+      if (session instanceof Session)
+        stepClock(session, START + Math.floor(user.now) - session.clock.wall())
       const limiter = new RateLimiter(session, PATH, { limit: LIMIT, interval: INTERVAL_MS })
       return repeat(user, () => step(user, limiter))
     },
@@ -133,7 +144,7 @@ function startConsume(trial: Trial): Subject {
   }
 }
 
-export const KEY_PROPERTIES: readonly Property[] = [
-  { name: 'store', start: startStore },
-  { name: 'consume', start: startConsume },
+export const KEY_PROPERTIES: readonly Property<Coordinator>[] = [
+  { name: 'store', clients: true, start: startStore },
+  { name: 'consume', clients: true, start: startConsume },
 ]

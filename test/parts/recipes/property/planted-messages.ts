@@ -1,4 +1,4 @@
-/** Bugs to plant in `Topic` and `Locks` (planted.ts). */
+/** Bugs to plant in `Topic`, in `Locks` and in a client's `Store` (planted.ts). */
 import type { PlantedBug } from './planted-list.js'
 
 export const MESSAGES_PLANTED: readonly PlantedBug[] = [
@@ -6,15 +6,29 @@ export const MESSAGES_PLANTED: readonly PlantedBug[] = [
     name: 'silent-gap',
     recipe: 'topic',
     bug: 'a subscriber is not told of the writes that a snapshot has skipped',
-    file: 'sharing/topic-feed.js',
-    edits: [['isGap || writes > 1 ||', 'isGap ||']],
+    file: 'sharing/topic-writes.js',
+    edits: [['isGap || sets > 1 ||', 'isGap ||']],
   },
   {
     name: 'new-znode-no-gap',
     recipe: 'topic',
     bug: 'a subscriber is not told if the znode was deleted during the time that a snapshot has skipped',
-    file: 'sharing/topic-feed.js',
-    edits: [['isGap || writes > 1 ||', 'writes > 1 ||']],
+    file: 'sharing/topic-writes.js',
+    edits: [['isGap || sets > 1 ||', 'sets > 1 ||']],
+  },
+  {
+    name: 'kept-gap-silent',
+    recipe: 'topic',
+    bug: 'a subscriber is not told of kept writes that were deleted before it read them',
+    file: 'sharing/topic-writes.js',
+    edits: [['number < first || isFolderNew', 'true']],
+  },
+  {
+    name: 'skipped-checkpoint',
+    recipe: 'store',
+    bug: 'a client goes on after a checkpoint whose batches it has not seen',
+    file: 'sharing/key-copy.js',
+    edits: [['!isAhead && this.#follow', 'this.#follow']],
   },
   {
     name: 'overtaken-message',

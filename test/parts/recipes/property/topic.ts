@@ -3,7 +3,9 @@
  * left out without a report. Besides the usual faults, the znode is deleted and snapshots replace local states.
  */
 import { codeOf } from '../../../../lib/core/base/kind.js'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Topic } from '../../../../lib/recipes/index.js'
+import { namesIn } from '../support.js'
 import type { Property, Trial, User } from './frame.js'
 
 /** The number of the publisher, and that of its message. */
@@ -11,6 +13,11 @@ type Message = readonly [from: number, count: number]
 
 /** A replica or a thread that falls behind needs a snapshot. */
 const SHORT_LOG = { logBytesBeforeSnapshot: 4000, logBytesRetained: 500, viewCreditBytes: 4000 }
+
+/** A client reads a message when its copy shows one moment. It may need a new connection for that. */
+const CLIENT_LAG_MS = 20_000
+/** After this time, a client that has published has no watch. */
+const REST_MS = 11_000
 
 /** What all subscribers have seen. */
 class Order {
@@ -56,7 +63,7 @@ class Subscriber {
 
 async function publishAll(
   trial: Trial,
-  user: User,
+  user: User<Coordinator>,
   from: number,
   subscriber: Subscriber,
 ): Promise<void> {
@@ -76,19 +83,26 @@ async function publishAll(
     }
     user.achieved += 1
     await user.sleep(1)
-    if (subscriber.gaps === gaps && !subscriber.seen.has(message.join('.')))
+    const isMissing = (): boolean =>
+      subscriber.gaps === gaps && !subscriber.seen.has(message.join('.'))
+    const end = user.now + (user.isClient ? CLIENT_LAG_MS : 0)
+    while (isMissing() && user.now < end) await user.sleep(10)
+    if (isMissing())
       trial.fail(`${message.join('.')} was committed, and its own session did not get it`)
   }
   while (user.goesOn()) {
     const calls = Array.from({ length: dice.range(1, 5) }, () => publish(dice.integer(3)))
     if (dice.chance(0.05)) session.delete('/topic/topic-messages').catch(() => undefined)
+    if (trial.hasClients && dice.chance(0.01))
+      session.deleteRecursive('/topic/topic-messages').catch(() => undefined)
     await Promise.all(calls)
     await user.sleep(dice.integer(400))
   }
 }
 
-export const topicProperty: Property = {
+export const topicProperty: Property<Coordinator> = {
   name: 'topic',
+  clients: true,
   bounds: SHORT_LOG,
   start: (trial) => {
     const order = new Order()
@@ -105,8 +119,12 @@ export const topicProperty: Property = {
         await Promise.all([read(), publishing.finally(() => void messages.return())])
       },
       violation: () => undefined,
-      leftover: ({ scope }) =>
-        scope.core.localState.onSnapshot.size > 0 ? 'a listener for snapshots' : undefined,
+      finish: (_, advance) => advance(trial.hasClients ? REST_MS : 0),
+      leftover: (session) => {
+        if (session.scope.core.localState.onSnapshot.size > 0) return 'a listener for snapshots'
+        const entries = namesIn(session, '/topic/topic-messages/subscribers')
+        return entries.length > 0 ? `the entries ${entries.join(', ')}` : undefined
+      },
     }
   },
 }

@@ -1,0 +1,99 @@
+/**
+ * Runs the properties of all recipes at once, on clients of three Apache servers. Proxies cut the connections of each
+ * recipe several times a second, sessions expire, and one server after the other is killed. Afterwards each recipe must
+ * make progress, and leave no ephemeral and no watch.
+ *
+ *   npm run long -- apache-recipes [--seconds 30] [--recipe lock,store] [--seed 1]
+ *
+ * `--seconds` is the time with faults. The seed decides only the choices of users and faults, so a run does not repeat.
+ * The exit code is 1 after a violation.
+ */
+import { parseArgs } from 'node:util'
+import { connect } from '../../../../lib/client/index.js'
+import { Random } from '../../../../lib/core/base/random.js'
+import { PROPERTIES } from '../../../parts/recipes/property/all.js'
+import { eventually, pause } from '../../../support.js'
+import { zooKeeperMissing } from '../apache-zookeeper.js'
+import { Quorum } from './quorum.js'
+import { RealTrial } from './real-trial.js'
+
+/** The time between the return of a server and the next kill. */
+const WHOLE_MS = 3000
+/** A client drops the copy of an unused recipe within this time. */
+const WATCHES_MS = 20_000
+/** The run ends this long after its faults at the latest. */
+const REST_MS_MAX = 400_000
+
+const { values } = parseArgs({
+  options: {
+    seconds: { type: 'string', default: '30' },
+    recipe: { type: 'string' },
+    seed: { type: 'string', default: '1' },
+  },
+})
+const [faultMs, seed] = [1000 * Number(values.seconds), Number(values.seed)]
+if (!(faultMs > 0) || !Number.isSafeInteger(seed))
+  throw new Error('expected a positive number for --seconds, and an integer for --seed')
+const available = PROPERTIES.filter(({ clients }) => clients === true)
+const wanted = (values.recipe?.split(',') ?? available.map(({ name }) => name)).map((name) => {
+  const property = available.find((each) => each.name === name)
+  if (property === undefined) throw new Error(`no recipe for clients is named ${name}`)
+  return property
+})
+const missing = zooKeeperMissing()
+if (missing !== undefined) throw new Error(missing)
+
+const failures: string[] = []
+const onError = (error: unknown): number =>
+  failures.push(`outside: ${error instanceof Error ? error.stack : String(error)}`)
+process.on('uncaughtException', onError).on('unhandledRejection', onError)
+
+const quorum = await Quorum.create()
+const overdue = pause(faultMs + REST_MS_MAX).then(() => failures.push('the run has not ended'))
+await Promise.race([run().catch(onError), overdue])
+await quorum.stop()
+for (const failure of failures) console.log(failure)
+console.log(failures.length === 0 ? 'no violation' : `${failures.length} violations`)
+// After a violation, users may still wait.
+process.exit(failures.length === 0 ? 0 : 1)
+
+async function run(): Promise<void> {
+  const dice = new Random(seed)
+  await quorum.whenWhole()
+  const first = await connect(`127.0.0.1:${quorum.ports[0]}`)
+  await Promise.all(wanted.map(({ name }) => first.create(`/${name}`)))
+  await first.close()
+  const trials = wanted.map((each) => new RealTrial(each, quorum.ports, seed, dice.fork(each.name)))
+  await Promise.all(trials.map((trial) => trial.start()))
+  const kills = await killOften(dice)
+  for (const trial of trials) trial.endFaults()
+  await Promise.all(trials.map((trial) => trial.finish()))
+  if (trials.every(({ violation }) => violation === undefined)) await checkWatches()
+  for (const trial of trials) await trial.inspect().catch((error) => trial.fail(String(error)))
+  await Promise.all(trials.map((trial) => trial.close()))
+  console.table(Object.fromEntries(trials.map(({ name, counts }) => [name, counts])))
+  console.log(`${kills} servers were killed, every second one the leader`)
+  for (const { name, violation } of trials)
+    if (violation !== undefined) failures.push(`${name}: ${violation}`)
+}
+
+async function killOften(dice: Random): Promise<number> {
+  const end = performance.now() + faultMs
+  for (let kills = 0; ; kills++) {
+    const leader = await quorum.whenWhole()
+    await pause(Math.max(Math.min(WHOLE_MS, end - performance.now()), 0))
+    if (performance.now() >= end - 1) return kills
+    const victim = (leader + (kills % 2) * dice.range(1, 2)) % quorum.ports.length
+    await quorum.kill(victim)
+    await pause(dice.integer(2000))
+    quorum.start(victim)
+  }
+}
+
+async function checkWatches(): Promise<void> {
+  let count = 0
+  const areGone = async (): Promise<boolean> => (count = await quorum.countWatches()) === 0
+  await eventually('no watch is left', areGone, WATCHES_MS).catch(() =>
+    failures.push(`rest: ${count} watches are left`),
+  )
+}
