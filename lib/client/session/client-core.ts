@@ -229,6 +229,8 @@ export class ClientCore extends SessionCore {
 
   #onEnd(why: 'expired' | 'refused', cause: ClientError): void {
     if (this.id !== 0) this.#pipeline.onDisconnected(cause)
+    // The application has not got this session yet, so another one can take its place.
+    if (why === 'expired' && this.id === 0) return this.open(this.#caller!)
     if (why === 'expired') return this.end('expired', { ...EXPIRED, cause })
     const known = codeOfErr(cause.errno)
     const code = known === 'RUNTIME_INCONSISTENCY' ? 'AUTH_FAILED' : known

@@ -332,3 +332,18 @@ test.serial('the requests of a client are traced with its session id', async (t)
     ['getData', '/b', client.id, 'NO_NODE'],
   ])
 })
+
+test('connect opens another session if the first one expires before it is ready', async (t) => {
+  const { world, gateways } = await simulated(t)
+  const machine = new ClientMachine(gateways, 'late')
+  let answers = 0
+  machine.onWrite = (direction) => {
+    answers += direction === 'down' ? 1 : 0
+    if (answers === 1 && direction === 'up') machine.isolate()
+  }
+  const connecting = machine.connect({ sessionTimeout: TIMEOUT_MS })
+  await world.advance(3 * TIMEOUT_MS)
+  machine.onWrite = undefined
+  machine.heal()
+  t.true((await connecting).alive)
+})
