@@ -47,7 +47,10 @@ export class SocketServers {
     this.#group = new GroupMembership(session, joinPath(path, 'servers'), { temporary: true })
     this.#group.on('join', (member) => this.#onMember(member, true))
     this.#group.on('leave', (member) => this.#onMember(member, false))
-    const messages = this.#topic.subscribe({ signal: this.#closing.signal, onMissed: this.#onMissed })
+    const messages = this.#topic.subscribe({
+      signal: this.#closing.signal,
+      onMissed: this.#onMissed,
+    })
     void this.#receive(messages)
     this.ready = this.#load(messages)
   }

@@ -178,7 +178,8 @@ export class KeyCopy {
     // The lock of a compaction may have come and gone.
     this.isCompacting = true
     const isUsual = steps.sort(byUrgency).every(([type, name]) => {
-      const isAhead = type === 'NodeCreated' && name.role === 'head' && name.position > this.position
+      const isAhead =
+        type === 'NodeCreated' && name.role === 'head' && name.position > this.position
       return !isAhead && this.#follow(type, name)
     })
     if (!isUsual) this.#tree = undefined
@@ -226,7 +227,8 @@ export class KeyCopy {
       const results = this.table.apply(splitRuns(commands), ctime, version)
       const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
       if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
-      if (results.length > 0) this.answers.set(position, { position, zxid, until, session, results })
+      if (results.length > 0)
+        this.answers.set(position, { position, zxid, until, session, results })
       this.position = position
       this.logBytes += bytes + ZNODE_BYTES
     })

@@ -83,7 +83,8 @@ export class KeyWrites {
 
   /** False while a client must read before it can write. */
   get #isKnown(): boolean {
-    return this.#copy.isLoaded && this.#place.folder?.isKnown !== false
+    const { folder } = this.#place
+    return folder === undefined || (this.#copy.tryRead() !== undefined && folder.isKnown)
   }
 
   submit<T>(command: Command, convert: Convert<T>, signal: AbortSignal | undefined): Promise<T> {
@@ -189,8 +190,8 @@ export class KeyWrites {
         this.#copy.read()
         await folder?.create()
         await folder?.learn()
+        if (this.#copy.isMisplaced) await this.#prepare()
       }
-      if (this.#copy.isMisplaced) await this.#prepare()
     } finally {
       this.#repeating -= 1
     }

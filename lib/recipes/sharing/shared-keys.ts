@@ -161,7 +161,8 @@ export class SharedKeys {
   }
 
   #hasLasting(): boolean {
-    for (const { expiresAt } of this.copy.table.rows.values()) if (expiresAt === Infinity) return true
+    for (const { expiresAt } of this.copy.table.rows.values())
+      if (expiresAt === Infinity) return true
     return false
   }
 

@@ -118,7 +118,8 @@ export class Audience {
 export async function createMessages(session: Coordinator, path: string): Promise<void> {
   const parent = parentOf(path)
   const found = await readAcl(session, parent)
-  if (found === undefined) return void (await Promise.all(createScaffolds(session, parent)).catch(unlessLost))
+  if (found === undefined)
+    return void (await Promise.all(createScaffolds(session, parent)).catch(unlessLost))
   const retention = session.origin.hasTtl() ? { ttl: IDLE_MS } : { container: true }
   await createLike(session, path, found.acl, retention)
 }

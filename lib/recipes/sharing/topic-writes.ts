@@ -54,7 +54,10 @@ export function reportWrites(
     const set = sets > 0 ? [{ path, zxid: now.stat.mzxid }] : []
     const writes = [...kept, ...set].sort((left, right) => left.zxid - right.zxid)
     // The missed writes can be anywhere before the last set, or before the first kept write that is left.
-    const firstZxid = Math.max(sets > 1 ? now.stat.mzxid : 0, isComplete ? 0 : (kept[0]?.zxid ?? Infinity))
+    const firstZxid = Math.max(
+      sets > 1 ? now.stat.mzxid : 0,
+      isComplete ? 0 : (kept[0]?.zxid ?? Infinity),
+    )
     if (isGap || sets > 1 || sets < 0 || !isComplete) callbacks.onGap(cause)
     for (const write of writes) if (write.zxid >= firstZxid) report(reader, write)
   } catch (error) {

@@ -24,7 +24,7 @@ export interface Pair {
   readonly cut: () => void
 }
 
-type Use = (t: ExecutionContext, pair: Pair) => Promise<void>
+export type Use = (t: ExecutionContext, pair: Pair) => Promise<void>
 
 const NOT_READY = { code: 'CONNECTION_LOSS', message: /await ready\(\) first/ }
 

@@ -21,11 +21,10 @@ export async function scene(t: ExecutionContext, options?: EnsembleOptions): Pro
   return { world, sessions: [one, two, three] }
 }
 
-/** Changes the wall clock of that session's machine. */
+/** Changes the wall clock of that session's machine. A real clock stays as it is. */
 export function stepClock({ clock }: Coordinator, ms: number): void {
   if (clock instanceof ClientMachine) return void (clock.wallOffsetMs += ms)
-  if (!(clock instanceof ViewHost)) throw new Error('only in virtual time')
-  clock.process.machine.wallOffset += ms
+  if (clock instanceof ViewHost) clock.process.machine.wallOffset += ms
 }
 
 /** Returns the error with which a promise rejects. Fails if it resolves. */

@@ -5,6 +5,7 @@ import { connect } from '../../../lib/client/index.js'
 import { linkOf } from '../../parts/client/simulated.js'
 import { USES } from '../../parts/copy/recipe-uses.js'
 import { WORK_USES } from '../../parts/copy/work-uses.js'
+import { SHARING_USES } from '../../parts/copy/sharing-uses.js'
 import { targets } from './targets.js'
 
 async function until(condition: () => boolean): Promise<void> {
@@ -13,7 +14,11 @@ async function until(condition: () => boolean): Promise<void> {
 
 for (const target of targets(test)) {
   const run = target.missing === undefined ? test.serial : test.serial.skip
-  for (const [index, [name, use]] of Object.entries({ ...USES, ...WORK_USES }).entries()) {
+  for (const [index, [name, use]] of Object.entries({
+    ...USES,
+    ...SHARING_USES,
+    ...WORK_USES,
+  }).entries()) {
     run(`${target.name}: ${name}`, async (t) => {
       const { port } = await target.server()
       const open = (): ReturnType<typeof connect> =>

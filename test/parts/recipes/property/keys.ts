@@ -1,7 +1,7 @@
 /** The properties of `Store` and of `RateLimiter.consume`. */
 import { codeOf } from '../../../../lib/core/base/kind.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
-import { Session } from '../../../../lib/app/session/session.js'
+import type { Session } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { namesIn, stepClock } from '../support.js'
 import type * as frame from './frame.js'
@@ -127,8 +127,7 @@ function startConsume(trial: Trial): Subject {
   return {
     use: (user) => {
       const { session } = user
-      if (session instanceof Session)
-        stepClock(session, START + Math.floor(user.now) - session.clock.wall())
+      stepClock(session, START + Math.floor(user.now) - session.clock.wall())
       const limiter = new RateLimiter(session, PATH, { limit: LIMIT, interval: INTERVAL_MS })
       return repeat(user, () => step(user, limiter))
     },

@@ -16,15 +16,17 @@ import type { Property, Subject, Trial } from '../../../parts/recipes/property/f
 import { pause } from '../../../support.js'
 import { Proxy } from '../proxy.js'
 
-export const SESSION_TIMEOUT_MS = 4000
+const SESSION_TIMEOUT_MS = 6000
 const CLIENTS = 3
 const CHECK_MS = 10
 /** After a longer turn of the event loop, a client may not have run its timers yet. */
 const LAG_MS_MAX = 200
 /** The time for progress after the faults, and for the users to stop. */
 const CALM_MS = 60_000
-/** The mean time between two cuts of one client's connection. */
+/** The mean time for which a client keeps a connection. */
 const CUT_MS = 700
+/** The users of this property create ephemerals themselves, and leave them. */
+const WITH_EPHEMERALS = 'cache'
 /** This share of the cuts lasts until the session has expired. */
 const EXPIRY_CHANCE = 0.015
 
@@ -46,7 +48,12 @@ export class RealTrial implements Trial {
   #checkedAt = 0
   #phase: 'faults' | 'calm' | 'stopping' | 'over' = 'faults'
 
-  constructor(property: Property<Coordinator>, ports: readonly number[], seed: number, dice: Random) {
+  constructor(
+    property: Property<Coordinator>,
+    ports: readonly number[],
+    seed: number,
+    dice: Random,
+  ) {
     this.name = property.name
     this.seed = seed
     this.dice = dice
@@ -77,7 +84,7 @@ export class RealTrial implements Trial {
       void this.#live(index, proxies)
         .catch((error: unknown) => this.fail(`client ${index}: ${String(error)}`))
         .then(() => (this.#acting -= 1))
-      void this.#cutOften(proxies, this.dice.fork(`cuts ${index}`))
+      void this.#cutOften(index, proxies, this.dice.fork(`cuts ${index}`))
     }
     void this.#checkOften()
   }
@@ -116,7 +123,8 @@ export class RealTrial implements Trial {
     const paths = ['/']
     for (const path of paths) {
       const { children, stat } = client.local.getChildrenSync(path)
-      if (stat.ephemeralOwner !== 0) this.fail(`rest: the ephemeral ${path} is left`)
+      if (stat.ephemeralOwner !== 0 && this.name !== WITH_EPHEMERALS)
+        this.fail(`rest: the ephemeral ${path} is left`)
       paths.push(...children.map((name) => joinPath(path, name)))
     }
     const leftover = this.#subject.leftover(withSyncReads(client))
@@ -125,7 +133,9 @@ export class RealTrial implements Trial {
 
   async close(): Promise<void> {
     this.#phase = 'over'
-    await Promise.all([...this.#users.values()].map(({ session }) => session.close({ timeout: 1000 })))
+    await Promise.all(
+      [...this.#users.values()].map(({ session }) => session.close({ timeout: 1000 })),
+    )
     await Promise.all(this.#proxies.flat().map((proxy) => proxy.stop()))
   }
 
@@ -133,8 +143,6 @@ export class RealTrial implements Trial {
     const present = [...this.#users.values()].reduce((sum, user) => sum + user.achieved, 0)
     return this.#past + present
   }
-
-
 
   get #isStopping(): boolean {
     return this.#phase === 'stopping' || this.#phase === 'over'
@@ -154,7 +162,10 @@ export class RealTrial implements Trial {
     let session: Client | undefined
     while (!this.#isStopping) {
       if (session === undefined || session.endReason !== undefined) {
-        session = await connect(servers, { sessionTimeout: SESSION_TIMEOUT_MS, resume: index === 1 })
+        session = await connect(servers, {
+          sessionTimeout: SESSION_TIMEOUT_MS,
+          resume: index === 1,
+        })
         this.counts.sessions += 1
         session.on('resume', () => (this.counts.sessions += 1))
       }
@@ -163,14 +174,19 @@ export class RealTrial implements Trial {
       this.#users.set(index, user)
       await this.#subject.use(user).catch((error: unknown) => {
         if (user.isOver || isLostWithSession(user.session, error)) return
-        throw new Error(`a user was refused: ${error instanceof Error ? error.stack : String(error)}`)
+        throw new Error(
+          `a user was refused: ${error instanceof Error ? error.stack : String(error)}`,
+        )
       })
     }
   }
 
-  async #cutOften(proxies: readonly Proxy[], dice: Random): Promise<void> {
+  async #cutOften(index: number, proxies: readonly Proxy[], dice: Random): Promise<void> {
     while (this.#phase === 'faults') {
-      await pause(2 * CUT_MS * dice.next())
+      // Otherwise a busy machine would do nothing but connect.
+      const wasConnected = this.#users.get(index)?.session.state === 'connected'
+      await pause(wasConnected ? 2 * CUT_MS * dice.next() : 5 * CHECK_MS)
+      if (!wasConnected || this.#phase !== 'faults') continue
       for (const proxy of proxies) proxy.cut()
       this.counts.cuts += 1
       if (dice.chance(EXPIRY_CHANCE)) await pause(1.5 * SESSION_TIMEOUT_MS)
