@@ -120,7 +120,7 @@ export class RateLimiter {
       const signal = options?.signal
       if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
       const { writes, readers } = this.#keys()
-      if (!this.#session.hasWholeTree) this.#claim ??= readers.add()
+      if (!this.#session.hasWholeTree && this.#claim === undefined) this.#claim = readers.add()
       return writes.submit(SYNC, () => this, signal)
     })
   }
