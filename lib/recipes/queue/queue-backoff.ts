@@ -1,7 +1,7 @@
 /**
- * Keeps many clients from all trying to take the same item. A client that has lost a race waits for a random time before
- * its next attempt, and by then it mostly knows that the item is taken. The longest wait doubles with each loss, and a
- * win ends it.
+ * Keeps many clients from all trying to take the same item. A client that has lost a race waits before its next
+ * attempt, and by then it mostly knows that the item is taken. It waits as long as the lost attempt took, and a random time.
+ * The longest random time doubles with each loss. A win ends the waiting.
  */
 import { Random } from '../../core/base/random.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -15,6 +15,8 @@ export class Backoff {
   readonly #random: Random
   readonly #onOver: () => void
   #longestMs = 0
+  #attemptAt = 0
+  #attemptMs = 0
   #timer: TimerHandle
 
   constructor({ clock, id }: Coordinator, onOver: () => void) {
@@ -27,14 +29,21 @@ export class Backoff {
     return this.#longestMs > 0
   }
 
+  onAttempt(): void {
+    this.#attemptAt = this.#clock.mono()
+  }
+
   report(hasWon: boolean): void {
+    this.#attemptMs = Math.min(this.#clock.mono() - this.#attemptAt, WAIT_MS_MAX)
     this.#longestMs = hasWon ? 0 : Math.min(Math.max(2 * this.#longestMs, WAIT_MS_MIN), WAIT_MS_MAX)
     if (hasWon) this.cancel()
   }
 
   /** Begins a wait, unless one is running. */
   begin(): void {
-    this.#timer ??= this.#clock.setTimer(Math.round(this.#random.next() * this.#longestMs), () => {
+    if (this.#timer !== undefined) return
+    const waitMs = this.#attemptMs + this.#random.next() * this.#longestMs
+    this.#timer = this.#clock.setTimer(Math.ceil(waitMs), () => {
       this.#timer = undefined
       this.#onOver()
     })

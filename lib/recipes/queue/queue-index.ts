@@ -334,6 +334,7 @@ class QueueIndex {
   #serve(hasWaited = false): void {
     if (this.#backoff?.isNeeded === true && !hasWaited) {
       if (this.#waiters.size > 0 && this.#free.size > 0) this.#backoff.begin()
+      else this.#backoff.cancel()
       return
     }
     while (this.#waiters.size > 0) {
@@ -347,6 +348,7 @@ class QueueIndex {
     const item = this.#free.first()?.isEstimate === true ? undefined : this.#free.shift()
     if (item === undefined) return undefined
     this.#claimed.add(item.name)
+    this.#backoff?.onAttempt()
     return {
       session: this.#session,
       queue: this.#queue,

@@ -389,6 +389,7 @@ class Run implements Trial {
     // The last requests of a client, such as the removal of a watch, need time to reach all replicas.
     if (this.hasClients) await this.#world.advance(3 * SESSION_TIMEOUT_MS)
     for (const session of living.filter((each) => each instanceof Session)) {
+      if (session.endReason !== undefined) continue
       const { watches, id } = session.replica.status()
       if (watches > 0) return this.fail(`rest: ${watches} watches are left in process ${id}`)
       const leftover = this.#subject.leftover(session)

@@ -16,6 +16,11 @@ const START = 1_700_000_000_000
 /** A limiter that has not looked for this long goes by the wall clocks, like a new one. */
 const AWAY_MS = 5000
 
+/** The users of a replica share a limiter. Those of a client must not: its death closes only the latest session. */
+function ownerOf(session: Coordinator): object {
+  return session instanceof Session ? session.replica : session
+}
+
 export const rateLimiterProperty: Property<Coordinator> = {
   name: 'rate-limiter',
   clients: true,
@@ -29,10 +34,10 @@ export const rateLimiterProperty: Property<Coordinator> = {
     /** The latest time at which a limiter began to go by the wall clocks, or the leader's clock was set forward. */
     let newAt = -Infinity
     const limiterOf = (session: Coordinator): RateLimiter => {
-      const known = limiters.get(session.origin.identity)
+      const known = limiters.get(ownerOf(session))
       if (known !== undefined) return known
       const limiter = new RateLimiter(session, '/rate', { limit: LIMIT, interval: INTERVAL_MS })
-      limiters.set(session.origin.identity, limiter)
+      limiters.set(ownerOf(session), limiter)
       return limiter
     }
     const count = (limiter: RateLimiter): void => {
@@ -58,7 +63,7 @@ export const rateLimiterProperty: Property<Coordinator> = {
             if (user.dice.chance(0.8) || !(await limiter.tryAcquire())) await limiter.acquire()
           } catch (error) {
             // The limiter used the session of another user of this process, which has ended.
-            limiters.delete(user.session.origin.identity)
+            limiters.delete(ownerOf(user.session))
             if (user.isOver) throw error
             continue
           }

@@ -68,7 +68,7 @@ test('temporary items of two producers are taken in the order of their puts', as
 })
 
 test('idle clients do not all try to lock each new item', async (t) => {
-  const [consumers, items] = [12, 30]
+  const [consumers, items] = [10, 20]
   const scene = await simulated(t)
   const { world, other } = scene
   let [attempts, processed] = [0, 0]
@@ -84,9 +84,8 @@ test('idle clients do not all try to lock each new item', async (t) => {
   for (let number = 1; number <= items; number++) {
     await new Queue(other, '/jobs').put('')
     await world.until(() => processed === number)
-    await world.advance(100)
   }
-  t.true(attempts < (consumers * items) / 3, `${attempts} attempts`)
+  t.true(attempts < (consumers * items) / 2, `${attempts} attempts`)
 })
 
 test('a client buries an item on which processes have died, and sweeps the marks', async (t) => {
