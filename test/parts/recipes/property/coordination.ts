@@ -271,7 +271,8 @@ const counter: Property<Coordinator> = {
         const count = new Counter(user.session, '/deep/count')
         const addOne = async (): Promise<void> => {
           began += 1
-          const sum = await count.add(1)
+          const sum = await user.unlessExpired(count.add(1))
+          if (sum === undefined) return
           if (sums.has(sum)) trial.fail(`the sum ${sum} twice`)
           sums.add(sum)
           if (sum > began) trial.fail(`${sum} of ${began}`)

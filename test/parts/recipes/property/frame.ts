@@ -8,6 +8,7 @@
  *
  * A recipe is described by a `Property`. faults.ts causes the faults. clients.ts adds processes that are no replicas.
  */
+import { codeOf } from '../../../../lib/core/base/kind.js'
 import { Random } from '../../../../lib/core/base/random.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import { Session } from '../../../../lib/app/session/session.js'
@@ -96,6 +97,19 @@ export class User<Kind extends Coordinator = Session> {
 
   get isClient(): boolean {
     return this.process >= FIRST_CLIENT
+  }
+
+  /** Resolves with `undefined` if a client's session has expired during the write, so that its outcome is unknown. */
+  async unlessExpired<T>(write: Promise<T>): Promise<T | undefined> {
+    const { id } = this.session
+    try {
+      return await write
+    } catch (error) {
+      const hasResumed =
+        this.isClient && this.session.resumes && (this.session.id !== id || id === 0)
+      if (hasResumed && codeOf(error) === 'OUTCOME_UNKNOWN') return undefined
+      throw error
+    }
   }
 
   /** True if the session has ended or is being closed. */

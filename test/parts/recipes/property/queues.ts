@@ -29,8 +29,8 @@ class Ledger {
   async put(user: User, queue: Queue<Coordinator>): Promise<void> {
     this.#next += 1
     const item = String(this.#next)
-    await queue.put(item, { priority: user.dice.integer(3) })
-    this.#put.add(item)
+    const putting = queue.put(item, { priority: user.dice.integer(3) })
+    if (await user.unlessExpired(putting)) this.#put.add(item)
   }
 
   /** @param lossMax The number of items that may be lost. */
@@ -54,6 +54,7 @@ const atMostOnce: Property = {
     const ledger = new Ledger('/queue')
     const takeOne = async (user: User, queue: Queue<Coordinator>): Promise<void> => {
       const abort = new AbortController()
+      const { id } = user.session
       const taking = queue.take({ signal: abort.signal })
       const noted = taking.then(
         (data) => {
@@ -72,8 +73,9 @@ const atMostOnce: Property = {
         abort.abort('patience')
         ledger.unknown += 1
       }
-      await noted
-      ledger.unknown -= 1
+      await user.unlessExpired(noted)
+      // A client whose session has expired cannot know whether it has deleted an item.
+      if (!user.isClient || user.session.id === id) ledger.unknown -= 1
     }
     return {
       use: async (user) => {
@@ -123,7 +125,7 @@ const atLeastOnce: Property = {
       const taking = queue.takeLocked({ signal: abort.signal })
       taking.catch(() => undefined)
       await user.sleep(user.dice.integer(PATIENCE_MS_MAX)).finally(() => abort.abort('patience'))
-      const item = await taking.catch((error: unknown) => {
+      const item = await user.unlessExpired(taking).catch((error: unknown) => {
         if (error !== 'patience') throw error
       })
       if (item === undefined) return
@@ -199,8 +201,7 @@ const retries: Property = {
           while (user.goesOn()) {
             made += 1
             const item = String(made)
-            await queue.put(item)
-            put.add(item)
+            if (await user.unlessExpired(queue.put(item))) put.add(item)
             await user.sleep(user.dice.integer(600))
           }
         } finally {
@@ -273,8 +274,7 @@ const allOptions: Property = {
             const delay = user.dice.integer(2) * user.dice.integer(3000)
             // The leader's clock decides, and the clocks of two leaders differ by up to a second.
             dueAt.set(name, trial.now() + delay - 1000)
-            await queue.put(name, { delay })
-            put.add(name)
+            if (await user.unlessExpired(queue.put(name, { delay }))) put.add(name)
             await user.sleep(user.dice.integer(1200))
           }
         } finally {
