@@ -38,6 +38,7 @@ const LONG = [
   'interop/connect',
   'interop/failover',
   'interop/cut-off',
+  'interop/shared-paths',
   'interop/differential/differential',
   'interop/zk-cli',
   'disk/rot',

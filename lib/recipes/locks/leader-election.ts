@@ -93,6 +93,10 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
   #copy: LeaderCopy | undefined
   /** Ends the use of the copy by `ready`. */
   #release: (() => void) | undefined
+  /** Only on a client: the latest campaign of this object that has won. */
+  #own:
+    | { readonly leadership: Leadership<S>; readonly path: string; readonly data: Buffer }
+    | undefined
 
   /** Sends no request. */
   constructor(session: S, path: string) {
@@ -126,7 +130,12 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
     const refresh = (): Promise<void> | undefined => this.#copy?.refresh()
     const won = inSessions(this.#session, { signal, resume }, (session) => {
       const queue = { session, path: this.path, label: LABEL.candidate, data, rule: RULE }
-      return contend(queue, signal, (entry) => leadership(session, entry, refresh))
+      return contend(queue, signal, (entry) => {
+        const made = leadership(session, entry, refresh)
+        if (!session.hasWholeTree)
+          this.#own = { leadership: made, path: entry.path, data: Buffer.from(data ?? '') }
+        return made
+      })
     })
     if (this.#session.hasWholeTree) return won
     // `leader()` shows a new leader when its campaign resolves. The wait ends with the leadership.
@@ -170,16 +179,13 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
    * Returns the leader in the local state; `undefined` if there is none. The local state may be old, so the leader may
    * have resigned already. Call `await ready()` first where that matters.
    *
-   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired, and on a client before `ready()`.
+   * @throws ZooKeeperError `CONNECTION_LOSS` while a diverged replica is being repaired, and on a client before `ready()`,
+   *   unless a campaign of this object leads.
    * @throws The error that ended the session, if it has ended.
    */
   leader(): Leader<S> | undefined {
     const session = this.#session
-    if (!session.hasWholeTree) {
-      if (this.#copy === undefined || this.#copy.isUnused)
-        throw session.endReason ?? notReady(this.path)
-      return this.#copy.first
-    }
+    if (!session.hasWholeTree) return this.#copiedLeader()
     const line = this.#line()
     try {
       const name = line.first()
@@ -211,6 +217,18 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
       const line = this.#line()
       return () => line.release()
     })
+  }
+
+  #copiedLeader(): Leader<S> | undefined {
+    if (this.#copy?.isUnused === false) return this.#copy.first
+    if (this.#own?.leadership.isLeader !== true)
+      throw this.#session.endReason ?? notReady(this.path)
+    const {
+      leadership: { term, session },
+      path,
+      data,
+    } = this.#own
+    return { data: Buffer.from(data), term, session: session.id, path }
   }
 
   #openCopy(): LeaderCopy {

@@ -6,6 +6,7 @@ import { linkOf } from '../../parts/client/simulated.js'
 import { USES } from '../../parts/copy/recipe-uses.js'
 import { WORK_USES } from '../../parts/copy/work-uses.js'
 import { SHARING_USES } from '../../parts/copy/sharing-uses.js'
+import { LOCK_USES } from '../../parts/recipes/locks/client-uses.js'
 import { targets } from './targets.js'
 
 async function until(condition: () => boolean): Promise<void> {
@@ -18,6 +19,7 @@ for (const target of targets(test)) {
     ...USES,
     ...SHARING_USES,
     ...WORK_USES,
+    ...LOCK_USES,
   }).entries()) {
     run(`${target.name}: ${name}`, async (t) => {
       const { port } = await target.server()

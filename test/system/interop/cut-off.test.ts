@@ -5,36 +5,41 @@ import type { ExecutionContext } from 'ava'
 import { fileURLToPath } from 'node:url'
 import { connect } from '../../../lib/client/index.js'
 import { Lock } from '../../../lib/recipes/index.js'
-import { eventually, pause, rootPath } from '../../support.js'
+import { Child, pause, rootPath } from '../../support.js'
 import { releasedBuilds } from '../releases/builds.js'
 import { QUORUM_COMMAND, zooKeeperMissing } from './apache-zookeeper.js'
 import { startDivisible } from './divisible.js'
 
 const TIMEOUT_MS = 6000
+const NEXT_HOLDER = fileURLToPath(new URL('next-holder.js', import.meta.url))
 
 async function cutOff(t: ExecutionContext, command: readonly string[]): Promise<void> {
   const servers = await startDivisible(t, command)
   const holder = await connect(servers.follower, { sessionTimeout: TIMEOUT_MS })
-  const other = await connect(servers.leader, { sessionTimeout: 10 * TIMEOUT_MS })
-  t.teardown(() => Promise.all([holder, other].map((zk) => zk.close({ timeout: 0 }))).then())
-  t.true(holder.alive)
+  t.teardown(() => holder.close({ timeout: 0 }))
   const handle = await new Lock(holder, '/lock').acquire()
-  const next = new Lock(other, '/lock').acquire()
+  const next = Child.start(t, NEXT_HOLDER, [servers.leader])
+  await next.said('waiting')
   // The lease of the handshake has ended by then, so only a renewal keeps the lock.
   await pause(TIMEOUT_MS)
-  await eventually('the lease is renewed', () => holder.alive)
   t.true(handle.held)
   servers.cutOff()
-  const successor = await next
-  t.false(handle.held)
-  t.false(holder.alive)
-  t.true(successor.token > handle.token)
+  let heldAt = process.hrtime.bigint()
+  for (let now = heldAt; handle.held && !next.isEnded; now = process.hrtime.bigint()) {
+    heldAt = now
+    await pause(1)
+  }
+  await next.end()
+  const marginMs = Number(BigInt(next.lines[1] ?? 0) - heldAt) / 1e6
+  t.log(`the next process got the lock ${Math.round(marginMs)} ms after \`held\` was last true`)
+  t.true(marginMs > 0)
+  t.true(handle.lost.aborted)
 }
 
 const ours = (program: string): string[] => [process.execPath, program, 'serve']
 const { builds, missing } = await releasedBuilds()
 
-test.serial('at a gateway, `held` is false before another client gets the lock', (t) =>
+test.serial('at a gateway, `held` is false before another process gets the lock', (t) =>
   cutOff(t, ours(rootPath('dist/module/cli.js'))),
 )
 

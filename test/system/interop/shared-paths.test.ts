@@ -1,0 +1,84 @@
+// One lock that Vivarium, Curator and kazoo share, at a gateway and at Apache ZooKeeper.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { connect } from '../../../lib/client/index.js'
+import { join } from '../../../lib/index.js'
+import { serve } from '../../../lib/gateway/index.js'
+import { pause, temporaryDirectory } from '../../support.js'
+import { startZooKeeper } from './apache-zookeeper.js'
+import { curator, kazoo, othersMissing, ours } from './contenders.js'
+import type { Contender, Kind } from './contenders.js'
+
+const TURNS = 12
+const SHARED: readonly (readonly Kind[])[] = [['lock'], ['lead'], ['write', 'write', 'read']]
+
+/** A holder counts from its report until the order to release. That time is a part of the true one. */
+async function overlapsOf(
+  contenders: Readonly<Record<string, Contender>>,
+  kinds: readonly Kind[],
+  path: string,
+): Promise<string[]> {
+  const holders = new Map<string, Kind>()
+  const overlaps: string[] = []
+  const contend = async ([name, acquire]: [string, Contender], index: number): Promise<void> => {
+    for (let turn = 0; turn < TURNS; turn++) {
+      const kind = kinds[(turn + index) % kinds.length] ?? 'lock'
+      const release = await acquire(kind, path)
+      for (const [other, its] of holders)
+        if (kind !== 'read' || its !== 'read') overlaps.push(`${name} and ${other}`)
+      holders.set(name, kind)
+      await pause(10)
+      holders.delete(name)
+      await release()
+    }
+  }
+  await Promise.all(Object.entries(contenders).map(contend))
+  return overlaps
+}
+
+async function share(
+  t: ExecutionContext,
+  server: string,
+  more: Record<string, Contender>,
+): Promise<void> {
+  const zk = await connect(server, { sessionTimeout: 60_000 })
+  t.teardown(() => zk.close({ timeout: 0 }))
+  const own = { client: ours(zk), ...more }
+  const [java, python] = [curator(t, server), kazoo(t, server)]
+  // All programs run before the first turn, so that their turns overlap.
+  for (const acquire of [java, python]) await (await acquire('lock', '/start'))()
+  // Curator does not count the znodes of kazoo under their usual names.
+  const renamed: Contender = (kind, path) => python(kind, path, 'renamed')
+  for (const kinds of SHARED) {
+    const path = await zk.create(`/${kinds[0]}`)
+    t.deepEqual(await overlapsOf({ ...own, java }, kinds, path), [], `${path} with Curator`)
+    t.deepEqual(await overlapsOf({ ...own, python }, kinds, path), [], `${path} with kazoo`)
+    t.deepEqual(await overlapsOf({ ...own, java, renamed }, kinds, path), [], `${path} with both`)
+  }
+  const unaware: Contender = (kind, path) => python(kind, path, 'unaware')
+  const overlaps = await overlapsOf({ ...own, unaware }, ['lock'], '/lock')
+  t.true(overlaps.includes('unaware and client'), 'kazoo needs extra_lock_patterns')
+}
+
+const run = othersMissing() === undefined ? test.serial : test.serial.skip
+
+run(
+  'at a gateway, a replica, a client, Curator and kazoo never hold a lock together',
+  async (t) => {
+    const zk = await join({ dir: temporaryDirectory(t), size: 1 })
+    t.teardown(() => zk.close())
+    const gateway = await serve(zk.replica, {
+      host: '127.0.0.1',
+      port: 0,
+      maxSessionTimeout: 60_000,
+    })
+    t.teardown(() => gateway.close())
+    await share(t, `127.0.0.1:${gateway.port}`, { replica: ours(zk) })
+  },
+)
+
+run('at Apache ZooKeeper, a client, Curator and kazoo never hold a lock together', async (t) => {
+  const server = await startZooKeeper()
+  t.teardown(() => server.stop())
+  await share(t, `127.0.0.1:${server.port}`, {})
+})
