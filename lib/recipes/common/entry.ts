@@ -109,6 +109,8 @@ async function create(
       await initQueueData(session, path, queueData)
     return Object.assign(contender, { czxid: made.stat.czxid })
   } catch (error) {
+    // The server has given this session the same number twice.
+    if (!session.hasWholeTree && codeOf(error) === 'NODE_EXISTS') throw usedUp(path)
     throw session.endReason ?? error
   }
 }

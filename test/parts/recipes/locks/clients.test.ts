@@ -1,6 +1,7 @@
 // The locks and the election on clients, under virtual time: what they do, and what they cost.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { op } from '../../../../lib/client/index.js'
 import type { Client } from '../../../../lib/client/index.js'
 import { LeaderElection, Lock, ReadWriteLock, Semaphore } from '../../../../lib/recipes/index.js'
 import type { LockHandle } from '../../../../lib/recipes/index.js'
@@ -53,6 +54,22 @@ test('a client’s observer of an election goes on in the next session', async (
   await client.close()
   await t.throwsAsync(seen.next(), { code: 'SESSION_CLOSED' })
 })
+
+for (const number of ['2147483647', '-2147483648']) {
+  test(`a client takes no lock whose sequence numbers have stopped at ${number}`, async (t) => {
+    const { client } = await simulated(t)
+    const { patient } = client
+    const multi = patient.multi.bind(patient)
+    await client.create('/full')
+    patient.multi = () =>
+      multi([op.create(`/full/${client.id}-lock-${number}`, '', { ephemeral: true })])
+    await t.throwsAsync(new Lock(client, '/full').acquire(), {
+      code: 'OVERLOADED',
+      message: /no more sequence numbers/,
+    })
+    t.deepEqual((await client.getChildren('/full')).children, [])
+  })
+}
 
 type Acquire = (client: Client) => Promise<Pick<LockHandle, 'release' | 'token'>>
 
