@@ -19,6 +19,7 @@ const PARTS = [
   'view',
   'recipes',
   'link',
+  'copy',
 ]
 const TOGETHER = [
   ...PARTS.map((name) => `parts/${name}`),

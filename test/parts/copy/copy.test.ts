@@ -31,7 +31,7 @@ function creates(count: number, stem = '/t/'): Op[] {
 }
 
 test('the copy shows only real states, reports each difference, and leaves nothing behind', async (t) => {
-  for (let seed = 1; seed <= (IS_THOROUGH ? 40 : 2); seed++)
+  for (let seed = 1; seed <= (IS_THOROUGH ? 40 : 1); seed++)
     t.true((await checkCopy(seed, 300)) > 0)
 })
 

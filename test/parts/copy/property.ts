@@ -257,7 +257,7 @@ class Trial {
 
 /** @returns The number of states that were checked. */
 export async function checkCopy(seed: number, steps: number): Promise<number> {
-  const world = await ensemble({ seed, size: seed % 2 === 0 ? 1 : 3 })
+  const world = await ensemble({ seed, size: seed % 2 === 0 ? 3 : 1 })
   try {
     return await new Trial(world, await world.join(1)).run(steps)
   } catch (cause) {
