@@ -56,15 +56,16 @@ test('puts keep their order if another process creates the folder between them',
   t.deepEqual(paths, paths.toSorted())
 })
 
-test('temporary items of two producers are taken in the order of their puts', async (t) => {
+test('temporary items are taken after the others, in the order of their puts', async (t) => {
   const { client, other } = await simulated(t)
   // The names have the zxids of the producers' anchors.
   for (const [name, data] of Object.entries({ '7.1': 'a', '9.1': 'b', '7.2': 'c', '8.1': 'd' }))
     await other.createPath(`/jobs/temporary/item-0100-${name}`, data)
+  for (const data of ['x', 'y']) await new Queue(other, '/jobs').put(data)
   await client.sync()
   const queue = new Queue(client, '/jobs')
-  const taken = await Promise.all([queue.take(), queue.take(), queue.take(), queue.take()])
-  t.deepEqual(taken.map(String), ['a', 'b', 'c', 'd'])
+  const taken = await Promise.all(Array.from({ length: 6 }, () => queue.take()))
+  t.deepEqual(taken.map(String), ['x', 'y', 'a', 'b', 'c', 'd'])
 })
 
 test('idle clients do not all try to lock each new item', async (t) => {
