@@ -1,9 +1,11 @@
 /** Reads what the znodes of a recipe say beyond its holders and waiters. The session's permissions apply. */
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { Cron } from '../../recipes/jobs/cron.js'
+import { nextNumberOf } from '../../recipes/sharing/inherited-acl.js'
 import { KeyCopy } from '../../recipes/sharing/key-copy.js'
 import { listKeysZnodes } from '../../recipes/sharing/key-znodes.js'
 import type { KeysKind } from '../../recipes/sharing/key-znodes.js'
+import { keptPath } from '../../recipes/sharing/topic-messages.js'
 import { SettledTimes } from '../../recipes/jobs/settled-times.js'
 import { MESSAGES } from '../../recipes/common/znode-names.js'
 import type { Session } from '../../app/session/session.js'
@@ -66,7 +68,15 @@ export function topicOf(session: Session, path: string): TopicReport | undefined
   const payload = payloadOf(session, znode)
   const stat = payload.bytes === undefined ? null : session.existsSync(znode)
   if (stat === null) return undefined
-  return { writes: stat.version, since: stat.ctime, lastAt: stat.mtime, ...payload }
+  // The folder of the subscribers has taken one number.
+  const keptWrites = Math.max(nextNumberOf(stat) - 1, 0)
+  const newest = keptPath(znode, keptWrites)
+  const kept = session.existsSync(newest)
+  const last =
+    kept !== null && kept.czxid > stat.mzxid
+      ? { lastAt: kept.ctime, ...payloadOf(session, newest) }
+      : { lastAt: stat.mtime, ...payload }
+  return { writes: stat.version + keptWrites, since: stat.ctime, ...last }
 }
 
 /** The keys of a store or a rate limiter. The report names none of them, because they may be secrets. */

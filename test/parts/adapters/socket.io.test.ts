@@ -8,9 +8,12 @@ import { Server } from 'socket.io'
 import { io as connect } from 'socket.io-client'
 import type { Socket } from 'socket.io-client'
 import { createAdapter } from '../../../lib/adapters/socket.io.js'
-import { codeOf } from '../../../lib/core/base/kind.js'
+import type { Coordinator } from '../../../lib/app/session/coordinator.js'
 import type { Session } from '../../../lib/index.js'
+import { codeOf } from '../../../lib/core/base/kind.js'
 import { ensemble } from '../../../lib/testing/index.js'
+import { ClientMachine } from '../../simulation/clients/client-machine.js'
+import { Gateways } from '../../simulation/clients/gateways.js'
 import { eventually } from '../../support.js'
 
 interface Side {
@@ -23,7 +26,7 @@ interface Side {
 type World = Awaited<ReturnType<typeof ensemble>>
 
 /** Two servers that know each other. Each has the namespaces `/` and `/admin`. */
-async function start(t: ExecutionContext): Promise<[Side, Side, World]> {
+async function start(t: ExecutionContext, secondIsClient = false): Promise<[Side, Side, World]> {
   const world = await ensemble({ size: 1, observers: 1, seed: 1, sameMachine: true })
   t.teardown(() => world.close())
   const side = async (id: number): Promise<Side> => {
@@ -31,7 +34,9 @@ async function start(t: ExecutionContext): Promise<[Side, Side, World]> {
     const server = createServer().listen(0, '127.0.0.1')
     await once(server, 'listening')
     const errors: unknown[] = []
-    const adapter = createAdapter(zk, '/io', { onError: (error) => errors.push(error) })
+    const adapter = createAdapter(id === 2 && secondIsClient ? connectTo(world) : zk, '/io', {
+      onError: (error) => errors.push(error),
+    })
     const io = new Server(server, { adapter })
     io.of('/admin')
     t.teardown(() => io.close())
@@ -49,6 +54,10 @@ async function start(t: ExecutionContext): Promise<[Side, Side, World]> {
   for (const { io } of [a, b])
     await eventually('two servers', async () => (await io.of('/admin').adapter.serverCount()) === 2)
   return [a, b, world]
+}
+
+function connectTo(world: World): Promise<Coordinator> {
+  return new ClientMachine(new Gateways(world), 'client').connect()
 }
 
 function next(socket: Socket, event: string): Promise<unknown> {
@@ -103,6 +112,17 @@ test('requests are answered by all servers and their clients', async (t) => {
   t.deepEqual(new Set(await a.io.timeout(60_000).emitWithAck('who')), ids)
   b.io.on('double', (n: number, answer: (n: number) => void) => answer(2 * n))
   t.deepEqual(await a.io.serverSideEmitWithAck('double', 21), [42])
+})
+
+test('a server on a client of the ensemble hears and answers one on a replica', async (t) => {
+  const [a, b] = await start(t, true)
+  const [near, far] = [await a.client(), await b.client()]
+  const heard = Promise.all([next(far, 'there'), next(near, 'back')])
+  a.io.emit('there', 1)
+  b.io.emit('back', 2)
+  t.deepEqual(await heard, [1, 2])
+  for (const { io } of [a, b]) t.is((await io.fetchSockets()).length, 2)
+  t.deepEqual([...a.errors, ...b.errors], [])
 })
 
 test('a request does not wait for a server that dies meanwhile', async (t) => {

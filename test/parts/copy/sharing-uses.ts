@@ -1,5 +1,8 @@
 /** Uses of `Store`, `consume`, `Topic` and the adapters by two clients. They run in the simulator and at real servers. */
+import { promisify } from 'node:util'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
+import { SessionStore } from '../../../lib/adapters/express-session.js'
+import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
 import { KeyvStore } from '../../../lib/adapters/keyv.js'
 import { acl, PERMS } from '../../../lib/client/index.js'
 import { RateLimiter, Store, Topic } from '../../../lib/recipes/index.js'
@@ -96,10 +99,18 @@ const adapters: Use = async (t, { one, two }) => {
   t.is(await other.get('key'), 'value')
   await other.delete('key')
   t.false(await mine.has('key'))
+  const [saver, loader] = [new SessionStore(one, '/logins'), new SessionStore(two, '/logins')]
+  await promisify(saver.set.bind(saver))('id', { name: 'ada' } as object)
+  t.like(await promisify(loader.get.bind(loader))('id'), { name: 'ada' })
   const limits = [one, two].map((each) => new RateLimitStore(each, '/hits'))
   for (const each of limits) each.init({ windowMs: 600_000 })
   const hits = await Promise.all(limits.map((each) => each.increment('key')))
   t.deepEqual(hits.map(({ totalHits }) => totalHits).sort(byValue), [1, 2])
+  for (const [index, each] of [one, two].entries()) {
+    const route = new (createStore(each, '/routes'))({})
+    const count = await new Promise((done) => route.incr('key', (_, got) => done(got), 600_000, 9))
+    t.like(count, { current: index + 1 })
+  }
 }
 
 export const SHARING_USES: Readonly<Record<string, Use>> = {

@@ -179,7 +179,8 @@ const doubleBarrier: Property<Coordinator> = {
     const parts = new Map<Coordinator['id'], readonly Part[]>()
     const members = (session: Coordinator): Coordinator['id'][] => {
       const { data } = session.local.getDataSync('/double/ready', { encoding: 'json' })
-      return (data as string[]).map((name) => Number.parseInt(name, 10))
+      const ids = (data as string[]).map((name) => BigInt(/^-?\d+/.exec(name)?.[0] ?? 0))
+      return ids.map((id) => (typeof session.id === 'bigint' ? id : Number(id)))
     }
     const entered = (session: Coordinator): Part[][] => {
       // The session may have ended meanwhile, and its user learns of that later.
@@ -311,6 +312,8 @@ function ownerOf({ isClient, session }: User<Coordinator>): object {
 
 const PATIENCE_FOR_ZNODE_MS = 2500
 const PATIENCE_FOR_FREE_MS = 500
+/** A run in real time is never calm, because its machine may be busy. */
+const BUSY_FACTOR = 10
 
 /**
  * A path has one holder at a time. If no other process wants the path, its znode exists when the process has had a
@@ -367,7 +370,7 @@ const persistentEphemeral: Property<Coordinator> = {
           // All faults have ended by now, and no user deletes the znode any more.
           const isMissing = ({ one, isAlone }: Watched): boolean =>
             isAlone && one.token === undefined
-          const end = user.now + PATIENCE_FOR_ZNODE_MS
+          const end = user.now + PATIENCE_FOR_ZNODE_MS * (trial.isCalm() ? 1 : BUSY_FACTOR)
           while (owned.get(owner)?.some(isMissing) === true) {
             await user.sleep(10)
             if (user.now > end) return trial.fail(`${own} did not come again`)

@@ -1,6 +1,7 @@
 // Stores and topics on clients, under virtual time.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { topicOf } from '../../../../lib/admin/console/recipe-details.js'
 import { Store, Topic } from '../../../../lib/recipes/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { connectFrom, simulated } from '../../client/simulated.js'
@@ -73,6 +74,7 @@ test('a replica keeps its messages only while a client subscribes', async (t) =>
     [1, 2, 3].map((n) => topic.publish(n, { signal: new AbortController().signal })),
   )
   for (const n of [1, 2, 3]) t.is((await far.next()).value, n)
+  t.like(topicOf(other, '/topic'), { data: '3' })
   await world.advance(12_000)
   t.deepEqual(namesIn(other, MESSAGES), ['subscribers'])
   await topic.publish(4)

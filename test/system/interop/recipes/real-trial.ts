@@ -221,5 +221,6 @@ export class RealTrial implements Trial {
 function withSyncReads(client: Client): Session {
   for (const name of ['existsSync', 'getDataSync', 'getChildrenSync'] as const)
     Object.defineProperty(client, name, { value: client.local[name].bind(client.local) })
+  Object.defineProperty(client, 'hasWholeTree', { value: true })
   return client as unknown as Session
 }
