@@ -25,6 +25,8 @@ const LAG_MS_MAX = 200
 const CALM_MS = 60_000
 /** The mean time for which a client keeps a connection. */
 const CUT_MS = 700
+/** On a busy machine it is the time of this many writes. Otherwise the clients would do nothing but connect. */
+const CUT_WRITES = 12
 /** The users of this property create ephemerals themselves, and leave them. */
 const WITH_EPHEMERALS = 'cache'
 /** This share of the cuts lasts until the session has expired. */
@@ -37,6 +39,8 @@ export class RealTrial implements Trial {
   readonly hasClients = true
   readonly counts = { cuts: 0, sessions: 0, achieved: 0, achievedInFaults: 0 }
   violation: string | undefined
+  /** The time that a write takes at present. */
+  writeMs = 0
   readonly #subject: Subject<Coordinator>
   readonly #ports: readonly number[]
   readonly #begin = performance.now()
@@ -183,9 +187,9 @@ export class RealTrial implements Trial {
 
   async #cutOften(index: number, proxies: readonly Proxy[], dice: Random): Promise<void> {
     while (this.#phase === 'faults') {
-      // Otherwise a busy machine would do nothing but connect.
+      const meanMs = Math.max(CUT_MS, CUT_WRITES * this.writeMs)
       const wasConnected = this.#users.get(index)?.session.state === 'connected'
-      await pause(wasConnected ? 2 * CUT_MS * dice.next() : 5 * CHECK_MS)
+      await pause(wasConnected ? 2 * meanMs * dice.next() : 5 * CHECK_MS)
       if (!wasConnected || this.#phase !== 'faults') continue
       for (const proxy of proxies) proxy.cut()
       this.counts.cuts += 1

@@ -10,6 +10,7 @@
  */
 import { parseArgs } from 'node:util'
 import { connect } from '../../../../lib/client/index.js'
+import type { Client } from '../../../../lib/client/index.js'
 import { Random } from '../../../../lib/core/base/random.js'
 import { PROPERTIES } from '../../../parts/recipes/property/all.js'
 import { eventually, pause } from '../../../support.js'
@@ -21,6 +22,8 @@ import { RealTrial } from './real-trial.js'
 const WHOLE_MS = 3000
 /** A client drops the copy of an unused recipe within this time. */
 const WATCHES_MS = 20_000
+const PROBE_MS = 200
+const PROBES = 9
 /** The run ends this long after its faults at the latest. */
 const REST_MS_MAX = 400_000
 
@@ -60,12 +63,14 @@ process.exit(failures.length === 0 ? 0 : 1)
 async function run(): Promise<void> {
   const dice = new Random(seed)
   await quorum.whenWhole()
-  const first = await connect(`127.0.0.1:${quorum.ports[0]}`)
-  await Promise.all(wanted.map(({ name }) => first.create(`/${name}`)))
-  await first.close()
+  const servers = quorum.ports.map((port) => `127.0.0.1:${port}`).join()
+  const direct = await connect(servers, { resume: true })
+  await Promise.all(wanted.map(({ name }) => direct.create(`/${name}`)))
   const trials = wanted.map((each) => new RealTrial(each, quorum.ports, seed, dice.fork(each.name)))
   await Promise.all(trials.map((trial) => trial.start()))
+  void measureWrites(direct, trials)
   const kills = await killOften(dice)
+  await direct.close()
   for (const trial of trials) trial.endFaults()
   await Promise.all(trials.map((trial) => trial.finish()))
   if (trials.every(({ violation }) => violation === undefined)) await checkWatches()
@@ -73,8 +78,24 @@ async function run(): Promise<void> {
   await Promise.all(trials.map((trial) => trial.close()))
   console.table(Object.fromEntries(trials.map(({ name, counts }) => [name, counts])))
   console.log(`${kills} servers were killed, every second one the leader`)
+  const idle = trials.filter(({ counts }) => counts.achievedInFaults === 0).map(({ name }) => name)
+  if (idle.length > 0)
+    console.log(`no success during the faults, so run these longer or alone: ${idle.join()}`)
   for (const { name, violation } of trials)
     if (violation !== undefined) failures.push(`${name}: ${violation}`)
+}
+
+/** Tells the trials the median of the last writes, until the client is closed. */
+async function measureWrites(client: Client, trials: readonly RealTrial[]): Promise<void> {
+  const times: number[] = []
+  while (client.endReason === undefined) {
+    const begin = performance.now()
+    await client.sync().catch(() => undefined)
+    times.push(performance.now() - begin)
+    const last = times.slice(-PROBES).sort((left, right) => left - right)
+    for (const trial of trials) trial.writeMs = last[last.length >> 1] ?? 0
+    await pause(PROBE_MS)
+  }
 }
 
 async function killOften(dice: Random): Promise<number> {
