@@ -4,7 +4,7 @@
  * A session's write takes effect once, and its answer reports the outcome, also if the leader dies in between (promise
  * P3 in docs/promises.md). So either the create is answered, or the session ends and its znode is deleted. Curator
  * needs a "protection" for this case: after a lost connection it searches for its znode by a unique name. This code
- * needs no such search. The same holds for the patient writes of a client.
+ * needs no such search. The same holds for the patient writes of a client, unless they have no receipt.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
@@ -29,6 +29,8 @@ const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
 const LAST_NUMBER = /^(2147483647|-\d+)$/
 
 const deletes = new SharedWrites()
+/** The number of contenders that each session of a client has created. */
+const calls = new WeakMap<object, number>()
 
 export interface Entry extends Contender {
   /** The czxid of the znode. It differs from that of any later znode with the same name. */
@@ -77,7 +79,7 @@ async function create(
   const { session, path, data, queueData, isOnce } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
-  const label = `${session.id}-${options.label}`
+  const label = `${session.id}-${session.hasWholeTree ? '' : callOf(session)}${options.label}`
   const stem = joinPath(path, label)
   try {
     const request = (): Promise<Created<Coordinator['id']>> =>
@@ -109,9 +111,35 @@ async function create(
       await initQueueData(session, path, queueData)
     return Object.assign(contender, { czxid: made.stat.czxid })
   } catch (error) {
-    // The server has given this session the same number twice.
-    if (!session.hasWholeTree && codeOf(error) === 'NODE_EXISTS') throw usedUp(path)
-    throw session.endReason ?? error
+    if (isOnce === true || !isWithoutReceipt(session, error)) throw session.endReason ?? error
+    await leaveUnknown(session, path, label)
+    signal?.throwIfAborted()
+    return create(options, signal, isRepeat)
+  }
+}
+
+/** Makes the name unique among the contenders of a client's session, so that `leaveUnknown` can find it. */
+function callOf({ scope }: Coordinator): string {
+  const number = (calls.get(scope.target) ?? 0) + 1
+  calls.set(scope.target, number)
+  return `${number}-`
+}
+
+/** True if a client's write has lost its answer, although the session goes on. */
+function isWithoutReceipt(session: Coordinator, error: unknown): boolean {
+  if (session.hasWholeTree || session.resumes) return false
+  return session.endReason === undefined && codeOf(error) === 'OUTCOME_UNKNOWN'
+}
+
+/** Deletes the znode of a create with an unknown outcome. It would block the queue for as long as the session lives. */
+async function leaveUnknown(session: Coordinator, queue: string, label: string): Promise<void> {
+  try {
+    await session.patient.sync()
+    const { children } = await session.patient.getChildren(queue)
+    const own = children.find((name) => name.startsWith(label))
+    if (own !== undefined) await leave(session, joinPath(queue, own))
+  } catch (error) {
+    if (codeOf(error) !== 'NO_NODE') throw session.endReason ?? error
   }
 }
 
@@ -152,6 +180,9 @@ export async function leave(session: Coordinator, path: string): Promise<void> {
     await session.patient.delete(path)
   } catch (error) {
     if (isLostWithSession(session, error)) return
+    // No other znode gets the name of a contender, so its delete can be repeated.
+    const isUnique = nameOf(path).startsWith(`${session.id}-`)
+    if (isUnique && isWithoutReceipt(session, error)) return leave(session, path)
     if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
   }
 }

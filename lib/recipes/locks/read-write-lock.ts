@@ -116,6 +116,8 @@ async function downgrade<S extends Coordinator>(
     return plainHandle(adopt({ session, path: reader, czxid: created.stat.czxid }, writer.token))
   } catch (error) {
     leave(session, writer.path).catch(() => undefined)
+    // A client's write without a receipt may have taken effect.
+    if (!session.hasWholeTree) leave(session, reader).catch(() => undefined)
     throw session.endReason ?? error
   }
 }

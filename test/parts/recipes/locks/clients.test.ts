@@ -61,8 +61,7 @@ for (const number of ['2147483647', '-2147483648']) {
     const { patient } = client
     const multi = patient.multi.bind(patient)
     await client.create('/full')
-    patient.multi = () =>
-      multi([op.create(`/full/${client.id}-lock-${number}`, '', { ephemeral: true })])
+    patient.multi = (ops) => multi([op.create(`${ops[0]?.path}${number}`, '', { ephemeral: true })])
     await t.throwsAsync(new Lock(client, '/full').acquire(), {
       code: 'OVERLOADED',
       message: /no more sequence numbers/,
