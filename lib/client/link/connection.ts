@@ -19,6 +19,7 @@ import { writeRequest } from '../../shell/jute/requests.js'
 import type { ClientRequest } from '../../shell/jute/requests.js'
 import { JuteWriter } from '../../shell/jute/writer.js'
 import { ClientError, connectionLoss } from './client-error.js'
+import { checkResults } from './fitting-results.js'
 import type { Channel, ChannelListener, Network, Target } from './network.js'
 
 export type Sendable = Exclude<ClientRequest, { kind: 'unknown' }>
@@ -71,6 +72,8 @@ const PING_MS_MAX = 10_000
 /** After a blocked event loop, timers run before sockets are read. So a deadline gets this much more time, once. */
 const LAST_READ_MS = 10
 const PING: Sendable = { kind: 'ping' }
+/** The requests whose answers can have any size. */
+const LONG_READS: ReadonlySet<string> = new Set(['multiRead', 'getChildren2', 'getEphemerals'])
 
 export const IGNORE: Receiver = () => undefined
 
@@ -123,10 +126,11 @@ export class Connection implements ChannelListener {
    * Sends a request in a microtask, together with the others that are made until then. Call it only between `onOpen`
    * and `onEnd`. If it throws, nothing was sent.
    *
+   * @returns The size of the request in bytes.
    * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `bytesMax`. A server would close the connection.
    * @throws RangeError if a number does not fit its field.
    */
-  send(request: Sendable, receiver: Receiver, bytesMax: number = Infinity): void {
+  send(request: Sendable, receiver: Receiver, bytesMax: number = Infinity): number {
     const { kind } = request
     const next = this.#xid === XID_MAX ? 1 : this.#xid + 1
     const xid = kind === 'ping' ? XID.ping : kind === 'auth' ? XID.auth : next
@@ -142,9 +146,9 @@ export class Connection implements ChannelListener {
       this.#xid = xid
       this.#pending.push({ xid, request, receiver })
     } else this.#unnumbered.push({ xid, request, receiver })
-    if (this.#isFlushScheduled) return
+    if (!this.#isFlushScheduled) microtask(this.#flush)
     this.#isFlushScheduled = true
-    microtask(this.#flush)
+    return bytes
   }
 
   ping(): void {
@@ -181,8 +185,17 @@ export class Connection implements ChannelListener {
       }
     } catch (error) {
       if (!(error instanceof JuteError)) throw error
+      if (error.code === 'FRAME_TOO_LARGE') this.#refuseLongRead()
       this.end(connectionLoss(`the server sent ${error.message}`, error))
     }
+  }
+
+  /** Gives the answer of a gateway to a read that asks for too much. Otherwise it would break each later connection. */
+  #refuseLongRead(): void {
+    const pending = this.#pending.first
+    if (pending === undefined || !LONG_READS.has(pending.request.kind)) return
+    this.#pending.shift()
+    pending.receiver({ xid: pending.xid, zxid: 0, err: WIRE_ERROR.BAD_ARGUMENTS, body: undefined })
   }
 
   onClose(error: Error | undefined): void {
@@ -228,6 +241,7 @@ export class Connection implements ChannelListener {
     }
     // The request stays pending until here, so that its receiver is called if the connection ends.
     const reply = decodeReply(frame, pending.request.kind)
+    checkResults(pending.request, reply)
     this.#listener.onReply(pending.request, reply)
     if (this.#isEnded) return
     if (index === -1) this.#pending.shift()

@@ -17,6 +17,7 @@ import { Connection } from './connection.js'
 import type { Receiver, Sendable, Silence } from './connection.js'
 import { Credentials } from './credentials.js'
 import type { Credential } from './credentials.js'
+import { Ephemerals } from './ephemerals.js'
 import type { Target } from './network.js'
 import { Renewal } from './renewal.js'
 import { ServerRotation } from './server-rotation.js'
@@ -63,6 +64,10 @@ export interface LinkListener {
    * the first `onConnected`. Without this method, the link sends only pings.
    */
   onLease?(sent: Moment): void
+  /** False for an ephemeral of the session on which nothing rests. Default: true. */
+  needsLease?(path: string): boolean
+  /** `timeoutMs` has fallen. That also holds for the moments of earlier calls of `onLease`. */
+  onShorterTimeout?(): void
   /** An attempt has failed at every address of this server. */
   onUnreachable?(server: Server, error: ClientError): void
 }
@@ -79,6 +84,7 @@ export class Link {
   readonly #rotation: ServerRotation
   readonly #watches: ServerWatches
   readonly #credentials: Credentials
+  readonly #ephemerals = new Ephemerals((path) => this.#listener?.needsLease?.(path) !== false)
   /** `undefined` after the end, and from the call of `close` on. */
   #listener: LinkListener | undefined
   #connection: Connection | undefined
@@ -118,7 +124,7 @@ export class Link {
     return this.#sessionId
   }
 
-  /** The session timeout that the last server has granted. */
+  /** The shortest session timeout that a server has granted. Apache ZooKeeper's servers can differ in their limits. */
   get timeoutMs(): number {
     return this.#timeoutMs
   }
@@ -146,13 +152,16 @@ export class Link {
    * bytes in a reply are a part of the received chunk. A read with `watch: true` is counted in `watches`. If the call
    * throws, nothing was sent.
    *
+   * @returns The size of the request in bytes.
    * @throws ZooKeeperError `BAD_ARGUMENTS` if the request has more than `requestBytesMax`.
    */
-  send(request: Askable, receiver: Receiver): void {
+  send(request: Askable, receiver: Receiver): number {
     const connection = this.#connection
     assert(this.isConnected && connection !== undefined, 'a link must be connected to send')
-    if ('watch' in request && request.watch) this.#watches.read(connection, request, receiver)
-    else connection.send(request, receiver, this.#requestBytesMax)
+    this.#ephemerals.onSend(request)
+    if ('watch' in request && request.watch)
+      return this.#watches.read(connection, request, receiver)
+    return connection.send(request, receiver, this.#requestBytesMax)
   }
 
   /**
@@ -217,13 +226,13 @@ export class Link {
   }
 
   #dial(target: Target): void {
-    const { clock, network, sessionTimeoutMs } = this.#options
+    const { clock, network } = this.#options
     const { silence = 'half' } = this.#options
     const greeted = { mono: clock.mono(), wall: clock.wall() }
     const greeting = {
       protocolVersion: 0,
       lastZxidSeen: this.#lastZxid,
-      timeoutMs: sessionTimeoutMs,
+      timeoutMs: this.#timeoutMs,
       sessionId: this.#sessionId,
       password: this.#password,
       readOnly: false,
@@ -244,7 +253,8 @@ export class Link {
     const isNew = this.#sessionId === 0
     this.#sessionId = session.sessionId
     this.#password = Uint8Array.from(session.password ?? NO_PASSWORD)
-    this.#timeoutMs = session.timeoutMs
+    const isShorter = !isNew && session.timeoutMs < this.#timeoutMs
+    if (isNew || isShorter) this.#timeoutMs = session.timeoutMs
     this.#phase = 'open'
     this.#clearExpiry()
     let awaited = 1
@@ -260,16 +270,18 @@ export class Link {
     if (this.#closing !== undefined) return this.#sendClose()
     this.#watches.restore(connection, this.#watchedZxid, send)
     if (this.#listener?.onLease !== undefined) {
-      const { sessionId, timeoutMs } = session
+      const { sessionId, timeoutMs } = this
       const confirm = (sent: Moment): void => this.#listener?.onLease?.(sent)
       const { clock } = this.#options
-      this.#renewal = new Renewal({ connection, clock, sessionId, timeoutMs, confirm })
+      const ephemerals = this.#ephemerals
+      this.#renewal = new Renewal({ connection, clock, sessionId, timeoutMs, ephemerals, confirm })
       this.#renewal.start(greeted, isNew)
       // Its answer comes after the first renewal, so the session is alive when it is connected.
       send({ kind: 'ping' })
     }
     awaited -= 1
     if (awaited === 0) this.#onReady()
+    if (isShorter) this.#listener?.onShorterTimeout?.()
   }
 
   #onReady(): void {

@@ -5,8 +5,10 @@
  *
  * - A gateway knows the lease that a quorum has confirmed, and tells its age. That costs no txn.
  * - Apache ZooKeeper reports signs of life to the leader apart from requests, within `REPORT`. A `sync` after that time
- *   follows the report to the leader. Any txn after that `sync` proves the quorum. The client writes one only if nobody
- *   else has, so many clients cost no more txns than a few.
+ *   follows the report to the leader. A txn of the client after that `sync` proves the quorum.
+ * - The txn of another client proves it too, but only at a follower. A leader answers a `sync` before its proposals are
+ *   committed, so a deposed one can still show old txns. The protocol does not tell the role of a server. So only a
+ *   session without ephemerals relies on the txns of others. Many such clients cost no more txns than a few.
  * - At an older gateway a `sync` is a txn itself. So the client writes one txn in each round.
  */
 import type { Moment } from '../../app/api/lease.js'
@@ -16,6 +18,7 @@ import type { Long } from '../../shell/jute/long.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Connection, Sendable } from './connection.js'
+import type { Ephemerals } from './ephemerals.js'
 
 // The following times are parts of the session timeout.
 
@@ -42,6 +45,7 @@ export interface RenewalOptions {
   readonly clock: Clock
   readonly sessionId: Long
   readonly timeoutMs: number
+  readonly ephemerals: Ephemerals
   /** The ensemble does not expire the session before `timeoutMs` has passed since `sent`. */
   readonly confirm: (sent: Moment) => void
 }
@@ -88,8 +92,10 @@ export class Renewal {
       this.#after(LISTEN, SYNC, (second, sent) => {
         this.#syncRound(sent)
         if (first.err !== 0 || second.err !== 0) return
-        if (second.zxid > first.zxid) this.#options.confirm(sign)
-        else this.#write(sign, () => undefined)
+        const { confirm, connection, ephemerals } = this.#options
+        if (second.zxid > first.zxid && !ephemerals.mayExist) return confirm(sign)
+        this.#write(sign, () => undefined)
+        ephemerals.review(connection)
       })
     })
   }

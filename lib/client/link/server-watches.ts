@@ -88,8 +88,8 @@ export class ServerWatches implements Watches {
     this.#dropIfUnused(path, watched)
   }
 
-  /** Sends a read that sets a one-shot watch. */
-  read(connection: Connection, request: WatchingReadRequest, receiver: Receiver): void {
+  /** Sends a read that sets a one-shot watch. @returns Its size in bytes. */
+  read(connection: Connection, request: WatchingReadRequest, receiver: Receiver): number {
     const { path, kind } = request
     const mode = this.#paths.get(path)?.mode
     const isData = kind === 'exists' || kind === 'getData'
@@ -103,13 +103,14 @@ export class ServerWatches implements Watches {
       } else this.#dropIfUnused(path, watched)
       receiver(reply)
     }
-    connection.send(
+    const bytes = connection.send(
       isCovered ? { kind, path, watch: false } : request,
       onReply,
       this.#requestBytesMax,
     )
     const watched = this.#at(path)
     watched.asked += 1
+    return bytes
   }
 
   /** Passes the event on. @returns true if no one-shot watch explains it. */

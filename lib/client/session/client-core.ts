@@ -29,6 +29,7 @@ import { nextPosition } from './client-host.js'
 import type { ClientHost } from './client-host.js'
 import type { ReadBody, ReadResult } from './flights.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
+import { isReceipt } from './receipts.js'
 import { codeOfErr, isGateway } from './wire.js'
 
 /** A server that restarts is no reason for a warning. */
@@ -47,7 +48,7 @@ export class ClientCore extends SessionCore {
   #link!: Link
   #pipeline!: Pipeline
   #caller: Caller | undefined
-  /** The first confirmation of the lease. It comes before the session is open. */
+  /** The latest confirmation of the lease. The first comes before the session is open. */
   #confirmed: Moment | undefined
   #leaseTimer: TimerHandle
   /** Why each server has failed since the last connection. */
@@ -85,6 +86,8 @@ export class ClientCore extends SessionCore {
       onDisconnected: (reason) => this.#onDisconnected(reason),
       onEnd: (why, error) => this.#onEnd(why, error),
       onLease: (sent) => this.#onLease(sent),
+      needsLease: (path) => !isReceipt(path),
+      onShorterTimeout: () => this.#onShorterTimeout(),
       onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),
       onEvent: (event) => {
         copy.onEvent(event)
@@ -167,15 +170,22 @@ export class ClientCore extends SessionCore {
   }
 
   #onLease(sent: Moment): void {
-    const { timeoutMs } = this.#link
-    // Each server grants a timeout of its own. The lease relies on the shortest.
-    if (this.id === 0 || timeoutMs < this.timeoutMs) {
-      this.timeoutMs = timeoutMs
-      this.lease = new Lease(timeoutMs)
-    }
-    if (this.id === 0) this.#confirmed = sent
+    if (sent.mono > (this.#confirmed?.mono ?? -Infinity)) this.#confirmed = sent
+    if (this.id === 0) this.#takeTimeout()
     else this.confirm(sent)
     this.#watchLease()
+  }
+
+  #onShorterTimeout(): void {
+    this.#takeTimeout()
+    this.#watchLease()
+    this.#review()
+  }
+
+  #takeTimeout(): void {
+    this.timeoutMs = this.#link.timeoutMs
+    this.lease = new Lease(this.timeoutMs)
+    if (this.id !== 0) this.lease.confirm(this.#confirmed!)
   }
 
   #watchLease(): void {

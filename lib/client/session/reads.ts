@@ -175,6 +175,10 @@ function bodyOf<Kind extends ReplyBody['kind']>(
 ): Extract<ReplyBody, { kind: Kind }> {
   if (body?.kind === kind) return body as Extract<ReplyBody, { kind: Kind }>
   if (err === WIRE_ERROR.NO_NODE) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
+  if (err === WIRE_ERROR.BAD_ARGUMENTS && kind !== 'exists')
+    throw new ZooKeeperError('BAD_ARGUMENTS', `the answer to ${kind} ${path} is too large`, {
+      path,
+    })
   if (err !== WIRE_ERROR.NO_AUTH) throw serverError(`${kind} ${path}`, err, path)
   throw new ZooKeeperError('NO_AUTH', `no permission to read ${path}`, { path })
 }

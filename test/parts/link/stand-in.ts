@@ -34,6 +34,9 @@ export class StandIn implements Network, Clock {
   hasQuorum = true
   /** The error in the result of each `check`. */
   checkErr = 0
+  ephemerals: string[] = []
+  /** The session timeout that a server grants. */
+  grant: (askedMs: number) => number = (askedMs) => askedMs
 
   link(
     servers: string,
@@ -94,7 +97,8 @@ export class StandIn implements Network, Clock {
   #greet(frame: Uint8Array): Uint8Array {
     const asked = decodeConnectRequest(frame)
     this.greetings.push(asked)
-    return encodeConnectResponse({ ...asked, sessionId: this.sessionId })
+    const timeoutMs = this.grant(asked.timeoutMs)
+    return encodeConnectResponse({ ...asked, timeoutMs, sessionId: this.sessionId })
   }
 
   #answer({ xid, request }: RequestFrame): Uint8Array | undefined {
@@ -102,6 +106,12 @@ export class StandIn implements Network, Clock {
     if (request.kind === 'getData') return encodeReply({ ...header, err: WIRE_ERROR.NO_NODE })
     if (request.kind === 'sync')
       return encodeReply(header, request as { kind: 'sync'; path: string })
+    if (request.kind === 'getEphemerals')
+      return encodeReply(header, { kind: request.kind, paths: this.ephemerals })
+    if (request.kind === 'create') {
+      this.ephemerals.push(request.path)
+      return encodeReply(header, { kind: request.kind, path: request.path })
+    }
     if (request.kind !== 'multi') return encodeReply(header)
     if (!this.hasQuorum) return undefined
     this.zxid += 1
