@@ -131,10 +131,12 @@ function isSignal(value: unknown): boolean {
   return 'addEventListener' in value && typeof value.addEventListener === 'function'
 }
 
-export function checkInteger(name: string, value: unknown, max: number): number {
-  if (typeof value === 'number' && Number.isInteger(value) && value >= 1 && value <= max)
+export function checkInteger(name: string, value: unknown, max: number, min: number = 1): number {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
     return value
-  throw badArguments(`option '${name}' must be an integer from 1 to ${max}, not ${describe(value)}`)
+  throw badArguments(
+    `option '${name}' must be an integer from ${min} to ${max}, not ${describe(value)}`,
+  )
 }
 
 export function checkDuration(name: string, value: unknown, min: number, max: number): void {

@@ -29,6 +29,7 @@
  *    is read next, or after `doubt` or `doubtAll`.
  */
 import { Fifo } from '../../core/base/fifo.js'
+import { ERRNO } from '../../core/protocol/error-code.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Notification } from '../../shell/jute/replies.js'
 import { microtask } from '../../app/api/microtask.js'
@@ -229,7 +230,7 @@ export class Copy {
     this.#unread.clear()
     this.#rounds += 1
     const round: Round = new Round({
-      send: (request, receiver) => source.isConnected && source.send(request, receiver),
+      send: (request, receiver) => source.isConnected && sendOrRefuse(source, request, receiver),
       clock: this.#clock,
       areas: this.#areas,
       tree: this.tree,
@@ -285,5 +286,15 @@ export class Copy {
       this.#waiting.shift()
       next.callback()
     }
+  }
+}
+
+/** Many reads in one request can exceed `maxRequestBytes`. After the refusal, the round sends them one by one. */
+function sendOrRefuse(source: Source, ...[request, receiver]: Parameters<Send>): void {
+  try {
+    source.send(request, receiver)
+  } catch (error) {
+    if (request.kind !== 'multiRead') throw error
+    receiver({ xid: 0, zxid: 0, err: ERRNO.BAD_ARGUMENTS, body: undefined })
   }
 }

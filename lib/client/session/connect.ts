@@ -30,7 +30,7 @@ export interface ConnectOptions {
   readonly auth?: string | Credential | readonly (string | Credential)[] | undefined
   /** `true` trusts the authorities that Node.js trusts. */
   readonly tls?: boolean | ClientTlsOptions | undefined
-  /** The servers' limit for one request, ZooKeeper's `jute.maxbuffer`. Default: 1 MiB − 1. */
+  /** The servers' limit for one request, ZooKeeper's `jute.maxbuffer`. At least 16 KiB. Default: 1 MiB − 1. */
   readonly maxRequestBytes?: number | undefined
   /** Aborts the wait for the first connection. Has no effect afterwards. */
   readonly signal?: AbortSignal | undefined
@@ -42,6 +42,9 @@ export interface Surroundings {
   readonly network: Network
   readonly random: Pick<Random, 'next'>
 }
+
+/** The client's own requests must fit: a read of the longest path, and the creation of receipts. */
+const REQUEST_BYTES_MIN = 16 * 1024
 
 const OPTIONS = ['sessionTimeout', 'resume', 'auth', 'tls', 'maxRequestBytes', 'signal']
 
@@ -76,7 +79,7 @@ export async function connectIn(
   checkBoolean('resume', resume)
   checkSignal(signal)
   if (maxRequestBytes !== undefined)
-    checkInteger('maxRequestBytes', maxRequestBytes, 2 * REQUEST_BYTES_MAX)
+    checkInteger('maxRequestBytes', maxRequestBytes, 2 * REQUEST_BYTES_MAX, REQUEST_BYTES_MIN)
   const settings = {
     ...surroundings,
     servers,

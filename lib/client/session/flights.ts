@@ -28,6 +28,12 @@ export interface Flight {
   /** `lost`: the connection ended after it was sent. `answered`: its outcome is being completed, or waits for the copy. */
   state: 'unsent' | 'sent' | 'lost' | 'answered' | 'done'
   receipt: Receipt | undefined
+  /** Counts how often it was sent. Only the latest answer counts. */
+  tries: number
+  /** Its size, if it was sent on the present connection. */
+  bytes: number
+  /** The number of connections that broke while it was the largest unanswered request. */
+  breaks: number
   /** `undefined` for a request that was rejected out of turn. */
   outcome: Outcome | Error | undefined
   /** What has arrived after its answer, and before the next one. */
@@ -78,6 +84,9 @@ export class Flights {
       request,
       state: 'unsent',
       receipt: undefined,
+      tries: 0,
+      bytes: 0,
+      breaks: 0,
       outcome: undefined,
       events: undefined,
     }

@@ -5,6 +5,7 @@
  *   because they may rely on it.
  * - A patient write has a receipt (receipts.ts). It gets its result if it took effect, and is sent again otherwise.
  * - A read or sync is sent again. A plain read rejects instead if it could then see a later write of its session.
+ * - A server closes the connection at a request above its limit. So a large one is not sent again for ever.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -41,6 +42,11 @@ import {
 } from './wire.js'
 import type { Stamp } from './wire.js'
 
+/** Every server takes a request of this size. */
+const SMALL_BYTES = 4096
+/** A request counts as too large after this many broken connections, if no server has answered one of its size. */
+const BREAKS_MAX = 10
+
 export interface PipelineParts {
   readonly link: Link
   readonly queue: RequestQueue
@@ -66,6 +72,8 @@ export class Pipeline {
   #isRewinding = false
   /** Counts the broken connections. */
   #losses = 0
+  /** The size of a request that the servers are known to take. */
+  #takenBytes: number = SMALL_BYTES
   #isReady = false
   #isSending = false
   #lastCreated: { readonly path: string; readonly stat: Stat } | undefined
@@ -109,6 +117,9 @@ export class Pipeline {
     this.#isRewinding = false
     this.#unanswered = 0
     const lost = this.flights.all.filter(({ state }) => state === 'lost')
+    const largest = lost.reduce((most, one) => (one.bytes > most!.bytes ? one : most), lost[0])
+    if (largest !== undefined && largest.bytes > this.#takenBytes) largest.breaks += 1
+    for (const flight of lost) flight.bytes = 0
     const lastWrite = lost.findLastIndex(isWrite)
     let isOrderBroken = false
     for (const [index, flight] of lost.entries()) {
@@ -163,8 +174,12 @@ export class Pipeline {
       if (this.flights.cursor === 0) this.#parts.close()
       return false
     }
+    if (flight.breaks >= BREAKS_MAX) {
+      const why = `the connection broke ${BREAKS_MAX} times at this large request, which took no effect`
+      return this.#refuse(flight, `${why}: is 'maxRequestBytes' above the servers' jute.maxbuffer?`)
+    }
     if (body.kind === 'sync') {
-      // It must not overtake a write that may have to be sent again. The first unanswered one never has to.
+      // It must not overtake a write that may have to be sent again. The first unanswered one rarely has to.
       if (this.#unanswered > 1) return false
       return this.#transmit(flight, (body as Partial<ReadBody>).read ?? requestOf(body, this.#link))
     }
@@ -195,17 +210,24 @@ export class Pipeline {
   /** @param added The number of operations for receipts. */
   #transmit(flight: Flight, request: Askable, added = 0): true {
     flight.state = 'sent'
+    const tries = ++flight.tries
     try {
-      this.#link.send(request, (reply) => {
-        if (flight.state !== 'sent') return
-        if (reply === undefined) flight.state = 'lost'
-        else if (added > 0) this.#onReceipt(flight, reply, added)
+      flight.bytes = this.#link.send(request, (reply) => {
+        if (flight.state !== 'sent' || flight.tries !== tries) return
+        if (reply === undefined) return void (flight.state = 'lost')
+        this.#takenBytes = Math.max(this.#takenBytes, flight.bytes)
+        if (added > 0) this.#onReceipt(flight, reply, added)
         else this.#onAnswer(flight, reply)
       })
+      return true
     } catch (error) {
-      flight.request.reject(argumentError('DATA_TOO_LARGE', reasonOf(error)))
-      this.flights.drop(flight)
+      return this.#refuse(flight, reasonOf(error))
     }
+  }
+
+  #refuse(flight: Flight, why: string): true {
+    flight.request.reject(argumentError('DATA_TOO_LARGE', why))
+    this.flights.drop(flight)
     return true
   }
 
@@ -271,7 +293,7 @@ export class Pipeline {
     this.#window = 1
     this.#isRewinding = this.#unanswered > 0
     this.flights.cursor = 0
-    if (isAtReceipt || err === WIRE_ERROR.THROTTLED_OP) flight.state = 'unsent'
+    if (isAtReceipt || err === WIRE_ERROR.THROTTLED_OP) this.#sendAgain(flight)
     else {
       const own = index === undefined || body.kind !== 'multi' ? undefined : index - added
       this.flights.finish(flight, refusedOutcome(body, err, own, reply.zxid))
@@ -279,6 +301,13 @@ export class Pipeline {
     // The next server tells whether the session has ended.
     if (isAtReceipt && err === WIRE_ERROR.SESSION_EXPIRED) this.#link.move()
     this.send()
+  }
+
+  /** The reads behind the write must see it, so they are sent again too. */
+  #sendAgain(write: Flight): void {
+    write.state = 'unsent'
+    for (const flight of this.flights.all)
+      if (flight.state === 'sent' && !isWrite(flight)) flight.state = 'unsent'
   }
 
   #finishApplied(flight: Flight, results: readonly OperationResult[], { mzxid }: Stamp): void {

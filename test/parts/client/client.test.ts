@@ -3,8 +3,13 @@ import test from 'ava'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { UNKNOWN_NUMBER } from '../../../lib/app/api/names.js'
 import { codeOf } from '../../../lib/core/base/kind.js'
+import type { Askable } from '../../../lib/client/link/link.js'
+import { ask, failureOf } from '../../../lib/client/session/wire.js'
 import { acl, op, PERMS } from '../../../lib/index.js'
 import type { RequestContext, WatchEvent } from '../../../lib/index.js'
+import { Lock } from '../../../lib/recipes/index.js'
+import { WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
+import { decodeRequest } from '../../../lib/shell/jute/requests.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { connectFrom, linkOf, simulated, TIMEOUT_MS } from './simulated.js'
 import type { Scene } from './simulated.js'
@@ -31,6 +36,12 @@ async function loseAnswers<T>(
   await meanwhile?.()
   linkOf(client).move()
   return { sent }
+}
+
+async function deleteReceipts(other: Scene['other']): Promise<void> {
+  await other.sync()
+  for (const name of other.getChildrenSync('/zookeeper').children)
+    if (name.startsWith('vivarium-')) await other.delete(`/zookeeper/${name}`)
 }
 
 /** Keeps the client away until its session has expired. */
@@ -134,14 +145,65 @@ test('receipts move into the chroot if /zookeeper is closed', async (t) => {
 test('a patient write goes on if somebody has deleted the receipts', async (t) => {
   const { client, other } = await simulated(t)
   await client.patient.create('/a')
-  await other.sync()
-  for (const name of other.getChildrenSync('/zookeeper').children)
-    if (name.startsWith('vivarium-')) await other.delete(`/zookeeper/${name}`)
+  await deleteReceipts(other)
   const stats = await Promise.all([1, 2, 3].map(() => client.patient.setData('/a', '')))
   t.deepEqual(
     stats.map(({ version }) => version),
     [1, 2, 3],
   )
+})
+
+test('a read stays behind a patient write that has lost its receipt', async (t) => {
+  const { client, other } = await simulated(t)
+  await client.patient.create('/a')
+  await deleteReceipts(other)
+  const [, stat] = await Promise.all([client.patient.setData('/a', ''), client.exists('/a')])
+  t.is(stat?.version, 1)
+})
+
+test('a first try that arrives after the second takes no effect', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  await client.patient.create('/a')
+  // The refusal of the second try leaves the receipt as it is, so only the fence can stop the first.
+  const tries: Uint8Array[] = []
+  machine.silence('up')
+  machine.onWrite = (direction, bytes) => void (direction === 'up' && tries.push(bytes))
+  const creating = outcome(client.patient.create('/later/b'))
+  await world.advance(10)
+  const { request } = decodeRequest(tries[0]!.subarray(4))
+  linkOf(client).move()
+  t.is(await creating, 'NO_NODE')
+  await other.create('/later')
+  const late = await ask(linkOf(client), request as Askable)
+  t.deepEqual(failureOf(late), { err: WIRE_ERROR.BAD_VERSION, index: 0 })
+  t.is(await client.exists('/later/b'), null)
+})
+
+test('a lock leaves no orphan if a lost answer has no receipt', async (t) => {
+  const scene = await simulated(t)
+  const { world, machine, client, other } = scene
+  const lock = new Lock(client, '/lock')
+  const names = async (): Promise<string[]> => {
+    await other.sync()
+    return other.getChildrenSync('/lock').children
+  }
+  await other.create('/lock')
+  const first = await lock.acquire()
+  const { sent } = await loseAnswers(
+    scene,
+    () => lock.acquire(),
+    () => deleteReceipts(other),
+  )
+  await world.advance(1000)
+  t.is((await names()).length, 2)
+  t.true(first.held)
+  machine.silence('up')
+  const releasing = first.release()
+  await deleteReceipts(other)
+  linkOf(client).move()
+  await releasing
+  await (await sent).release()
+  t.deepEqual(await names(), [])
 })
 
 test('an expiry leaves only the sent writes in doubt, and a client that resumes sends the others', async (t) => {

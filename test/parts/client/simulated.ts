@@ -4,6 +4,7 @@ import type { Client, ConnectOptions } from '../../../lib/client/index.js'
 import type { Link } from '../../../lib/client/link/link.js'
 import type { ClientCore } from '../../../lib/client/session/client-core.js'
 import { connectIn } from '../../../lib/client/session/connect.js'
+import type { GatewayOptions } from '../../../lib/gateway/options.js'
 import type { Session } from '../../../lib/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
@@ -21,6 +22,12 @@ export interface Scene {
   readonly other: Session
 }
 
+interface SceneOptions extends ConnectOptions {
+  readonly seed?: number
+  readonly chroot?: string
+  readonly gateway?: GatewayOptions
+}
+
 export function connectFrom(
   machine: ClientMachine,
   servers: string,
@@ -30,13 +37,10 @@ export function connectFrom(
   return connectIn(surroundings, servers, { sessionTimeout: TIMEOUT_MS, ...options })
 }
 
-export async function simulated(
-  t: ExecutionContext,
-  options?: ConnectOptions & { readonly seed?: number; readonly chroot?: string },
-): Promise<Scene> {
+export async function simulated(t: ExecutionContext, options?: SceneOptions): Promise<Scene> {
   const world = await ensemble({ seed: options?.seed ?? 1 })
   t.teardown(() => world.close())
-  const gateways = new Gateways(world)
+  const gateways = new Gateways(world, options?.gateway)
   const machine = new ClientMachine(gateways, 'one')
   const other = await world.join(1)
   const servers = gateways.connectString + (options?.chroot ?? '')

@@ -1,0 +1,144 @@
+// A client at servers that answer wrongly, or whose limits differ from the client's.
+import test from 'ava'
+import { codeOf } from '../../../lib/core/base/kind.js'
+import { connectIn } from '../../../lib/client/session/connect.js'
+import type { Client } from '../../../lib/client/index.js'
+import type { Network } from '../../../lib/client/link/network.js'
+import { op } from '../../../lib/index.js'
+import { Cache } from '../../../lib/recipes/index.js'
+import { FrameCutter } from '../../../lib/shell/jute/frames.js'
+import { XID } from '../../../lib/shell/jute/opcodes.js'
+import { decodeReply, decodeReplyHeader } from '../../../lib/shell/jute/replies.js'
+import type { Reply } from '../../../lib/shell/jute/replies.js'
+import { decodeRequest } from '../../../lib/shell/jute/requests.js'
+import type { RequestKind } from '../../../lib/shell/jute/requests.js'
+import type { OperationResult } from '../../../lib/shell/jute/results.js'
+import { encodeReply } from '../jute/encode.js'
+import { simulated, TIMEOUT_MS } from './simulated.js'
+import type { Scene } from './simulated.js'
+
+/** Returns the bytes that replace an answer, or `undefined` to keep it. */
+type Forge = (reply: Reply) => Uint8Array | undefined
+
+/** Opens a further client, whose answers pass through `forge`. */
+function connectThrough({ machine, gateways }: Scene, forge: Forge): Promise<Client> {
+  const network: Network = {
+    resolve: (host, done) => machine.resolve(host, done),
+    dial(target, listener) {
+      const [up, down] = [new FrameCutter(), new FrameCutter()]
+      const kinds = new Map<number, RequestKind>()
+      const forged = (frame: Uint8Array): Uint8Array | undefined => {
+        const kind = kinds.size > 0 ? kinds.get(decodeReplyHeader(frame).xid) : undefined
+        return kind && forge(decodeReply(frame, kind))
+      }
+      const onData = (chunk: Uint8Array): void => {
+        for (const frame of framesIn(down, chunk))
+          listener.onData(forged(frame) ?? Buffer.concat([lengthOf(frame.length), frame]))
+      }
+      const onOpen = (): void => listener.onOpen()
+      const channel = machine.dial(target, { onOpen, onData, onClose: (e) => listener.onClose(e) })
+      let isGreeted = false
+      const write = (bytes: Uint8Array): void => {
+        for (const { xid, request } of isGreeted ? framesIn(up, bytes).map(decodeRequest) : [])
+          if (xid !== XID.ping && request.kind !== 'unknown') kinds.set(xid, request.kind)
+        isGreeted = true
+        channel.write(bytes)
+      }
+      return { write, destroy: () => channel.destroy() }
+    },
+  }
+  const surroundings = { clock: machine, network, random: machine.random }
+  return connectIn(surroundings, gateways.connectString, { sessionTimeout: TIMEOUT_MS })
+}
+
+function framesIn(cutter: FrameCutter, chunk: Uint8Array): Uint8Array[] {
+  const frames: Uint8Array[] = []
+  cutter.push(chunk)
+  for (let frame; (frame = cutter.next()) !== undefined;) frames.push(frame)
+  return frames
+}
+
+function lengthOf(bytes: number): Buffer {
+  const length = Buffer.alloc(4)
+  length.writeInt32BE(bytes)
+  return length
+}
+
+const WRONG_RESULTS: Readonly<
+  Record<string, (all: readonly OperationResult[]) => OperationResult[]>
+> = {
+  'no results': () => [],
+  'too few results': (all) => all.slice(0, -1),
+  'results of other kinds': (all) => all.map(() => ({ kind: 'check' })),
+  'an error after a success': (all) => [...all.slice(0, -1), { kind: 'error', err: -101 }],
+}
+
+for (const [name, change] of Object.entries(WRONG_RESULTS)) {
+  test(`a multi with ${name} costs only the connection`, async (t) => {
+    const scene = await simulated(t)
+    let isArmed = false
+    const client = await connectThrough(scene, (reply) => {
+      if (!isArmed || reply.body?.kind !== 'multi') return undefined
+      isArmed = false
+      return encodeReply(reply, { kind: 'multi', results: change(reply.body.results) })
+    })
+    await client.patient.create('/a')
+    isArmed = true
+    t.is((await client.patient.setData('/a', 'x')).version, 1)
+    isArmed = true
+    const plain = client.multi([op.create('/b'), op.setData('/a', 'y')])
+    await t.throwsAsync(plain, { code: 'OUTCOME_UNKNOWN', message: /results/ })
+    t.is((await client.exists('/a'))?.version, 2)
+  })
+}
+
+test('a multiRead with too few results is sent again', async (t) => {
+  const scene = await simulated(t)
+  let isArmed = true
+  const client = await connectThrough(scene, (reply) => {
+    if (!isArmed || reply.body?.kind !== 'multiRead') return undefined
+    isArmed = false
+    return encodeReply(reply, { kind: 'multiRead', results: [] })
+  })
+  t.like(await client.multiRead([op.getData('/')]), [{ kind: 'getData' }])
+})
+
+test('a read whose answer is too large rejects, and the session goes on', async (t) => {
+  const scene = await simulated(t)
+  const client = await connectThrough(scene, ({ body }) =>
+    body?.kind === 'multiRead' ? lengthOf(70_000_000) : undefined,
+  )
+  const [large, next] = [client.multiRead([op.getData('/')]), client.exists('/')]
+  let isOver = false
+  const outcome = t.throwsAsync(large, { code: 'BAD_ARGUMENTS', message: /too large/ })
+  void next.then(() => (isOver = true))
+  await scene.world.until(() => isOver, { timeout: TIMEOUT_MS })
+  await outcome
+})
+
+test('a patient write above the limit of the servers rejects, and the session goes on', async (t) => {
+  const { world, client } = await simulated(t, { gateway: { frameBytesMax: 10_000 } })
+  await client.patient.create('/a')
+  const outcomes: unknown[] = []
+  const calls = [
+    client.patient.exists('/a'),
+    client.patient.setData('/a', Buffer.alloc(20_000)),
+    client.patient.setData('/a', Buffer.alloc(9000)),
+  ]
+  for (const call of calls) void call.then(() => 'OK', codeOf).then((code) => outcomes.push(code))
+  await world.until(() => outcomes.length === 3, { timeout: 2 * TIMEOUT_MS })
+  t.deepEqual(outcomes, ['OK', 'DATA_TOO_LARGE', 'OK'])
+  await t.throwsAsync(calls[1]!, { message: /maxRequestBytes/ })
+  t.is((await client.exists('/a'))?.version, 1)
+})
+
+test('receipts and copies work with a small `maxRequestBytes`', async (t) => {
+  await t.throwsAsync(simulated(t, { maxRequestBytes: 1024 }), { message: /from 16384 to/ })
+  const { client } = await simulated(t, { maxRequestBytes: 16_384 })
+  await client.patient.create('/a')
+  const paths = Array.from({ length: 80 }, (_, index) => `/a/${'x'.repeat(2000)}${index}`)
+  await Promise.all(paths.map((path) => client.patient.create(path)))
+  const cache = new Cache(client, '/a')
+  await cache.ready()
+  t.truthy(cache.get(paths[79]!))
+})
