@@ -68,6 +68,8 @@ export async function inSessions<T, S extends Coordinator>(
     try {
       return await attempt(session)
     } catch (error) {
+      // A session that resumes hides its expiries, also from a call that is aborted at the same time.
+      if (given.resumes && codeOf(error) === EXPIRED.code) signal?.throwIfAborted()
       if (!isExpired(session) || signal?.aborted === true) throw error
       if (!continues) throw codeOf(error) === EXPIRED.code ? refusalError(EXPIRED) : error
     }

@@ -4,7 +4,6 @@
  *
  * @see org.apache.curator.framework.recipes.queue
  */
-import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
 import {
   badArguments,
@@ -277,15 +276,9 @@ export class Queue<S extends Coordinator = DefaultSession> {
   }
 
   #inSessions<T>(signal: AbortSignal, attempt: (session: Coordinator) => Promise<T>): Promise<T> {
-    return inSessions(this.#session, { signal }, async (session) => {
+    return inSessions(this.#session, { signal }, (session) => {
       this.#taker = session
-      try {
-        return await attempt(session)
-      } catch (error) {
-        // An aborted call waits for its last request. If that finds the session expired, the abort is the reason.
-        if (this.#session.resumes && codeOf(error) === 'SESSION_EXPIRED') signal.throwIfAborted()
-        throw error
-      }
+      return attempt(session)
     })
   }
 }

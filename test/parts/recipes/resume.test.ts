@@ -9,6 +9,7 @@ import {
   DoubleBarrier,
   GroupMembership,
   Lock,
+  Queue,
   Semaphore,
   SimpleLock,
   singleton,
@@ -112,4 +113,22 @@ test('new members get a name after a member has returned to a group that was del
   await world.until(() => other.existsSync(path) !== null)
   await new GroupMembership(other, '/rooms/1').join('new')
   t.is(namesIn(other, '/rooms/1').length, 2)
+})
+
+test('a call that is aborted just after an expiry rejects with the reason of its signal', async (t) => {
+  const { world, zk, other } = await resuming(t)
+  await new Lock(other, '/lock').acquire()
+  const aborts = Array.from({ length: 30 }, () => new AbortController())
+  const calls = aborts.flatMap(({ signal }) => [
+    codeOf(new Queue(zk, '/queue').consume(() => undefined, { signal })),
+    codeOf(new Lock(zk, '/lock').acquire({ signal })),
+  ])
+  // Each abort comes one microtask later than the one before.
+  const abortAll = async (): Promise<void> => {
+    for (const abort of aborts) await Promise.resolve(abort.abort('enough'))
+  }
+  await zk.sync()
+  zk.current.on('state', (state) => void (state === 'expired' && abortAll()))
+  await world.blockMainThread(1, 9000)
+  t.deepEqual([...new Set(await Promise.all(calls))], ['enough'])
 })
