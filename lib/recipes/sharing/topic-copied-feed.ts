@@ -33,8 +33,8 @@ export class CopiedFeed {
   #last: Position | undefined
   /** The least number of children that the znode with this czxid has ever had. The stat in a copy can lag. */
   #created = { czxid: 0, count: 0 }
-  /** The greatest number of a kept write from the events since the last reading. */
-  #eventNumber = -1
+  /** The kept writes that the copy has got since the last reading, and still has. */
+  readonly #newNumbers = new Set<number>()
   #hasBegun = false
   #isReadingDue = false
   #isCheckDue = false
@@ -75,10 +75,9 @@ export class CopiedFeed {
   }
 
   #onEvent({ type, path }: WatchEvent): void {
-    const own = this.#reader.path
-    if (type === 'NodeDeleted' && path === own) this.#eventNumber = -1
-    if (type === 'NodeCreated' && parentOf(path) === own)
-      this.#eventNumber = Math.max(this.#eventNumber, keptNumber(nameOf(path)) ?? -1)
+    const number = parentOf(path) === this.#reader.path ? keptNumber(nameOf(path)) : undefined
+    if (number !== undefined && type === 'NodeCreated') this.#newNumbers.add(number)
+    if (number !== undefined && type === 'NodeDeleted') this.#newNumbers.delete(number)
     this.#readSoon()
   }
 
@@ -98,13 +97,17 @@ export class CopiedFeed {
   #read(): void {
     const before = this.#last
     const stat = this.#session.local.existsSync(this.#reader.path)
-    if (stat !== null) this.#count(stat, this.#eventNumber + 1)
-    this.#eventNumber = -1
+    if (stat !== null) for (const number of this.#newNumbers) this.#count(stat, number + 1)
+    if (stat !== null) this.#count(stat, 0)
+    this.#newNumbers.clear()
     this.#last = stat === null ? undefined : { stat, created: this.#created.count }
     // The entry keeps the znode. So somebody has deleted it, or this session has expired.
     const isGap = stat?.czxid !== before?.stat.czxid
     reportWrites(this.#reader, before, this.#last, CAUSE, isGap)
-    if (this.#checking === undefined && !this.#entry.exists) this.#check()
+    if (this.#checking !== undefined) return
+    // A write that has come and gone between two readings shows only in the stat.
+    const hasUnseen = stat !== null && nextNumberOf(stat) > this.#created.count
+    if (this.#isCheckDue || hasUnseen || !this.#entry.exists) this.#check()
   }
 
   #count({ czxid }: Stat, count: number): void {
@@ -112,7 +115,7 @@ export class CopiedFeed {
     if (czxid >= this.#created.czxid) this.#created = { czxid, count: Math.max(known, count) }
   }
 
-  /** Creates the entry if it is missing, and asks for writes that have come and gone while there was no connection. */
+  /** Creates the entry if it is missing, and asks for writes that have come and gone unseen. */
   readonly #check = (): void => {
     this.#isCheckDue = true
     this.#checking ??= this.#checkAll()

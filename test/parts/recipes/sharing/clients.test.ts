@@ -99,3 +99,12 @@ test('a client is told of a message that was deleted while it had no connection'
   machine.heal()
   await t.throwsAsync(messages.next(), { code: 'MESSAGES_MISSED' })
 })
+
+test('a client is told of a last message that has come and gone between two reads', async (t) => {
+  const { machine, client, other } = await simulated(t)
+  const messages = await new Topic(client, '/topic').subscribe().ready()
+  machine.delayMs = { up: 300, down: 0 }
+  await new Topic(other, '/topic').publish(1)
+  await other.delete(`${MESSAGES}/${namesIn(other, MESSAGES).sort()[0]}`)
+  await t.throwsAsync(messages.next(), { code: 'MESSAGES_MISSED' })
+})
