@@ -183,3 +183,12 @@ export class Child {
     await this.ended
   }
 }
+
+/** Collects the warnings of this process that match. The returned function waits for those that are on their way. */
+export function warningsLike(scope: Scope, pattern: RegExp): () => Promise<string[]> {
+  const messages: string[] = []
+  const note = ({ message }: Error): void => void (pattern.test(message) && messages.push(message))
+  process.on('warning', note)
+  scope.teardown(() => void process.off('warning', note))
+  return () => new Promise((resolve) => setImmediate(() => resolve([...messages])))
+}

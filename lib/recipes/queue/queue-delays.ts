@@ -20,6 +20,8 @@ import { fetchZnode, unlessGone } from '../common/server-reads.js'
 import { folderOf } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
 
+/** Ten years. */
+export const DELAY_MS_MAX: number = 3650 * 86_400_000
 /** The number of items that are replaced at once. The next batch leaves out those that other processes have replaced. */
 const BATCH_MAX = 200
 /** A timer of Node.js cannot wait longer than 24 days. */

@@ -25,12 +25,18 @@ export function pathIn(queue: string, folder: string, name: string): string {
 }
 
 /**
- * Returns the operation that puts an item again, without a delay, behind all others of its priority.
+ * Returns the operation that puts an item again, behind all others of its priority.
  *
  * @param zxid The czxid of a znode that the same transaction deletes. So no other item gets a name from it.
  */
-export function itemCreation(queue: string, item: ItemName, data: Data, zxid: number): Op {
-  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, 0))
+export function itemCreation(
+  queue: string,
+  item: ItemName,
+  data: Data,
+  zxid: number,
+  delayMs: number = 0,
+): Op {
+  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, delayMs))
   if (item.isTemporary) return op.create(`${stem}${zxid}.0`, data)
   return op.create(stem, data, { sequential: true })
 }

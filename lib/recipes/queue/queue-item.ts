@@ -1,4 +1,5 @@
 /** A queue item that is locked for this process. It stays in the queue until `done`. */
+import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
@@ -6,10 +7,15 @@ import type { Coordinator, DefaultSession } from '../../app/session/coordinator.
 import { deadLetterOps } from './dead-letter.js'
 import { leave } from '../common/entry.js'
 import { Ownership } from '../common/ownership.js'
+import { awaitDelay } from './queue-delays.js'
 import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { Mark } from './queue-mark.js'
-import { DEAD_LETTERS } from '../common/znode-names.js'
+import { requeueDelayMs } from './requeue-options.js'
+import type { RequeueOptions } from './requeue-options.js'
+import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
+
+export type { RequeueOptions }
 
 /** A locked item with its lock, its mark and its earlier failures. */
 export interface LockedPlace {
@@ -24,11 +30,6 @@ export interface LockedPlace {
   readonly idleMs: number
   /** On a client: the item's data, which the consumer does not get. */
   readonly stored?: Buffer | undefined
-}
-
-export interface RequeueOptions {
-  /** Put the item behind all others of its priority. Default: the item keeps its place. */
-  readonly atEnd?: boolean | undefined
 }
 
 export class QueueItem<S extends Coordinator = DefaultSession> {
@@ -118,12 +119,19 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     await this.#settle([])
   }
 
-  /** Unlocks the item, so that any process can take it at once. Has no effect if the item is not held any more. */
+  /**
+   * Unlocks the item, so that any process can take it. Has no effect if the item is not held any more.
+   *
+   * With `atEnd` or `delay`, one transaction replaces it by a new item, which has no failures and no deaths.
+   */
   async requeue(options?: RequeueOptions): Promise<void> {
-    if (options?.atEnd !== true) return this.#ownership.release()
+    const delayMs = requeueDelayMs(options)
+    if (options?.atEnd !== true && delayMs === 0) return this.#ownership.release()
     if (!this.held) return
-    const { queue, item } = this.place.claim
-    await this.#settle([itemCreation(queue, item, this.data, this.token)])
+    const { session, queue, item } = this.place.claim
+    const path = await this.#settle([itemCreation(queue, item, this.data, this.token, delayMs)])
+    const delayed = delayMs === 0 || path === undefined ? undefined : parseItemName(nameOf(path))
+    if (delayed !== undefined) awaitDelay(session, queue, delayed)
   }
 
   /**
@@ -155,20 +163,26 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return stopping
   }
 
-  /** Deletes the item, its lock and its mark, and applies `creations`, in one transaction. */
-  async #settle(creations: readonly Op[]): Promise<void> {
+  /**
+   * Deletes the item, its lock and its mark, and applies `creations`, in one transaction.
+   *
+   * @returns The path of the last creation.
+   */
+  async #settle(creations: readonly Op[]): Promise<string | undefined> {
     const { claim, lock, mark } = this.place
     const { session, item } = claim
     if (!this.held) throw this.#ownership.whyNotHeld()
     // The multi may have to be sent again, so a drain must wait for more than its first answer.
     const endJob = session.jobs.begin({ name: `the item ${item.path}` })
     try {
-      await mark.removeWith((unmarking) => {
+      const results = await mark.removeWith((unmarking) => {
         const ops = [op.delete(item.path), op.delete(lock), ...unmarking, ...creations]
         const answer = multiInFolders(session, ops, item.isTemporary)
         this.#ownership.surrender()
         return answer
       })
+      const last = results.at(-1)
+      return last?.kind === 'create' ? last.path : undefined
     } catch (error) {
       leave(session, lock).catch(() => undefined)
       throw error

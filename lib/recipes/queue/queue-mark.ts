@@ -42,10 +42,10 @@ export class Mark {
   }
 
   /** Removes the mark in a transaction of the caller. `send` gets the operations to add. */
-  async removeWith(send: (ops: Op[]) => Promise<unknown>): Promise<void> {
+  async removeWith<T>(send: (ops: Op[]) => Promise<T>): Promise<T> {
     const wasSet = this.forget()
     try {
-      await send(wasSet ? [op.delete(this.path)] : [])
+      return await send(wasSet ? [op.delete(this.path)] : [])
     } catch (error) {
       if (wasSet) this.#delete()
       throw error

@@ -25,7 +25,7 @@ import { checkSession, endless, quiet, untilDrain, writing } from '../common/end
 import { inSessions } from '../common/session-life.js'
 import { Consumption, RunningItems } from './queue-consumption.js'
 import type { Consumer } from './queue-consumption.js'
-import { awaitDelay } from './queue-delays.js'
+import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
 import { claimItem, releaseIndex } from './queue-index.js'
 import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
@@ -38,7 +38,6 @@ import { itemLabel, parseItemName } from '../common/znode-names.js'
 const PRIORITY_DEFAULT = 100
 const PRIORITY_MAX = 9999
 const DAY_MS = 86_400_000
-const DELAY_MS_MAX = 3650 * DAY_MS
 /** A timer of Node.js cannot wait longer. */
 const TIMEOUT_MS_MAX = 24 * DAY_MS
 

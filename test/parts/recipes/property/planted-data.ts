@@ -216,7 +216,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'a requeued item is deleted and not created again',
     file: 'queue/queue-item.js',
-    edits: [['[itemCreation(queue, item, this.data, this.token)]', '[]']],
+    edits: [['[itemCreation(queue, item, this.data, this.token, delayMs)]', '[]']],
   },
   {
     name: 'delay-ignored',

@@ -1,0 +1,79 @@
+// `requeue` with a delay, and with options that it cannot use.
+import test from 'ava'
+import { Queue, RateLimiter } from '../../../../lib/recipes/index.js'
+import type { RequeueOptions } from '../../../../lib/recipes/queue/requeue-options.js'
+import { warningsLike } from '../../../support.js'
+import { simulated } from '../../client/simulated.js'
+import { namesIn, scene } from '../support.js'
+
+for (const temporary of [false, true]) {
+  for (const who of ['client', 'other'] as const) {
+    const name = `${who === 'client' ? 'a client' : 'a replica'}${temporary ? ', temporary' : ''}`
+    test(`a delay of requeue lets other items pass, and outlives the session (${name})`, async (t) => {
+      const found = await simulated(t)
+      const { world } = found
+      const [giver, taker] = [found[who], found[who === 'client' ? 'other' : 'client']]
+      const queue = new Queue(giver, '/jobs', { temporary })
+      await queue.put('first', { priority: 1 })
+      await queue.put('second')
+      const item = await queue.takeLocked()
+      const start = world.now
+      await item.requeue({ delay: 5000 })
+      t.false(item.held)
+      await giver.close()
+      const next = new Queue(taker, '/jobs')
+      t.is(String(await next.take()), 'second')
+      const again = await next.takeLocked()
+      t.is(String(again.data), 'first')
+      t.regex(again.path, /item-0001-\d/)
+      t.is(Math.floor((world.now - start) / 1000), 5)
+    })
+  }
+}
+
+test('the process that has put an item off ends the delay, without any taker', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await queue.put('job')
+  const item = await queue.takeLocked()
+  queue.close()
+  await item.requeue({ delay: 999.5 })
+  await world.advance(2000)
+  t.regex(namesIn(sessions[0], '/jobs/items').join(), /^item-0100-\d{10}$/)
+})
+
+test('a consumer paces each key by a limiter, and delivers each item once', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  const limiter = new RateLimiter(sessions[0], '/limits', { limit: 1, interval: 3000 })
+  for (const key of ['a', 'a', 'b', 'a']) await queue.put(key)
+  const start = world.now
+  const given: string[] = []
+  const consuming = queue.consume(
+    async (data, item) => {
+      const { allowed, retryAfter } = await limiter.consume(String(data))
+      if (!allowed) return item.requeue({ delay: retryAfter })
+      given.push(`${String(data)} ${Math.floor((world.now - start) / 3000)}`)
+    },
+    { attempts: 1 },
+  )
+  consuming.catch(() => undefined)
+  await world.advance(10_000)
+  t.deepEqual(given, ['a 0', 'b 0', 'a 1', 'a 2'])
+  t.deepEqual(namesIn(sessions[0], '/jobs/items'), [])
+})
+
+test('an unknown or invalid option of requeue warns once, and the item keeps its place', async (t) => {
+  const { sessions } = await scene(t)
+  const warnings = warningsLike(t, /^requeue/)
+  const queue = new Queue(sessions[0], '/jobs')
+  const path = await queue.put('job')
+  for (const options of [{ after: 5 }, { after: 5 }, { delay: '5' }, { delay: -1 }, null, {}]) {
+    const item = await queue.takeLocked()
+    t.is(item.path, path)
+    await item.requeue(options as RequeueOptions)
+  }
+  const said = await warnings()
+  t.is(said.length, 2)
+  t.regex(said.join('\n'), /option 'after'.*\n.*option 'delay'.*not "5"$/)
+})
