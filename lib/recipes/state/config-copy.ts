@@ -1,6 +1,7 @@
 /** The last complete values of a `ConfigSet`. An update reads only the znodes that have changed. */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { Backlog } from './backlog.js'
@@ -39,6 +40,7 @@ export class ConfigCopy {
   #stale: Set<string> | undefined
   /** The names that have changed since `takeChanged`; `undefined` if nothing has. */
   #changed: Set<string> | undefined
+  #hasWarned = false
 
   constructor(layout: Layout) {
     this.#layout = layout
@@ -105,8 +107,11 @@ export class ConfigCopy {
     try {
       return { value: session.local.getDataSync(path, { encoding: 'json' }).data, mzxid }
     } catch (error) {
-      if (codeOf(error) === 'BAD_DATA') return { value: undefined, mzxid }
-      throw error
+      if (codeOf(error) !== 'BAD_DATA') throw error
+      if (!this.#hasWarned)
+        warn(`the value at ${path} is not JSON, so the ConfigSet shows undefined`)
+      this.#hasWarned = true
+      return { value: undefined, mzxid }
     }
   }
 }

@@ -16,6 +16,7 @@ import {
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { warn } from '../../app/api/warning.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { createParents, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
@@ -45,7 +46,10 @@ export interface SetOptions extends RequestOptions {
 
 export type ConfigEvents<T, S extends Coordinator = DefaultSession> = {
   change: (value: T, version: number) => void
-  /** The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason. */
+  /**
+   * The stored value is invalid or was deleted, so `value` stays as it was. `error` is the reason. Without a listener,
+   * an invalid value causes a warning.
+   */
   invalid: (error: unknown) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
@@ -89,6 +93,8 @@ export class Config<T, S extends Coordinator = DefaultSession> {
   /** The stat of the znode that was read last. */
   #seen: Stat | null | undefined
   #pendingEvents: (() => void)[] = []
+  /** True from a warning until the next valid value. */
+  #hasWarned = false
   #isLive = true
   /** False on a client until it has read the znode. */
   #isLoaded = false
@@ -415,7 +421,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
       this.#fault = undefined
       return
     }
-    if (stat === null) return this.#refuse(noNode(this.path))
+    if (stat === null) return this.#refuse(noNode(this.path), false)
     const { version } = stat
     try {
       const { data } = this.#session.local.getDataSync(this.path, { encoding: 'json' })
@@ -423,15 +429,26 @@ export class Config<T, S extends Coordinator = DefaultSession> {
       this.#shown = { value, version }
       this.#fault = undefined
       this.#latest.push(value)
-      this.#pendingEvents.push(() => this.#listeners.emit('change', value, version))
+      this.#pendingEvents.push(() => {
+        this.#hasWarned = false
+        this.#listeners.emit('change', value, version)
+      })
     } catch (error) {
-      this.#refuse(error)
+      this.#refuse(error, stat.dataLength > 0)
     }
   }
 
-  #refuse(error: unknown): void {
+  #refuse(error: unknown, hasValue: boolean): void {
     this.#fault = error
-    this.#pendingEvents.push(() => this.#listeners.emit('invalid', error))
+    this.#pendingEvents.push(() => {
+      const isHeard = this.#listeners.emit('invalid', error)
+      if (isHeard || !hasValue || !this.#isLive || this.#hasWarned) return
+      this.#hasWarned = true
+      // The error's message may quote the value, which may be a secret.
+      warn(
+        `the value at ${this.path} is invalid, so this process does not use it. Until a valid one is stored, ready() rejects with BAD_DATA, also in a process that starts. The event 'invalid' and the property 'fault' have the reason`,
+      )
+    })
   }
 
   /** @returns false if the znode already exists. */

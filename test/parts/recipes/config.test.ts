@@ -1,6 +1,7 @@
 // `Config`: a live value that is validated. `ConfigSet`: several values that change together.
 import test from 'ava'
 import { Config, ConfigSet } from '../../../lib/recipes/index.js'
+import { warningsLike } from '../../support.js'
 import { codeOf, reasonOf, scene, watchesOf } from './support.js'
 
 interface Limits {
@@ -238,4 +239,33 @@ test('ten times the concurrent updates cost ten times the writes', async (t) => 
     new Config(zk, '/n', { validate: Number, initial: 0 }).update((n) => n + 1)
   t.is(Math.max(...(await Promise.all(Array.from({ length: 40 }, update)))), 40)
   t.true(zk.replica.status().lastZxid - before <= 3 * 40)
+})
+
+test('an invalid value without a listener warns once, and the warning does not quote it', async (t) => {
+  const [one] = (await scene(t)).sessions
+  const warnings = warningsLike(t, /\/unheard/)
+  const validate = (value: unknown): number => {
+    if (typeof value === 'number') return value
+    throw new Error(`${JSON.stringify(value)} is no number`)
+  }
+  const config = new Config(one, '/unheard', { validate, initial: 1 })
+  await config.ready()
+  for (const data of ['"secret"', 'secret', '2', 'secret', '3']) await one.setData('/unheard', data)
+  config.on('invalid', () => undefined)
+  await one.setData('/unheard', 'secret')
+  const said = await warnings()
+  t.is(said.length, 2)
+  t.regex(said.join(), /is invalid.*BAD_DATA/)
+  t.notRegex(said.join(), /secret/)
+})
+
+test('a ConfigSet warns of the first value that is not JSON', async (t) => {
+  const [one] = (await scene(t)).sessions
+  const warnings = warningsLike(t, /\/garbled/)
+  const set = new ConfigSet(one, '/garbled')
+  for (const name of ['a', 'b']) await one.createPath(`/garbled/${name}`, 'secret')
+  t.deepEqual(set.values, { a: undefined, b: undefined })
+  t.deepEqual(await warnings(), [
+    'the value at /garbled/a is not JSON, so the ConfigSet shows undefined',
+  ])
 })
