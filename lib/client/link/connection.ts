@@ -20,6 +20,7 @@ import type { ClientRequest } from '../../shell/jute/requests.js'
 import { JuteWriter } from '../../shell/jute/writer.js'
 import { ClientError, connectionLoss } from './client-error.js'
 import { checkResults } from './fitting-results.js'
+import { otherProtocol } from './other-protocol.js'
 import type { Channel, ChannelListener, Network, Target } from './network.js'
 
 export type Sendable = Exclude<ClientRequest, { kind: 'unknown' }>
@@ -186,7 +187,8 @@ export class Connection implements ChannelListener {
     } catch (error) {
       if (!(error instanceof JuteError)) throw error
       if (error.code === 'FRAME_TOO_LARGE') this.#refuseLongRead()
-      this.end(connectionLoss(`the server sent ${error.message}`, error))
+      const other = this.#timeoutMs === 0 ? otherProtocol(this.#cutter.headerText) : undefined
+      this.end(connectionLoss(other ?? `the server sent invalid data: ${error.message}`, error))
     }
   }
 
@@ -237,7 +239,7 @@ export class Connection implements ChannelListener {
     const index = xid > 0 ? -1 : this.#unnumbered.findIndex((each) => each.xid === xid)
     const pending = index === -1 ? this.#pending.first : this.#unnumbered[index]
     if (pending?.xid !== xid) {
-      throw new JuteError('BAD_VALUE', `an answer to request ${xid} out of order`)
+      throw new JuteError('BAD_VALUE', `the answer to request ${xid} is out of order`)
     }
     // The request stays pending until here, so that its receiver is called if the connection ends.
     const reply = decodeReply(frame, pending.request.kind)

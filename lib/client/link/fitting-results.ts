@@ -18,5 +18,5 @@ export function checkResults(request: ClientRequest, { body }: Reply): void {
     return kind === asked || (kind.startsWith('create') && asked.startsWith('create'))
   }
   if (results.length === operations.length && results.every(fits)) return
-  throw new JuteError('BAD_VALUE', `results that do not fit the operations of a ${request.kind}`)
+  throw new JuteError('BAD_VALUE', `the results do not fit the operations of a ${request.kind}`)
 }

@@ -48,6 +48,11 @@ export class FrameCutter {
     return this.#headerLength > 0 || this.#chunks.length > 0
   }
 
+  /** The four bytes that were last read as a length, as Latin-1 text. */
+  get headerText(): string {
+    return this.#header.toString('latin1')
+  }
+
   /** Adds received bytes. The caller must not change or use the chunk afterwards. */
   push(chunk: Uint8Array): void {
     if (chunk.length > 0) this.#chunks.push(chunk)

@@ -109,7 +109,7 @@ export class JuteReader {
   #length(): number | undefined {
     const length = this.int()
     if (length === -1) return undefined
-    if (length < 0) throw new JuteError('BAD_LENGTH', `invalid field length ${length}`)
+    if (length < 0) throw new JuteError('BAD_LENGTH', `a field has the negative length ${length}`)
     return length
   }
 

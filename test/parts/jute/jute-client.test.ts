@@ -32,7 +32,7 @@ test('an answer in the wrong order ends the connection and rejects all waiting r
   const client = await opened(t, { ...place, onEnd: (reason) => reasons.push(reason.message) })
   const answers = [1, 2, 3].map(() => refusal(client.request(GET_A)))
   t.deepEqual(await Promise.all(answers), Array(3).fill('CONNECTION_LOSS'))
-  t.deepEqual(reasons, ['the server sent an answer to request 2 out of order'])
+  t.deepEqual(reasons, ['the server sent invalid data: the answer to request 2 is out of order'])
   t.false(client.isConnected)
 })
 
@@ -108,4 +108,18 @@ test('a session that the server replaces by another counts as expired', async (t
     code: 'SESSION_EXPIRED',
     message: /0x1000000000000001 /,
   })
+})
+
+test('a server of another protocol is named', async (t) => {
+  const answers = [
+    ['HTTP/1.1 400 Bad Request\r\n\r\n', /answers in HTTP/],
+    ['\u0015\u0003\u0003\u0000\u0002\u0002\u0016', /expects TLS/],
+    ['-ERR unknown command\r\n', /like Redis/],
+    ['-DENIED Redis is running in protected mode\r\n', /like Redis/],
+    ['what?', /sent invalid data: a frame of \d+ bytes exceeds the limit/],
+  ] as const
+  for (const [answer, message] of answers) {
+    const place = await scriptedServer(t, () => undefined, Buffer.from(answer))
+    await t.throwsAsync(connect(place), { code: 'CONNECTION_LOSS', message })
+  }
 })
