@@ -50,6 +50,7 @@ const AFTER_TOKEN: OptionTable = {
 const GATEWAY: OptionTable = {
   'client-port': { value: 'PORT', help: 'where clients connect (2181); 0 lets the system choose' },
   'client-address': { value: 'ADDRESS', help: 'address that clients connect to (127.0.0.1)' },
+  'max-client-connections': { value: 'N', help: 'limit for one address (60); 0 for no limit' },
   'session-timeout': { value: 'MIN-MAX', help: 'ms that clients may ask for (4000-40000)' },
   'four-letter-words': { value: 'A,B|*', help: 'words to answer, besides srvr and isro' },
   'login-file': {

@@ -59,6 +59,7 @@ export interface ServeFlags extends TlsFlags {
   readonly peers?: string | undefined
   readonly 'client-port'?: string | undefined
   readonly 'client-address'?: string | undefined
+  readonly 'max-client-connections'?: string | undefined
   readonly 'secret-file'?: string | undefined
   readonly 'admin-port'?: string | undefined
   readonly 'admin-address'?: string | undefined
@@ -324,9 +325,13 @@ function gatewayFlags(flags: ServeFlags): GatewayOptions {
   const words = flags['four-letter-words']
   const superDigest = flags['super-digest']
   const auth = flags['require-auth']
+  const most = flags['max-client-connections']
   return {
     ...(port === undefined ? {} : { port: portOf('--client-port', port) }),
     ...(host === undefined ? {} : { host }),
+    ...(most === undefined
+      ? {}
+      : { maxClientConnections: integerOf('--max-client-connections', most) }),
     ...(words === undefined ? {} : { whitelist: words.split(',').map((word) => word.trim()) }),
     ...(superDigest === undefined ? {} : { superDigest }),
     ...timeoutsOf(flags['session-timeout']),

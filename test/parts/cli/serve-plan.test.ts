@@ -143,3 +143,13 @@ test('an ensemble.json that an editor has saved with a byte order mark is read',
   writeFileSync(join(dir, 'ensemble.json'), '\ufeff{"version":1,"size":3,"sockets":"/s"}\r\n')
   t.is(sizeOf(dir), 3)
 })
+
+test('--max-client-connections sets the limit for one address, also against a zoo.cfg', (t) => {
+  const flags = { 'max-client-connections': '0' }
+  t.is(planFromFlags({ dir: '/nowhere', ...flags }).gateway.maxClientConnections, 0)
+  t.is(plan(t, `${ALONE}maxClientCnxns=5\n`, flags).gateway.maxClientConnections, 0)
+  t.is(plan(t, `${ALONE}maxClientCnxns=5\n`).gateway.maxClientConnections, 5)
+  t.throws(() => planFromFlags({ dir: '/nowhere', 'max-client-connections': 'many' }), {
+    message: /--max-client-connections many/,
+  })
+})
