@@ -9,6 +9,7 @@ import type { Worker } from 'node:cluster'
 import { randomInt } from 'node:crypto'
 import { ownFile } from '../shell/thread/own-file.js'
 import type { Status } from '../app/session/handle.js'
+import { warn } from '../app/api/warning.js'
 import { clearTimeout, performance, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
 import { closeUntakenConnections } from './handoffs.js'
@@ -30,7 +31,7 @@ const PROBATION_MS = 500
  * The state of a worker. A worker is ready when its replica is in sync. If earlier processes listened on a port or
  * called `ready`, the new one must do so too.
  *
- * - `starting`: the process runs, but is not ready.
+ * - `starting`: the process runs, but is not ready. That includes a process whose replica has lost its leader.
  * - `ready`: the process is ready.
  * - `stopping`: the process was told to end.
  * - `waiting`: the process has ended unexpectedly, and will be started again.
@@ -247,7 +248,13 @@ export class SupervisedWorker {
   #terminate(): void {
     const worker = this.#worker
     worker?.process.kill('SIGTERM')
-    this.#killing = setTimeout(() => worker?.process.kill('SIGKILL'), this.#program.stopMs)
+    const { stopMs } = this.#program
+    this.#killing = setTimeout(() => {
+      warn(
+        `worker ${this.number} is killed: process ${worker?.process.pid} has not ended within ${stopMs} ms after SIGTERM. The option stopTimeout of startWorkers must be longer than the program's shutdown, including the timeout of drain()`,
+      )
+      worker?.process.kill('SIGKILL')
+    }, stopMs)
   }
 
   #onEnd(death: Death): void {

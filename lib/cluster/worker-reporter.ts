@@ -1,6 +1,7 @@
 /** Reports the state of the replicas of one worker to the primary process, and handles SIGTERM. */
 import type { Worker } from 'node:cluster'
 import { once } from 'node:events'
+import { warn } from '../app/api/warning.js'
 import type { ReplicaMessage } from '../app/join/join.js'
 import type { Session } from '../app/session/session.js'
 import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
@@ -89,7 +90,14 @@ export class WorkerReporter {
     const drained = this.#sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
     // This drain is never over, so that no call of the program rejects.
     for (const jobs of drained) jobs.drain(new Promise(() => undefined))
-    await within(this.#drainMs, Promise.all([disconnected, ...drained.map((jobs) => jobs.idle())]))
+    let hasJobs = true
+    const idle = Promise.all(drained.map((jobs) => jobs.idle())).then(() => (hasJobs = false))
+    await within(this.#drainMs, Promise.all([disconnected, idle]))
+    if (hasJobs) {
+      warn(
+        `this worker ends with unfinished jobs, ${this.#drainMs} ms after SIGTERM. A longer stopTimeout of startWorkers gives them more time`,
+      )
+    }
     // The end is orderly, so a queue must not count it as a death.
     for (const { jobs } of this.#sessions) jobs.all.close()
     // A sync settles after all earlier requests of its session.

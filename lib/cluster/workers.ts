@@ -7,6 +7,7 @@ import { onAbort } from '../app/api/abort.js'
 import { badArguments, checkOptions, checkSignal } from '../app/api/arguments.js'
 import { Listeners } from '../app/api/listeners.js'
 import { refusalError } from '../app/api/refusal.js'
+import { warn } from '../app/api/warning.js'
 import {
   clearInterval,
   clearTimeout,
@@ -285,10 +286,6 @@ export class Workers {
     const numbers = waiting.map(({ number }) => number).join(', ')
     warn(`workers ${numbers} are not ready yet`)
   }
-}
-
-function warn(message: string): void {
-  process.emitWarning(message, { type: 'VivariumWarning' })
 }
 
 /** Returns the position of a worker in the order of ending. Lower numbers are ended first. */
