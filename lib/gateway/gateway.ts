@@ -1,5 +1,6 @@
 /** The gateway's server: it accepts ZooKeeper clients and keeps track of their connections. */
 import createDebug from 'debug'
+import cluster from 'node:cluster'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { countGateway } from '../app/view/gateway-count.js'
@@ -91,11 +92,12 @@ export class Gateway {
 
   /** @throws The error of `listen`: the port is in use, or not allowed. */
   async listen(): Promise<void> {
-    const { port, host } = this.#options
+    const { port, host, sharePort } = this.#options
     await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject)
-      this.#server.listen({ port, host, exclusive: true }, () => {
-        this.#server.off('error', reject)
+      const onError = (error: Error): void => reject(sharePort ? error : withSharingHint(error))
+      this.#server.once('error', onError)
+      this.#server.listen({ port, host, exclusive: !sharePort }, () => {
+        this.#server.off('error', onError)
         resolve()
       })
     })
@@ -202,6 +204,8 @@ export class Gateway {
    * their session is alive. Clients in read-only mode are disconnected when there is a leader again.
    */
   #sweep(): void {
+    // A worker that disconnects closes its shared servers and waits for their connections. Clients never end theirs.
+    if (this.#options.sharePort && !this.#server.listening) void this.close()
     const now = this.#clock.mono()
     if (this.#sessions.isServing) this.#servedAt = now
     const isReadOnly = this.#isReadOnly
@@ -246,6 +250,14 @@ export class Gateway {
       },
     }
   }
+}
+
+/** In a worker of node:cluster, a port is usually in use because another worker runs the same program. */
+function withSharingHint(error: NodeJS.ErrnoException): Error {
+  if (error.code !== 'EADDRINUSE' || !cluster.isWorker) return error
+  const hint =
+    'Another worker may have this port, because gateways do not share one by default. Pass `sharePort: true` to serve() in all workers, or give each its own port'
+  return Object.assign(new Error(`${error.message}. ${hint}`), error)
 }
 
 /**

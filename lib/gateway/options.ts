@@ -19,6 +19,11 @@ export interface GatewayOptions {
    * the gateway only in a trusted network.
    */
   readonly host?: string | undefined
+  /**
+   * Workers of node:cluster share the port, as their HTTP servers do. It has no effect in other processes. Default:
+   * false.
+   */
+  readonly sharePort?: boolean | undefined
   /** Encrypts the connections. With `ca`, clients must show a certificate. */
   readonly tls?: TlsOptions | undefined
   /**
@@ -59,6 +64,7 @@ export interface GatewayOptions {
 export interface CheckedOptions {
   readonly port: number
   readonly host: string
+  readonly sharePort: boolean
   readonly tls: CheckedTls | undefined
   readonly tickMs: number
   readonly timeoutMsMin: number
@@ -79,6 +85,7 @@ export const VERSION = '3.9.0-vivarium, built on 01/02/2026 15:04 UTC'
 const NAMES: ReadonlySet<string> = new Set([
   'port',
   'host',
+  'sharePort',
   'tls',
   'tickTime',
   'minSessionTimeout',
@@ -114,6 +121,7 @@ export function checkOptions(options: GatewayOptions = {}): CheckedOptions {
   return {
     port: integer('port', options.port ?? 2181, 0, 65_535),
     host: text('host', options.host ?? '127.0.0.1'),
+    sharePort: flag('sharePort', options.sharePort ?? false),
     tls: options.tls === undefined ? undefined : checkEncryption(options.tls),
     tickMs,
     timeoutMsMin: clampTimeout(least),

@@ -1,0 +1,67 @@
+/** Gateways in workers, and workers that outlast `stopTimeout`. */
+import cluster from 'node:cluster'
+import { pathToFileURL } from 'node:url'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { connect } from '../../../lib/client/index.js'
+import { startWorkers } from '../../../lib/cluster/index.js'
+import type { Workers, WorkersOptions } from '../../../lib/cluster/index.js'
+import { eventually, freePorts, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
+import { writeProgram } from './support.js'
+
+/** A limit only for tests that hang. */
+const HANG_MS = 240_000
+
+function moduleUrl(name: string): string {
+  return pathToFileURL(rootPath(`dist/module/${name}.js`)).href
+}
+
+/** Resolves when each worker has sent a text. `said` gets later texts too. */
+async function start(
+  t: ExecutionContext,
+  rest: string,
+  options: Pick<WorkersOptions, 'workers' | 'stopTimeout'>,
+): Promise<{ workers: Workers; said: string[] }> {
+  t.timeout(HANG_MS)
+  const said: string[] = []
+  const note = (_: unknown, message: unknown): void => {
+    if (typeof message === 'string') said.push(message)
+  }
+  cluster.on('message', note)
+  t.teardown(() => void cluster.off('message', note))
+  const dir = temporaryDirectory(t)
+  const exec = writeProgram(dir, rest, true)
+  const workers = await startWorkers({ dir: `${dir}/data`, exec, ...options })
+  t.teardown(() => workers.close())
+  await eventually('the programs run', () => said.length === options.workers, HANG_MS)
+  return { workers, said }
+}
+
+test.serial(
+  'workers share a gateway’s port with `sharePort`, and the error names it',
+  async (t) => {
+    const port = await freePorts(2)
+    const rest = `const { serve } = await import('${moduleUrl('gateway')}')
+    const failure = await serve(zk.replica, { port: ${port + 1} }).then(() => '', (error) => error.code + error.stack)
+    await serve(zk.replica, { port: ${port}, sharePort: true })
+    process.send(failure)`
+    // A worker that waited for its clients would outlast the test.
+    const { workers, said } = await start(t, rest, { workers: 2, stopTimeout: 10 * HANG_MS })
+    t.regex(said.join(''), /^EADDRINUSE.*`sharePort: true`/)
+    const client = await connect(`127.0.0.1:${port}`, { sessionTimeout: 40_000 })
+    t.teardown(() => client.close())
+    await client.create('/here', '', { ephemeral: true })
+    await workers.restart()
+    t.not(await client.patient.exists('/here'), null)
+  },
+)
+
+test.serial('a worker that outlasts `stopTimeout` is killed with a warning', async (t) => {
+  const warnings = warningsLike(t, /stopTimeout/)
+  const rest = `process.on('SIGTERM', () => undefined)
+    setInterval(() => undefined, 1000)
+    process.send('begun')`
+  const { workers } = await start(t, rest, { workers: 1, stopTimeout: 50 })
+  await workers.close()
+  t.regex((await warnings()).join(), /^worker 1 is killed: .* within 50 ms/)
+})
