@@ -64,6 +64,8 @@ export interface LinkListener {
    * the first `onConnected`. Without this method, the link sends only pings.
    */
   onLease?(sent: Moment): void
+  /** Called before the receiver. It alone may throw: a `JuteError` ends the connection. */
+  checkReply?(reply: Reply): void
   /** False for an ephemeral of the session on which nothing rests. Default: true. */
   needsLease?(path: string): boolean
   /** `timeoutMs` has fallen. That also holds for the moments of earlier calls of `onLease`. */
@@ -76,6 +78,8 @@ const ATTEMPT_MS_MIN = 1000
 const OPENING_MS_MIN = 2000
 /** A connection that has lasted this long resets the pauses between attempts. */
 const STEADY_MS = 50
+/** After these errors, the next attempt may succeed. */
+const PASSING: ReadonlySet<number> = new Set([WIRE_ERROR.THROTTLED_OP, WIRE_ERROR.CONNECTION_LOSS])
 const NO_PASSWORD = new Uint8Array(16)
 
 export class Link {
@@ -291,14 +295,20 @@ export class Link {
     this.#listener?.onConnected()
   }
 
-  #onReply(connection: Connection, request: Sendable, { zxid, err }: Reply): void {
+  #onReply(connection: Connection, request: Sendable, reply: Reply): void {
+    const { zxid, err } = reply
+    this.#listener?.checkReply?.(reply)
     if (zxid > this.#lastZxid) this.#lastZxid = zxid
     if (this.#phase === 'connected') this.#watchedZxid = this.#lastZxid
     if (err === 0) return
     if (err === WIRE_ERROR.SESSION_MOVED) {
       connection.end(connectionLoss('the server no longer has the session'))
     } else if (err === WIRE_ERROR.SESSION_EXPIRED) this.#end('expired', refusalOf(err, request))
-    else if (this.#isFinal(request, err)) this.#end('refused', refusalOf(err, request))
+    else if (this.#isFinal(request, err)) {
+      const refusal = refusalOf(err, request)
+      if (PASSING.has(err)) connection.end(connectionLoss(refusal.message, refusal))
+      else this.#end('refused', refusal)
+    }
   }
 
   /** True if the session cannot work after this answer. */

@@ -30,7 +30,7 @@ import type { ClientHost } from './client-host.js'
 import type { ReadBody, ReadResult } from './flights.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
 import { isReceipt } from './receipts.js'
-import { codeOfErr, isGateway } from './wire.js'
+import { checkNumbers, codeOfErr, isGateway } from './wire.js'
 
 /** A server that restarts is no reason for a warning. */
 const PATIENCE_MS = 2000
@@ -86,6 +86,7 @@ export class ClientCore extends SessionCore {
       onDisconnected: (reason) => this.#onDisconnected(reason),
       onEnd: (why, error) => this.#onEnd(why, error),
       onLease: (sent) => this.#onLease(sent),
+      checkReply: checkNumbers,
       needsLease: (path) => !isReceipt(path),
       onShorterTimeout: () => this.#onShorterTimeout(),
       onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),

@@ -14,6 +14,7 @@ import type {
 import { CONTAINER, KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
 import type { Stat } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { JuteError } from '../../shell/jute/jute-error.js'
 import type { Long } from '../../shell/jute/long.js'
 import { CREATE_FLAGS, errorName } from '../../shell/jute/opcodes.js'
 import type { WriteOperation } from '../../shell/jute/operations.js'
@@ -80,6 +81,21 @@ export function wireOperation(operation: Operation, link: Link): WriteOperation 
     return { kind: 'createContainer', path, data, acl, flags: CREATE_FLAGS.container }
   const flags = sequential ? CREATE_FLAGS.persistentSequentialTTL : CREATE_FLAGS.persistentTTL
   return { kind: 'createTTL', path, data, acl, flags, ttl: retention }
+}
+
+/** @throws JuteError if a zxid or a time does not fit a number. That takes two million elections. */
+export function checkNumbers(reply: Reply): void {
+  const { zxid, body } = reply
+  if (typeof zxid === 'number' && hasNumbers(body) && resultsOf(reply).every(hasNumbers)) return
+  throw new JuteError('BAD_VALUE', 'a zxid or a time above 2^53')
+}
+
+function hasNumbers(part: Reply['body'] | WireResult): boolean {
+  if (part === undefined || !('stat' in part)) return true
+  const { czxid, mzxid, pzxid, ctime, mtime } = part.stat
+  const hasZxids =
+    typeof czxid === 'number' && typeof mzxid === 'number' && typeof pzxid === 'number'
+  return hasZxids && typeof ctime === 'number' && typeof mtime === 'number'
 }
 
 /** Zxids and times fit a number. `ephemeralOwner` may be a bigint, as the type of a client says. */

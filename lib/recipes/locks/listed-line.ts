@@ -251,7 +251,8 @@ async function list({ session, path, rule, queueData }: TurnRules): Promise<List
       await initQueueData(session, path, queueData!, own.stat)
     } catch (error) {
       if (codeOf(error) === 'NO_NODE') return { contenders: [] }
-      if (codeOf(error) !== 'CONNECTION_LOSS') return { contenders: [], error }
+      if (codeOf(error) !== 'CONNECTION_LOSS' || session.endReason !== undefined)
+        return { contenders: [], error }
     }
   }
 }

@@ -7,18 +7,18 @@ import type { Network } from '../../../lib/client/link/network.js'
 import { op } from '../../../lib/index.js'
 import { Cache } from '../../../lib/recipes/index.js'
 import { FrameCutter } from '../../../lib/shell/jute/frames.js'
-import { XID } from '../../../lib/shell/jute/opcodes.js'
+import { WIRE_ERROR, XID } from '../../../lib/shell/jute/opcodes.js'
 import { decodeReply, decodeReplyHeader } from '../../../lib/shell/jute/replies.js'
 import type { Reply } from '../../../lib/shell/jute/replies.js'
 import { decodeRequest } from '../../../lib/shell/jute/requests.js'
 import type { RequestKind } from '../../../lib/shell/jute/requests.js'
 import type { OperationResult } from '../../../lib/shell/jute/results.js'
 import { encodeReply } from '../jute/encode.js'
-import { simulated, TIMEOUT_MS } from './simulated.js'
+import { linkOf, simulated, TIMEOUT_MS } from './simulated.js'
 import type { Scene } from './simulated.js'
 
 /** Returns the bytes that replace an answer, or `undefined` to keep it. */
-type Forge = (reply: Reply) => Uint8Array | undefined
+type Forge = (reply: Reply, kind: RequestKind) => Uint8Array | undefined
 
 /** Opens a further client, whose answers pass through `forge`. */
 function connectThrough({ machine, gateways }: Scene, forge: Forge): Promise<Client> {
@@ -29,7 +29,7 @@ function connectThrough({ machine, gateways }: Scene, forge: Forge): Promise<Cli
       const kinds = new Map<number, RequestKind>()
       const forged = (frame: Uint8Array): Uint8Array | undefined => {
         const kind = kinds.size > 0 ? kinds.get(decodeReplyHeader(frame).xid) : undefined
-        return kind && forge(decodeReply(frame, kind))
+        return kind && forge(decodeReply(frame, kind), kind)
       }
       const onData = (chunk: Uint8Array): void => {
         for (const frame of framesIn(down, chunk))
@@ -102,6 +102,34 @@ test('a multiRead with too few results is sent again', async (t) => {
   })
   t.like(await client.multiRead([op.getData('/')]), [{ kind: 'getData' }])
 })
+
+test('a stat with an impossible zxid costs only the connection', async (t) => {
+  const scene = await simulated(t)
+  let isArmed = true
+  const client = await connectThrough(scene, (reply) => {
+    if (!isArmed || reply.body?.kind !== 'exists') return undefined
+    isArmed = false
+    return encodeReply(reply, { kind: 'exists', stat: { ...reply.body.stat, czxid: 2n ** 60n } })
+  })
+  t.is((await client.exists('/'))?.czxid, 0)
+})
+
+for (const name of ['THROTTLED_OP', 'CONNECTION_LOSS'] as const) {
+  test(`the session survives if a server answers its watches with ${name}`, async (t) => {
+    const scene = await simulated(t)
+    let isArmed = true
+    const client = await connectThrough(scene, (reply, kind) => {
+      if (!isArmed || kind !== 'setWatches') return undefined
+      isArmed = false
+      return encodeReply({ ...reply, err: WIRE_ERROR[name] })
+    })
+    const events: string[] = []
+    await client.exists('/a', { watch: ({ type }) => events.push(type) })
+    linkOf(client).move()
+    await client.create('/a')
+    t.deepEqual([isArmed, events], [false, ['NodeCreated']])
+  })
+}
 
 test('a read whose answer is too large rejects, and the session goes on', async (t) => {
   const scene = await simulated(t)
