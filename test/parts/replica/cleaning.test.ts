@@ -2,7 +2,12 @@
 import test from 'ava'
 import { CLEANED_MAX } from '../../../lib/core/base/limits.js'
 import { CONTAINER } from '../../../lib/core/protocol/retention.js'
-import type { CreateOperation, Operation, SessionId } from '../../../lib/core/protocol/request.js'
+import type {
+  CreateOperation,
+  DeleteOperation,
+  Operation,
+  SessionId,
+} from '../../../lib/core/protocol/request.js'
 import type { ReplicaBounds } from '../../../lib/core/replica/options.js'
 import { Cluster } from './cluster.js'
 import type { Node } from './cluster.js'
@@ -87,7 +92,7 @@ function writer(cluster: Cluster, session: SessionId): (operations: Operation[])
   return (operations) => cluster.write(1, session, ++cxid, { kind: 'multi', operations })
 }
 
-function remove(path: string): Operation {
+function remove(path: string): DeleteOperation {
   return { kind: 'delete', path, version: -1 }
 }
 
@@ -124,6 +129,31 @@ test('while znodes are due, the leader deletes one more for each that is created
     cluster.write(leader.id, session, cxid, { kind: 'multi', operations: expiring(`${cxid}`) })
   cluster.releaseUntil(leader.id, () => tree.get('/2-0') !== undefined)
   t.true(counted(cluster, 'ttlDeleted') >= CLEANED_MAX + 2000)
+})
+
+test('empty containers share a txn, and one that is used again holds up no other', (t) => {
+  const { cluster, session } = started(3)
+  const paths = Array.from({ length: CLEANED_MAX }, (_, index) => `/box-${index}`)
+  const use = (path: string): Operation[] => [create(`${path}/child`), remove(`${path}/child`)]
+  writer(cluster, session)(paths.flatMap((path) => [create(path, CONTAINER), ...use(path)]))
+  const leader = cluster.leader!
+  const own = cluster.openSession(leader.id, 2, DAY_MS)
+  const { history } = leader.replica!.loaded!
+  // The new child is only proposed when the containers become due.
+  cluster.hold(leader.id)
+  cluster.write(leader.id, own, 1, create('/box-7/child'))
+  const before = history.lastZxid
+  cluster.run(2500)
+  t.is(history.lastZxid - before, 1)
+  cluster.release(leader.id)
+  t.deepEqual(
+    paths.filter((path) => has(cluster, path).includes(true)),
+    ['/box-7'],
+  )
+  t.is(counted(cluster, 'containersDeleted'), CLEANED_MAX - 1)
+  cluster.write(leader.id, own, 2, remove('/box-7/child'))
+  cluster.run(2500)
+  t.deepEqual(has(cluster, '/box-7'), [false, false, false])
 })
 
 test('a chain of unused containers goes as quickly as a single one', (t) => {

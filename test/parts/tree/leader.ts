@@ -79,7 +79,7 @@ export class Leader {
 
   /** Prepares the deletion of an expired znode; `undefined` if it has not expired. */
   clean(path: string): TxnBody | undefined {
-    const txn = prepareDeleteExpired(this.overlay, path, this.nextZxid, this.wall)
+    const txn = prepareDeleteExpired(this.overlay, new Set([path]), this.nextZxid, this.wall)
     return txn && this.#append(txn).body
   }
 

@@ -202,10 +202,23 @@ export class Model implements Base {
   }
 
   /**
-   * The leader deletes a container or an expired znode, by its own clock. Returns the reason if that is not allowed.
+   * The leader deletes containers or expired znodes, by its own clock. Returns the reason if that is not allowed.
    */
-  clean(zxid: Zxid, timeMs: number, path: string): string | undefined {
+  clean(zxid: Zxid, timeMs: number, paths: readonly string[]): string | undefined {
     this.#begin(zxid)
+    if (new Set(paths).size < paths.length) return 'is deleted twice'
+    const draft = new Draft(this, zxid, timeMs)
+    for (const path of paths) {
+      const reason = this.#whyKept(timeMs, path)
+      if (reason !== undefined) return reason
+      draft.remove(path)
+    }
+    this.#commit(zxid, draft)
+    this.#end(zxid)
+    return undefined
+  }
+
+  #whyKept(timeMs: number, path: string): string | undefined {
     const znode = this.znode(path)
     if (znode === undefined) return 'is not there'
     const { retention, created, mtime } = znode
@@ -213,10 +226,6 @@ export class Model implements Base {
     if (childCount(znode) > 0) return 'has children'
     if (retention > 0 && timeMs - mtime <= retention) return `has lived for ${timeMs - mtime} ms`
     if (retention < 0 && created === 0 && timeMs - mtime <= NEVER_USED_MS) return 'was never used'
-    const draft = new Draft(this, zxid, timeMs)
-    draft.remove(path)
-    this.#commit(zxid, draft)
-    this.#end(zxid)
     return undefined
   }
 

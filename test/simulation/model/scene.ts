@@ -59,7 +59,7 @@ export class Scene {
 
   /** Runs the leader's cleaner at the time `EPOCH_MS + ms`. */
   clean(path: string, ms: number): string | undefined {
-    return this.model.clean(this.zxid + 1, EPOCH_MS + ms, path)
+    return this.model.clean(this.zxid + 1, EPOCH_MS + ms, [path])
   }
 
   create(path: string, data = '', session: SessionId = this.session): Executed {

@@ -3,6 +3,8 @@
  *
  * One batch of deletions is undecided at a time, so other writes wait behind few of them. Besides, each new container or
  * TTL znode pays for one more deletion. So the deletions keep pace with any rate of creations.
+ *
+ * Containers share a txn, because locks with a key in their path leave one behind for each use.
  */
 import { Fifo } from '../../base/fifo.js'
 import { CLEANED_MAX, CLEANER_EXAMINED_MAX, CLEANER_INTERVAL_MS } from '../../base/limits.js'
@@ -22,15 +24,21 @@ export interface Cleaned {
   readonly ttlDeleted: number
 }
 
+/** The znodes to delete in one txn: several containers, or one other znode. */
+export interface Deletion {
+  readonly retention: Retention
+  readonly paths: ReadonlySet<string>
+}
+
 const NOTHING_CLEANED: Cleaned = Object.freeze({ containersDeleted: 0, ttlDeleted: 0 })
-const NO_PATHS: readonly string[] = Object.freeze([])
+const NO_DELETIONS: readonly Deletion[] = Object.freeze([])
 
 export class Cleaner {
   readonly #overlay: Overlay
   readonly #expired: ExpiredZnodes
   /** The deletions that are proposed and not applied yet, oldest first. */
   readonly #proposed = new Fifo<{ readonly zxid: Zxid; readonly retention: Retention }>()
-  /** The number of paths from `take` that `prepare` has not got yet. */
+  /** The number of deletions from `take` that `prepare` has not got yet. */
   #waiting = 0
   /** The number of containers and TTL znodes that were created since the last `take`. */
   #created = 0
@@ -50,38 +58,40 @@ export class Cleaner {
     this.#expired.check(now, CLEANER_EXAMINED_MAX)
   }
 
-  /** Returns the paths to delete next. The caller must pass each of them to `prepare`. */
-  take(): readonly string[] {
+  /** Returns what to delete next. The caller must pass each of these to `prepare`. */
+  take(): readonly Deletion[] {
     const isIdle = this.#waiting === 0 && this.#proposed.length === 0
     const count = this.#created + (isIdle ? CLEANED_MAX : 0)
     this.#created = 0
-    let paths: string[] | undefined
+    let deletions: { retention: Retention; paths: Set<string> }[] | undefined
     for (let taken = 0; taken < count; taken++) {
       const path = this.#expired.take()
       if (path === undefined) break
-      paths ??= []
-      paths.push(path)
-      this.#waiting += 1
+      const znode = this.#overlay.get(path)
+      const retention = znode === undefined ? KEPT : retentionOf(znode)
+      deletions ??= []
+      const last = deletions.at(-1)
+      const isShared = retention === CONTAINER && last?.retention === CONTAINER
+      if (isShared && last.paths.size < CLEANED_MAX) last.paths.add(path)
+      else deletions.push({ retention, paths: new Set([path]) })
     }
-    return paths ?? NO_PATHS
+    this.#waiting += deletions?.length ?? 0
+    return deletions ?? NO_DELETIONS
   }
 
-  /** Makes the txn that deletes the znode; `undefined` if the znode is gone or no longer expired. */
-  prepare(path: string, zxid: Zxid, wall: number): Txn | undefined {
+  /** Makes the txn that deletes the znodes; `undefined` if each is gone or no longer expired. */
+  prepare({ retention, paths }: Deletion, zxid: Zxid, wall: number): Txn | undefined {
     this.#waiting -= 1
-    const znode = this.#overlay.get(path)
-    const retention = znode === undefined ? KEPT : retentionOf(znode)
-    const txn = prepareDeleteExpired(this.#overlay, path, zxid, wall)
-    if (txn === undefined) {
-      this.#expired.note(path)
-      return undefined
-    }
+    const txn = prepareDeleteExpired(this.#overlay, paths, zxid, wall)
+    const deleted = new Set(txn === undefined ? [] : deletedBy(txn))
+    for (const path of paths) if (!deleted.has(path)) this.#expired.note(path)
+    if (txn === undefined) return undefined
     this.#proposed.push({ zxid, retention })
     const { containersDeleted, ttlDeleted } = this.#cleaned
     this.#cleaned =
       retention === CONTAINER
-        ? { containersDeleted: containersDeleted + 1, ttlDeleted }
-        : { containersDeleted, ttlDeleted: ttlDeleted + 1 }
+        ? { containersDeleted: containersDeleted + deleted.size, ttlDeleted }
+        : { containersDeleted, ttlDeleted: ttlDeleted + deleted.size }
     return txn
   }
 
@@ -97,4 +107,9 @@ export class Cleaner {
     this.#cleaned = NOTHING_CLEANED
     return cleaned
   }
+}
+
+function deletedBy({ body }: Txn): string[] {
+  const operations = body.kind === 'multi' ? body.operations : [body]
+  return operations.flatMap((each) => (each.kind === 'delete' ? [each.path] : []))
 }

@@ -31,6 +31,7 @@ import type { History } from '../../zab/history.js'
 import type { Leading } from '../../zab/leading.js'
 import type { LinkNumber } from '../../zab/links.js'
 import { Cleaner } from './cleaner.js'
+import type { Deletion } from './cleaner.js'
 import type { Instant } from '../input.js'
 import { Leases, pingPauseMs } from './leases.js'
 import type { Confirmation, ReportSource } from './leases.js'
@@ -46,7 +47,7 @@ type Work =
    * has its turn.
    */
   | { readonly kind: 'expire'; readonly session: SessionId; readonly attached: Zxid }
-  | { readonly kind: 'clean'; readonly path: string }
+  | { readonly kind: 'clean'; readonly deletion: Deletion }
   | { readonly kind: 'register'; readonly member: NewMember; readonly vote: boolean }
   /** Gives a vote to an observer that is to become a voter. */
   | { readonly kind: 'grant'; readonly member: NewMember }
@@ -120,7 +121,7 @@ export class Proposer {
    * zxids.
    */
   propose(now: Instant): boolean {
-    for (const path of this.cleaner.take()) this.#intake.push({ kind: 'clean', path })
+    for (const deletion of this.cleaner.take()) this.#intake.push({ kind: 'clean', deletion })
     let taken = 0
     // Proposals pause while the log is too large, as when a running snapshot prevents trimming. The log must fit into
     // the send queue of a link, because a learner may be sent all of it at once.
@@ -288,7 +289,7 @@ export class Proposer {
       this.#leases.reopen(mono, session)
       return undefined
     }
-    if (work.kind === 'clean') return this.cleaner.prepare(work.path, zxid, wall)
+    if (work.kind === 'clean') return this.cleaner.prepare(work.deletion, zxid, wall)
     if (work.kind === 'grant') return this.#prepareRegister(work.member, true, zxid, wall)
     if (work.kind === 'register') {
       const { member, vote } = work

@@ -25,6 +25,7 @@ import type { MemberRecord } from '../record.js'
 import { NO_GROWTH, addSizes, growthBy } from '../state-size.js'
 import type {
   CloseSessionTxn,
+  DeleteTxn,
   ErrorTxn,
   OperationTxn,
   ReconfigureTxn,
@@ -130,18 +131,22 @@ export function prepareCloseSession(
 }
 
 /**
- * Makes the txn by which the leader deletes a container or a TTL znode. `undefined` if the znode is gone, has children,
- * or is no longer expired.
+ * Makes the txn by which the leader deletes containers or TTL znodes. It leaves out each znode that is gone, has
+ * children, or is no longer expired. `undefined` if none remains.
  */
 export function prepareDeleteExpired(
   overlay: Overlay,
-  path: string,
+  paths: ReadonlySet<string>,
   zxid: Zxid,
   wall: number,
 ): Txn | undefined {
-  const znode = overlay.get(path)
-  if (znode === undefined || !isExpired(znode, wall)) return undefined
-  return prepareOwn(overlay, { kind: 'delete', path }, zxid, wall)
+  const operations: DeleteTxn[] = []
+  for (const path of paths) {
+    const znode = overlay.get(path)
+    if (znode !== undefined && isExpired(znode, wall)) operations.push({ kind: 'delete', path })
+  }
+  const body = operations.length > 1 ? ({ kind: 'multi', operations } as const) : operations[0]
+  return body && prepareOwn(overlay, body, zxid, wall)
 }
 
 /**

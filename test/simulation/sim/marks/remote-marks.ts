@@ -83,7 +83,7 @@ export class RemoteMarks extends Watcher {
       case 'delete':
         return this.#operated(body, origin === undefined)
       case 'multi':
-        for (const operation of body.operations) this.#operated(operation, false)
+        for (const operation of body.operations) this.#operated(operation, origin === undefined)
         return
       default:
     }

@@ -76,7 +76,16 @@ export class Modelled implements Checker {
       case 'attachSession':
         return this.#may(where, model.attachSession(zxid, body.session, body.origin))
       case 'delete':
-        return this.#may(where, model.clean(zxid, time, body.path))
+        return this.#may(where, model.clean(zxid, time, [body.path]))
+      case 'multi': {
+        const paths = body.operations.flatMap((each) => (each.kind === 'delete' ? [each.path] : []))
+        demand(
+          paths.length === body.operations.length,
+          this.name,
+          () => `nobody asked for ${where}`,
+        )
+        return this.#may(where, model.clean(zxid, time, paths))
+      }
       case 'closeSession': {
         const { session, paths } = body
         demand(

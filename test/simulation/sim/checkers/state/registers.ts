@@ -129,8 +129,9 @@ export class Registers implements Checker {
     const { origin, body } = txn
     this.#decidedAt.set(zxid, this.#at)
     const request = this.#attachments.decided(entry)
-    // The leader has deleted a container or an expired znode.
-    if (origin === undefined && body.kind === 'delete') this.#cleaned(body.path)
+    // The leader has deleted containers or an expired znode.
+    for (const each of body.kind === 'multi' ? body.operations : [body])
+      if (origin === undefined && each.kind === 'delete') this.#cleaned(each.path)
     const closed = body.kind === 'register' ? body.closed : [body]
     for (const each of closed)
       if (each.kind === 'closeSession') this.#ended.set(each.session, this.#at)
