@@ -130,7 +130,7 @@ export class Ownership implements LockHandle<Coordinator> {
     return this.#isThere
       ? refusalError({
           code: 'CONNECTION_LOSS',
-          message: `${this.#path} is not held any more: the session's lease lapsed, or it was released`,
+          message: `${this.#path} is not held any more: the session's lease lapsed (the process was paused, or reached no leader), or it was released`,
         })
       : refusalError({
           code: 'NO_NODE',
