@@ -237,11 +237,6 @@ export class SessionCore implements ViewSession, WatchOwner {
     microtask(() => this.#collecting === submit && this.submitCollected())
   }
 
-  /** Tells the host that several requests may follow within a few microtasks. They then share an fsync. */
-  gather(): void {
-    this.#host.gather?.()
-  }
-
   submitCollected(): void {
     const submit = this.#collecting
     this.#collecting = undefined

@@ -96,8 +96,6 @@ export interface SessionHost {
   request(core: ViewSession, caller: Caller): void
   /** Sends the session's requests in a microtask. */
   flushLater(core: ViewSession): void
-  /** Sends the requests of the next few microtasks in one message. Only a View has it. */
-  gather?(): void
   /** The session has ended: removes it from the View. */
   forget(core: ViewSession): void
 }

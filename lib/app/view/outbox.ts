@@ -11,9 +11,6 @@ import type { Digest } from '../../core/tree/txn.js'
 import { microtask } from '../api/microtask.js'
 import type { ViewPort } from '../session/port.js'
 
-/** Enough for an answer to pass through a recipe and its caller, and to cause the next request. */
-const GATHERING_MICROTASKS = 32
-
 export class Outbox {
   readonly #port: ViewPort
   readonly #collect: (outbox: Outbox) => void
@@ -23,8 +20,6 @@ export class Outbox {
   /** The number of messages with txns or snapshot parts that the View has not acknowledged to the replica yet. */
   #unackedInputs = 0
   #isScheduled = false
-  /** The number of times that the scheduled flush lets other microtasks go first. */
-  #yields = 0
   #stopped = false
 
   /**
@@ -73,21 +68,7 @@ export class Outbox {
     microtask(this.#flush)
   }
 
-  /**
-   * Lets the next flush wait for a chain of microtasks, so that it also takes the requests at its end. A replica begins
-   * to store the first message at once, and a second one would wait for that fsync before it gets its own.
-   */
-  gather(): void {
-    if (this.#yields === 0) this.#yields = GATHERING_MICROTASKS
-    this.flushLater()
-  }
-
-  readonly #flush = (): void => {
-    // A heartbeat must not wait, because one of those microtasks may block the thread.
-    this.#yields = this.#outputs.length > 0 ? 0 : Math.max(this.#yields - 1, 0)
-    if (this.#yields > 0) microtask(this.#flush)
-    else this.flush()
-  }
+  readonly #flush = (): void => this.flush()
 
   flush(): void {
     if (this.#stopped) return

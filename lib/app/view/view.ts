@@ -216,10 +216,6 @@ export class View implements SessionHost {
     this.#outbox.flushLater()
   }
 
-  gather(): void {
-    this.#outbox.gather()
-  }
-
   forget(core: ViewSession): void {
     this.#sessions.forget(core)
     this.#heartbeats.stopIfIdle()

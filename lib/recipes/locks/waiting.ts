@@ -172,13 +172,8 @@ function awaitTurn<T>(
         if (codeOf(error) !== 'CONNECTION_LOSS') finish(() => reject(session.endReason ?? error))
       }
     }
-    const onTurn = (): void => {
-      // A quick release goes with the next call of the last holder, if that is in this process.
-      session.scope.core.gather()
-      check()
-    }
     check()
-    stops?.push(outlook.onTurn(entry, onTurn), onAliveChange(session, check))
+    stops?.push(outlook.onTurn(entry, check), onAliveChange(session, check))
     if (signal !== undefined)
       stops?.push(onAbort(signal, () => finish(() => reject(signal.reason))))
   })

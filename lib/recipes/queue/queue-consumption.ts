@@ -124,8 +124,6 @@ export class Consumption {
   async #work(first: Taking, company: Company): Promise<void> {
     for (let taking: Taking | undefined = first; taking !== undefined;) {
       const item = await taking.locking
-      // The writes of a quick consumer go with the removal.
-      this.#session.scope.core.gather()
       const isProcessed = item !== undefined && (await this.#process(item, taking.isAlone))
       const removal = isProcessed && item.held ? item.done() : undefined
       taking = this.#lockNext(taking.claim, company)

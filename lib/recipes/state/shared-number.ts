@@ -164,8 +164,6 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
     )
   } finally {
     stop?.()
-    // The next addition may follow at once.
-    session.scope.core.gather()
     if (own !== undefined) leave(session, own).catch(() => undefined)
   }
 }
