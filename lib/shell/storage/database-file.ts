@@ -32,8 +32,11 @@ export const FORMAT_VERSION = 2
 
 const MAGIC = 'SQLite format 3\0'
 const HEADER_BYTES = 100
-/** A replica reads its state only once, so the cache serves the pages of one transaction. The default is 16 MB. */
-const CACHE_KIB = 2048
+/**
+ * A replica reads its state only once, so the cache serves the pages of one transaction. The default is 16 MB. With
+ * 2 MiB, many concurrent writes of 1 KiB are slower.
+ */
+const CACHE_KIB = 8192
 /** The number that `PRAGMA synchronous` returns for FULL. */
 const SYNCHRONOUS_FULL = 2
 /**
