@@ -27,7 +27,6 @@ const TOGETHER = [
   'simulation/sim/checkers',
 ]
 
-// The pattern of `--match` looks like one of files.
 /** Long runs of real processes. Only the thorough run and CI have them, unless the command line names them. */
 const LONG = [
   'soak/soak',
@@ -43,6 +42,8 @@ const LONG = [
   'interop/differential/differential',
   'interop/zk-cli',
   'disk/rot',
+  'disk/interrupted-restore',
+  'ensemble/members',
   'ensemble/catch-up',
   'ensemble/resize',
   'ensemble/strangers',
@@ -51,6 +52,7 @@ const LONG = [
   'examples/tutorial',
 ].map((name) => `!dist/test/system/${name}.test.js`)
 
+// The pattern of `--match` looks like one of files.
 const areFilesNamed = process.argv.some(
   (argument, index, all) =>
     index >= 2 &&

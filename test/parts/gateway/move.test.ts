@@ -16,15 +16,17 @@ test('a session moves from replica to replica with its ephemerals', async (t) =>
   const [first, ...others] = gateways.map(({ port }) => port) as [number, number, number]
   let raw = await client(t, first)
   const { sessionId = 0, password } = raw.session ?? {}
-  const { zxid } = await raw.ask({ ...EPHEMERAL, path: '/mine' })
+  let { zxid } = await raw.ask({ ...EPHEMERAL, path: '/mine' })
   for (const port of [...others, first]) {
     const before = raw
     // The replica may not have applied everything yet that the client has seen.
     raw = await client(t, port, { sessionId, password, lastZxidSeen: zxid })
     t.is(raw.session?.sessionId, sessionId)
     t.is(await before.frame(), undefined)
-    const { body } = await raw.ask({ kind: 'getEphemerals', prefix: '' })
+    const { body, zxid: seen } = await raw.ask({ kind: 'getEphemerals', prefix: '' })
     t.deepEqual(body?.kind === 'getEphemerals' ? body.paths : [], ['/mine'])
+    // Like a real client, it tells its newest zxid. A replica that has not applied the last move would turn it away.
+    zxid = seen
   }
 })
 
