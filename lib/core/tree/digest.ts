@@ -35,10 +35,10 @@ const ACL_ENTRY = 11
 const LOW_SEED = 0x2545_f491
 const HIGH_SEED = 0x6c07_8965
 
-/** `hashData` copies its input into one reused block of this size. That is faster than a new DataView for each call. */
-const BLOCK_BYTES = 4096
+/** `hashData` copies data up to this size into one reused block. That is faster than a new DataView for each call. */
+const BLOCK_BYTES = 256
 const block = new Uint8Array(BLOCK_BYTES)
-const words = new DataView(block.buffer)
+const blockWords = new DataView(block.buffer)
 
 /** Sum of two digests, modulo 2^52. Exact, because both are below 2^52. */
 export function addDigest(left: Digest, right: Digest): Digest {
@@ -144,18 +144,22 @@ export function hashData(data: Uint8Array | undefined): Digest {
   const { length } = data
   let low = LOW_SEED ^ length
   let high = HIGH_SEED ^ DATA
-  for (let from = 0; from < length; from += BLOCK_BYTES) {
-    block.set(length <= BLOCK_BYTES ? data : data.subarray(from, from + BLOCK_BYTES))
-    const end = Math.min(BLOCK_BYTES, length - from) & ~3
-    for (let index = 0; index < end; index += 4) {
-      const word = words.getInt32(index, true)
-      low = mixLow(low, word)
-      high = mixHigh(high, word)
-    }
+  const words = wordsOf(data)
+  for (let index = 0; index < (length & ~3); index += 4) {
+    const word = words.getInt32(index, true)
+    low = mixLow(low, word)
+    high = mixHigh(high, word)
   }
   let rest = 0
   for (let index = length - 1; index >= (length & ~3); index--) rest = (rest << 8) | data[index]!
   return finish(mixLow(low, rest), mixHigh(high, rest))
+}
+
+/** The result is valid until the next call. */
+function wordsOf(data: Uint8Array): DataView {
+  if (data.length > BLOCK_BYTES) return new DataView(data.buffer, data.byteOffset, data.length)
+  block.set(data)
+  return blockWords
 }
 
 function hashText(text: string): Digest {

@@ -8,7 +8,7 @@ import type { Codec } from './codec.js'
 import { bytesOf, fieldsOf, txnZxidOf } from './field.js'
 import type { Reader } from './reader.js'
 import type { Part } from './slab.js'
-import { StoredTxn, decodeTxn, encodeTxn, peekTxn } from './txn.js'
+import { StoredTxn, decodeTxn, encodeTxn } from './txn.js'
 import type { Writer } from './writer.js'
 
 /** Makes a log entry of a txn. Sets `registration` for a `register` or `reconfigure` txn. */
@@ -39,7 +39,7 @@ export function writeEntries(writer: Writer, entries: readonly Entry<Txn>[]): vo
   for (const { zxid, txn } of entries) {
     writer.array(2)
     writer.number(zxid)
-    writer.bytes(peekTxn(txn))
+    writer.bytes(encodeTxn(txn))
   }
 }
 

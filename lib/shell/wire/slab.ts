@@ -6,6 +6,7 @@
  *
  * A copy must not be passed to another thread or to the application.
  */
+import { Buffer } from 'node:buffer'
 
 export const SLAB_BYTES = 8192
 /** A byte string longer than this gets its own buffer. */
@@ -49,6 +50,18 @@ const treeSlabs = new Slabs()
 /** Copies znode data. Small copies share buffers (`treeSlabs`) with the data of other znodes. */
 export function copyOf(bytes: Uint8Array, begin = 0, end: number = bytes.length): Uint8Array {
   return treeSlabs.copy(bytes, begin, end, viewOf)
+}
+
+/** Up to this length, `set` is faster than a call of native code. */
+const SET_BYTES_MAX = 256
+
+/**
+ * Like `target.set(source, at)`, for bytes that do not overlap. If either is in a `SharedArrayBuffer` (log-slabs.ts), `set`
+ * copies byte by byte, and so does `Buffer.copy` in Node.js 20.
+ */
+export function copyInto(target: Uint8Array, at: number, source: Uint8Array): void {
+  if (source.length <= SET_BYTES_MAX) target.set(source, at)
+  else Buffer.prototype.fill.call(target, source, at, at + source.length)
 }
 
 /**

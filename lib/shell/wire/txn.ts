@@ -7,7 +7,7 @@
  */
 import type { Digest, Txn, TxnBody, TxnOrigin } from '../../core/tree/txn.js'
 import { readBodyCode, readTxn, writeTxn } from './common-txn.js'
-import { LogSlab, LogSlabs } from './log-slabs.js'
+import { LogSlabs } from './log-slabs.js'
 import { Reader } from './reader.js'
 import { copyOf, viewOf } from './slab.js'
 import type { Part } from './slab.js'
@@ -25,11 +25,6 @@ export function noteTreeData(bytes: number): void {
 /** Returns the txn's bytes. Do not change or transfer them. */
 export function encodeTxn(txn: Txn): Uint8Array {
   return (txn instanceof StoredTxn ? txn : storeTxn(txn)).bytes
-}
-
-/** Like `encodeTxn`, but the result is only for copying the bytes at once. */
-export function peekTxn(txn: Txn): Uint8Array {
-  return (txn instanceof StoredTxn ? txn : storeTxn(txn)).peek()
 }
 
 /** Encodes a txn that a leader has prepared. */
@@ -62,13 +57,8 @@ export function decodePart(run: Uint8Array, begin: number, end: number, part: Pa
   return txn
 }
 
-function storedTxn(run: LogSlab, begin: number, end: number): StoredTxn {
+function storedTxn(run: Uint8Array, begin: number, end: number): StoredTxn {
   return new StoredTxn(run, begin, end)
-}
-
-/** Znode data points into the buffer. The tree copies it if it uses little of that buffer (core/tree/data-buffers.ts). */
-function decodeInPlace(run: Uint8Array, begin: number, end: number): Txn {
-  return decodePart(run, begin, end, viewOf)
 }
 
 function noCopy(bytes: Uint8Array): Uint8Array {
@@ -87,23 +77,19 @@ let decoded: Txn | undefined
  * several times as much memory and garbage collection.
  */
 export class StoredTxn implements Txn {
-  readonly #run: LogSlab
+  readonly #run: Uint8Array
   readonly #begin: number
   readonly #end: number
 
   /** @param run  Contains the encoded txn from `begin` to `end`. It is not copied, so the caller must not change it. */
-  constructor(run: Uint8Array | LogSlab, begin: number, end: number) {
-    this.#run = run instanceof LogSlab ? run : new LogSlab(run)
+  constructor(run: Uint8Array, begin: number, end: number) {
+    this.#run = run
     this.#begin = begin
     this.#end = end
   }
 
   get bytes(): Uint8Array {
-    return this.#run.read(this.#begin, this.#end, viewOf)
-  }
-
-  peek(): Uint8Array {
-    return this.#run.peek(this.#begin, this.#end)
+    return viewOf(this.#run, this.#begin, this.#end)
   }
 
   get approximateBytes(): number {
@@ -112,7 +98,7 @@ export class StoredTxn implements Txn {
 
   /** True if this may be a `register` or `reconfigure` txn. Reads only the first bytes, without decoding the txn. */
   get mayRegister(): boolean {
-    const code = this.#run.read(this.#begin, this.#end, readBodyCode)
+    const code = readBodyCode(this.#run, this.#begin)
     return code === undefined || code === REGISTER || code === RECONFIGURE
   }
 
@@ -137,7 +123,8 @@ export class StoredTxn implements Txn {
   }
 
   static #decode(txn: StoredTxn): Txn {
-    decoded = txn.#run.read(txn.#begin, txn.#end, decodeInPlace)
+    // Znode data points into the buffer. The tree copies it if it uses little of that buffer (core/tree/data-buffers.ts).
+    decoded = decodePart(txn.#run, txn.#begin, txn.#end, viewOf)
     newest = txn
     return decoded
   }

@@ -5,7 +5,7 @@
  */
 import { packTemporary } from './pack.js'
 import type { Packable } from './pack.js'
-import { viewOf } from './slab.js'
+import { copyInto, viewOf } from './slab.js'
 import * as token from './token.js'
 
 const FIRST_BYTES = 8192
@@ -97,7 +97,7 @@ export class Writer {
   /** Copies a value that is encoded already. */
   encoded(bytes: Uint8Array): void {
     this.#reserve(bytes.length)
-    this.#bytes.set(bytes, this.at)
+    copyInto(this.#bytes, this.at, bytes)
     this.at += bytes.length
   }
 

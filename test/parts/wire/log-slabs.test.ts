@@ -1,39 +1,70 @@
-/** The txns of a long log keep their bytes, and leave the memory of `malloc`. */
+/** The txns of a log keep their bytes outside the memory of `malloc`, and their garbage is limited. */
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import test from 'ava'
 import type { Txn } from '../../../lib/core/tree/txn.js'
-import { RECENT_BYTES, TREE_DATA_BYTES_MAX } from '../../../lib/shell/wire/log-slabs.js'
-import { encodeTxn, noteTreeData, peekTxn, storeTxn } from '../../../lib/shell/wire/txn.js'
+import {
+  LogSlabs,
+  MAPPED_TXN_BYTES_MAX,
+  TREE_DATA_BYTES_MAX,
+  UNCOUNTED_BYTES_MAX,
+} from '../../../lib/shell/wire/log-slabs.js'
+import { viewOf } from '../../../lib/shell/wire/slab.js'
+import { decodeTxn, encodeTxn, noteTreeData, storeTxn } from '../../../lib/shell/wire/txn.js'
 
-const LENGTHS = [0, 100, 1024, 1900, 2100, 8192, 70_000, 140_000]
-const COUNT = 8 * Math.ceil((2 * RECENT_BYTES) / 80_000)
+const LENGTHS = [0, 100, 255, 1024, 2100, 30_000, 140_000]
+const LARGEST = new Uint8Array(MAPPED_TXN_BYTES_MAX)
 
-const isMapped = ({ buffer }: Uint8Array): boolean => (buffer as ArrayBuffer).resizable
+const isMapped = ({ buffer }: Uint8Array): boolean => buffer instanceof SharedArrayBuffer
+const copyIn = (slabs: LogSlabs): Uint8Array => slabs.copy(LARGEST, 0, LARGEST.length, viewOf)
 
 function txnOf(index: number): Txn {
-  const data = new Uint8Array(LENGTHS[index % LENGTHS.length]!).fill(index)
+  const data = Uint8Array.from({ length: LENGTHS[index % LENGTHS.length]! }, (_, at) => at + index)
   const body = { kind: 'setData', path: `/größe-${index}`, data, version: index } as const
   return { time: index, digest: index, origin: undefined, body }
 }
 
-test('old txns are in mapped memory, and are decoded and encoded as before', (t) => {
+test('txns in mapped slabs are encoded and decoded like others', (t) => {
+  const txns = Array.from({ length: 30 * LENGTHS.length }, (_, index) => txnOf(index))
+  const ordinary = txns.map((txn) => encodeTxn(txn))
+  t.false(ordinary.some(isMapped))
   noteTreeData(0)
-  const log = Array.from({ length: COUNT }, (_, index) => {
-    const stored = storeTxn(txnOf(index))
-    return { stored, bytes: Buffer.from(encodeTxn(stored)) }
-  })
-  t.true(log.slice(0, 7).every(({ stored }) => isMapped(peekTxn(stored))))
-  t.false(log.slice(-8).some(({ stored }) => isMapped(peekTxn(stored))))
-  for (const [index, { stored, bytes }] of log.entries()) {
-    const { body, time } = stored
-    t.true(bytes.equals(encodeTxn(stored)) && bytes.equals(peekTxn(stored)), `txn ${index}`)
-    t.true(bytes.equals(encodeTxn({ ...txnOf(index), time, body })), `txn ${index}`)
-    // The application and msgpackr may refuse a view of a resizable buffer.
-    t.false(isMapped(encodeTxn(stored)) || (body.kind === 'setData' && isMapped(body.data!)))
+  const prepared = txns.map((txn) => storeTxn(txn))
+  const received = prepared.map(({ bytes }) => decodeTxn(bytes))
+  for (const log of [prepared, received]) {
+    for (const [index, { bytes, body }] of log.entries()) {
+      t.is(isMapped(bytes), bytes.length <= MAPPED_TXN_BYTES_MAX)
+      t.is(Buffer.compare(bytes, ordinary[index]!), 0)
+      t.is(body.kind === 'setData' && Buffer.compare(body.data!, dataOf(txns[index]!)), 0)
+    }
   }
 })
 
-test('the log and a tree with much data go on sharing their bytes', (t) => {
-  noteTreeData(TREE_DATA_BYTES_MAX + 1)
-  const log = Array.from({ length: COUNT }, (_, index) => storeTxn(txnOf(index)))
-  t.false(log.some((stored) => isMapped(peekTxn(stored))))
+function dataOf({ body }: Txn): Uint8Array {
+  return (body as { data: Uint8Array }).data
+}
+
+test('no slab is mapped beside a tree with much data', (t) => {
+  const slabs = new LogSlabs()
+  slabs.treeDataBytes = TREE_DATA_BYTES_MAX
+  t.true(isMapped(copyIn(slabs)))
+  slabs.treeDataBytes += 1
+  t.false(isMapped(copyIn(slabs)))
+})
+
+test('only a limited amount is mapped between two full collections', async (t) => {
+  setFlagsFromString('--expose-gc')
+  const collect = runInNewContext('gc') as () => void
+  const slabs = new LogSlabs()
+  slabs.treeDataBytes = 0
+  for (let round = 0; round < 2; round++) {
+    let bytes = 0
+    while (bytes <= UNCOUNTED_BYTES_MAX && isMapped(copyIn(slabs))) bytes += LARGEST.length
+    t.is(bytes, UNCOUNTED_BYTES_MAX - round * LARGEST.length)
+    for (let turn = 0; turn < 1000 && !isMapped(copyIn(slabs)); turn++) {
+      collect()
+      await nextTurn()
+    }
+  }
 })
