@@ -38,8 +38,11 @@ export interface RemoveWatchesOptions {
 export interface Watcher {
   /** True if `notify` only stores the event and runs no application code. */
   readonly isBuffer: boolean
-  /** The identities of the session. They decide which events the watcher may get. */
-  readonly auth: readonly Identity[]
+  /**
+   * Has the identities of the session, which decide which events the watcher may get. A getter of the watcher itself would
+   * keep each listener in memory until a full collection.
+   */
+  readonly owner: Pick<WatchOwner, 'auth'>
   /** Delivers an event to the watcher. Must not throw. */
   notify(event: WatchEvent): void
   /**
@@ -105,7 +108,7 @@ export function notifyWatchers(firings: readonly Firing<Watcher>[]): boolean {
 
 /** A watcher gets no event about a znode that it may not read (CVE-2024-23944). Returns false in that case. */
 function notifyWatcher([watcher, event, readers]: Firing<Watcher>): boolean {
-  const mayRead = readers === undefined || mayDo(readers, PERMS.READ, watcher.auth)
+  const mayRead = readers === undefined || mayDo(readers, PERMS.READ, watcher.owner.auth)
   if (mayRead) watcher.notify(event)
   else watcher.withhold?.()
   return mayRead
@@ -242,9 +245,7 @@ export class SessionWatches {
     const owner = this.#owner
     const watcher: Watcher = {
       isBuffer,
-      get auth() {
-        return owner.auth
-      },
+      owner,
       notify: (event) => {
         if (this.#shared.ended) return
         const path = owner.toClientPath(event.path)

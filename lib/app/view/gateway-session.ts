@@ -73,8 +73,10 @@ export class RemoteCore implements ViewSession, RemoteSession {
     this.#client = client
     const identities = (): RemoteClient['auth'] => this.#auth
     this.#watcher = {
-      get auth() {
-        return identities()
+      owner: {
+        get auth() {
+          return identities()
+        },
       },
       // The watcher only appends to the output of its connection and runs no application code.
       isBuffer: true,

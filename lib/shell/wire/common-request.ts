@@ -1,20 +1,29 @@
 /**
- * Writes and reads lists of requests field by field. This covers the most common requests: create, setData and delete of
- * a session without identities, with the default ACL and retention. All others are left to request.ts, which defines the
- * same format.
+ * Writes and reads lists of requests field by field. This covers the most common requests: create, setData, delete and
+ * multi of a session without identities. All others are left to request.ts, which defines the same format.
  */
-import type { Request, RequestBody } from '../../core/protocol/request.js'
-import { countOf, int32Of, zxidOf } from './field.js'
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
+import type {
+  CreateOperation,
+  Operation,
+  Request,
+  RequestBody,
+} from '../../core/protocol/request.js'
+import { askedAclOf, checkCount, countOf, int32Of, zxidOf } from './field.js'
+import { countFields, readProperties, writeProperties } from './properties.js'
 import type { Reader } from './reader.js'
 import {
+  CHECK,
   CREATE,
   DELETE,
+  MULTI,
   REQUEST,
   SESSION_REQUEST,
   SET_DATA,
   checkSettled,
   copyData,
   decodeBody,
+  decodeOperation,
   encodeBody,
 } from './request.js'
 import type { Writer } from './writer.js'
@@ -38,22 +47,27 @@ export function writeRequests(writer: Writer, requests: readonly Request[]): voi
   }
 }
 
-function writeBody(writer: Writer, body: RequestBody): void {
+function writeBody(writer: Writer, body: RequestBody | Operation): void {
   if (body.kind === 'setData') {
     writer.variant(SET_DATA, 4)
     writer.text(body.path)
     writer.bytes(body.data)
     writer.number(body.version)
-  } else if (body.kind === 'delete') {
-    writer.variant(DELETE, 3)
+  } else if (body.kind === 'delete' || body.kind === 'check') {
+    writer.variant(body.kind === 'delete' ? DELETE : CHECK, 3)
     writer.text(body.path)
     writer.number(body.version)
-  } else if (body.kind === 'create' && body.acl === undefined && body.retention === undefined) {
-    writer.variant(CREATE, 5)
+  } else if (body.kind === 'create') {
+    writer.variant(CREATE, countFields(5, body))
     writer.text(body.path)
     writer.bytes(body.data)
     writer.boolean(body.ephemeral)
     writer.boolean(body.sequential)
+    writeProperties(writer, body)
+  } else if (body.kind === 'multi') {
+    writer.variant(MULTI, 2)
+    writer.array(body.operations.length)
+    for (const operation of body.operations) writeBody(writer, operation)
   } else writer.value(encodeBody(body))
 }
 
@@ -69,17 +83,34 @@ function readRequest(reader: Reader): Request {
   const session = zxidOf(reader.number())
   const cxid = countOf(reader.number())
   const settled = checkSettled(countOf(reader.number()), cxid)
-  return { kind: 'request', session, cxid, settled, body: readBody(reader) }
+  return { kind: 'request', session, cxid, settled, body: readPlain(reader) ?? readOther(reader) }
 }
 
-function readBody(reader: Reader): RequestBody {
+function readOther(reader: Reader): RequestBody {
+  if (!reader.takesVariant(MULTI, 2)) return decodeBody(reader.value())
+  const count = checkCount(reader.array(), MULTI_OPERATIONS_MAX)
+  const operations: Operation[] = []
+  while (operations.length < count) {
+    if (reader.takesVariant(CHECK, 3))
+      operations.push({ kind: 'check', path: reader.path(), version: int32Of(reader.number()) })
+    else operations.push(readPlain(reader) ?? decodeOperation(reader.value()))
+  }
+  return { kind: 'multi', operations }
+}
+
+function readPlain(reader: Reader): (Operation & RequestBody) | undefined {
   if (reader.takesVariant(SET_DATA, 4)) {
     const path = reader.path()
     return { kind: 'setData', path, data: reader.data(copyData), version: int32Of(reader.number()) }
   }
   if (reader.takesVariant(DELETE, 3))
     return { kind: 'delete', path: reader.path(), version: int32Of(reader.number()) }
-  if (!reader.takesVariant(CREATE, 5)) return decodeBody(reader.value())
+  if (reader.takesVariant(CREATE, 5)) return readCreate(reader)
+  if (!reader.takesVariant(CREATE, 7)) return undefined
+  return readProperties(reader, readCreate(reader), askedAclOf)
+}
+
+function readCreate(reader: Reader): CreateOperation {
   return {
     kind: 'create',
     path: reader.path(),

@@ -1,16 +1,17 @@
 /**
- * Writes and reads txns field by field. This covers the envelope and the most common bodies: create, setData and delete
- * with the default ACL and retention, alone or in a multi. All other parts are left to txn-fields.ts, which defines the
- * same format.
+ * Writes and reads txns field by field. This covers the envelope and the most common bodies: create, setData, delete and
+ * multi. All other parts are left to txn-fields.ts, which defines the same format.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
-import type { OperationTxn, Txn, TxnBody, TxnOrigin } from '../../core/tree/txn.js'
+import type { CreateTxn, OperationTxn, Txn, TxnBody, TxnOrigin } from '../../core/tree/txn.js'
 import { checkCount, countOf, digestOf, int32Of, zxidOf } from './field.js'
+import { countFields, readProperties, writeProperties } from './properties.js'
 import type { Reader } from './reader.js'
 import { copyOf, viewOf } from './slab.js'
 import type { Part } from './slab.js'
 import * as token from './token.js'
 import {
+  CHECK,
   CREATE,
   DELETE,
   MULTI,
@@ -19,7 +20,6 @@ import {
   decodeOperation,
   decodeOrigin,
   encodeBody,
-  encodeOperation,
   txnOf,
 } from './txn-fields.js'
 import type { Writer } from './writer.js'
@@ -35,18 +35,10 @@ export function writeTxn(writer: Writer, { time, digest, origin, body }: Txn): v
     writer.number(origin.cxid)
     writer.number(origin.settled)
   }
-  if (body.kind !== 'multi') {
-    if (!writePlain(writer, body)) writer.value(encodeBody(body))
-    return
-  }
-  writer.variant(MULTI, 2)
-  writer.array(body.operations.length)
-  for (const operation of body.operations)
-    if (!writePlain(writer, operation)) writer.value(encodeOperation(operation))
+  writeBody(writer, body)
 }
 
-/** Returns false, and writes nothing, if the body is not one of the common ones. */
-function writePlain(writer: Writer, body: TxnBody | OperationTxn): boolean {
+function writeBody(writer: Writer, body: TxnBody | OperationTxn): void {
   if (body.kind === 'setData') {
     writer.variant(SET_DATA, 4)
     writer.text(body.path)
@@ -55,14 +47,19 @@ function writePlain(writer: Writer, body: TxnBody | OperationTxn): boolean {
   } else if (body.kind === 'delete') {
     writer.variant(DELETE, 2)
     writer.text(body.path)
-  } else if (body.kind === 'create' && body.acl === undefined && body.retention === undefined) {
-    writer.variant(CREATE, 5)
+  } else if (body.kind === 'create') {
+    writer.variant(CREATE, countFields(5, body))
     writer.text(body.path)
     writer.bytes(body.data)
     writer.number(body.owner)
     writer.number(body.parentCreated)
-  } else return false
-  return true
+    writeProperties(writer, body)
+  } else if (body.kind === 'multi') {
+    writer.variant(MULTI, 2)
+    writer.array(body.operations.length)
+    for (const operation of body.operations) writeBody(writer, operation)
+  } else if (body.kind === 'check') writer.variant(CHECK, 1)
+  else writer.value(encodeBody(body))
 }
 
 /** @param part Takes the data of a znode out of the bytes. */
@@ -91,7 +88,12 @@ function readPlain(reader: Reader, part: Part): (OperationTxn & TxnBody) | undef
     return { kind: 'setData', path, data: reader.data(part), version: int32Of(reader.number()) }
   }
   if (reader.takesVariant(DELETE, 2)) return { kind: 'delete', path: reader.path() }
-  if (!reader.takesVariant(CREATE, 5)) return undefined
+  if (reader.takesVariant(CREATE, 5)) return readCreate(reader, part)
+  if (!reader.takesVariant(CREATE, 7)) return undefined
+  return readProperties(reader, readCreate(reader, part))
+}
+
+function readCreate(reader: Reader, part: Part): CreateTxn {
   return {
     kind: 'create',
     path: reader.path(),
@@ -105,8 +107,10 @@ function readOther(reader: Reader, copy: Part): TxnBody {
   if (!reader.takesVariant(MULTI, 2)) return decodeBody(reader.value(), copy)
   const count = checkCount(reader.array(), MULTI_OPERATIONS_MAX)
   const operations: OperationTxn[] = []
-  while (operations.length < count)
-    operations.push(readPlain(reader, copy) ?? decodeOperation(reader.value(), copy))
+  while (operations.length < count) {
+    if (reader.takesVariant(CHECK, 1)) operations.push({ kind: 'check' })
+    else operations.push(readPlain(reader, copy) ?? decodeOperation(reader.value(), copy))
+  }
   return { kind: 'multi', operations }
 }
 

@@ -13,8 +13,34 @@ import {
 } from './field.js'
 import type { Fields } from './field.js'
 import type { Packable } from './pack.js'
+import type { Reader } from './reader.js'
+import type { Writer } from './writer.js'
 
 const FIELDS = 2
+
+/** Returns the number of all fields of a create, which has `count` without ACL and retention. */
+export function countFields(count: number, { acl, retention }: ZnodeProperties): number {
+  return acl === undefined && retention === undefined ? count : count + FIELDS
+}
+
+/** Like `addProperties`, field by field. */
+export function writeProperties(writer: Writer, { acl, retention }: ZnodeProperties): void {
+  if (acl === undefined && retention === undefined) return
+  writer.value(acl && encodeAcl(acl))
+  if (retention === undefined) writer.value(undefined)
+  else writer.number(retention)
+}
+
+/** Reads the two fields that `writeProperties` has written, and adds them to `create`. */
+export function readProperties<T extends ZnodeProperties>(
+  reader: Reader,
+  create: T,
+  decodeAcl: typeof aclOf = aclOf,
+): T {
+  const acl = reader.takesNil() ? undefined : reader.value()
+  const retention = reader.takesNil() ? undefined : reader.number()
+  return withProperties(create, [acl, retention], 0, decodeAcl)
+}
 
 /** Appends the ACL and the retention to the fields of a create, if either differs from the default. */
 export function addProperties(fields: Packable[], { acl, retention }: ZnodeProperties): Packable[] {

@@ -142,8 +142,8 @@ function attachmentOf(value: unknown): Attachment {
 export const CREATE = 1
 export const DELETE = 2
 export const SET_DATA = 3
-const CHECK = 4
-const MULTI = 5
+export const CHECK = 4
+export const MULTI = 5
 const SYNC = 6
 const CLOSE_SESSION = 7
 const SET_ACL = 8
@@ -236,7 +236,7 @@ function decodeReconfigure(value: unknown): ReconfigureOperation {
   return { kind: 'reconfigure', add, remove: optionalOf(fields[2], uint32Of), version }
 }
 
-function decodeOperation(value: unknown): Operation {
+export function decodeOperation(value: unknown): Operation {
   const code = codeOf(value)
   switch (code) {
     case CREATE:

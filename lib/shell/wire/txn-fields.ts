@@ -58,7 +58,7 @@ export function decodeOrigin(value: unknown): TxnOrigin {
 export const CREATE = 1
 export const DELETE = 2
 export const SET_DATA = 3
-const CHECK = 4
+export const CHECK = 4
 export const MULTI = 5
 const ERROR = 6
 const SYNC = 7
@@ -105,7 +105,7 @@ export function encodeBody(body: TxnBody): Packable {
   }
 }
 
-export function encodeOperation(operation: OperationTxn): Packable {
+function encodeOperation(operation: OperationTxn): Packable {
   switch (operation.kind) {
     case 'create':
       return addProperties(
