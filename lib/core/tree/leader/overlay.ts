@@ -24,6 +24,10 @@ import type { Positioned, Tree } from '../tree.js'
 import type { Digest } from '../txn.js'
 import type { Znode } from '../znode.js'
 
+/** The map of znodes is copied after this many pruned changes, and this many more for each entry that must be copied. */
+const RENEWAL_CHANGES_MIN = 256
+const RENEWAL_FACTOR = 4
+
 /** A path that a proposed txn changed. */
 interface ProposedZnode {
   /** A copy of the tree's znode with the proposed changes; `undefined` if a proposed txn deletes it. */
@@ -51,7 +55,9 @@ export class Overlay implements Store {
   /** The usage of all quotas after all proposed txns. */
   readonly quotas: Quotas
   readonly proposedSize: ProposedSize
-  readonly #znodes: Map<string, ProposedZnode> = new Map()
+  #znodes: Map<string, ProposedZnode> = new Map()
+  /** The number of changes that `prune` has dropped since `#znodes` was made. */
+  #pruned = 0
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
   readonly #origins: Map<string, OverlaySession> = new Map()
   readonly #members: Map<number, { readonly member: MemberRecord; readonly zxid: Zxid }> = new Map()
@@ -168,12 +174,24 @@ export class Overlay implements Store {
       const { item } = this.#touched.shift()!
       if (typeof item === 'string') {
         if ((this.#znodes.get(item)?.zxid ?? Infinity) <= applied) this.#znodes.delete(item)
+        this.#pruned += 1
       } else if (item.zxid <= applied) this.#dropSession(item)
       else item.prune(applied, this.#isProposed)
     }
     for (const [replica, { zxid }] of this.#members) {
       if (zxid <= applied) this.#members.delete(replica)
     }
+    this.#renewZnodes()
+  }
+
+  /**
+   * Keeps the `Map` in V8's young generation. An old one leaves its outgrown tables in the old generation, and they keep
+   * their znodes until a full collection.
+   */
+  #renewZnodes(): void {
+    if (this.#pruned < RENEWAL_CHANGES_MIN + RENEWAL_FACTOR * this.#znodes.size) return
+    this.#znodes = new Map(this.#znodes)
+    this.#pruned = 0
   }
 
   readonly #isProposed = (path: string): boolean => this.#znodes.has(path)
