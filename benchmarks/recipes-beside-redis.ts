@@ -2,7 +2,8 @@
  * `Counter`, `Lock` and `Queue` beside Redis and BullMQ, in three processes with the default `size`. The contenders take turns, so a
  * change in the machine's load affects all.
  *
- *   node dist/benchmarks/recipes-beside-redis.js [--checkout <a built checkout>] [--seconds 1] [--rounds 3] [beginnings of rows]
+ *   node dist/benchmarks/recipes-beside-redis.js [--checkout <a built checkout>] [--warm-up 10] [--seconds 1] [--rounds 3]
+ *      [beginnings of rows]
  */
 import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
@@ -50,7 +51,6 @@ const ROWS: readonly Row[] = [
   { title: 'one caller, Counter.add', work: 'add', callers: 1, isAlone: true, wanted: 0.3 },
 ]
 const PROCESSES = 3
-const WARM_UP_MS = 1000
 /** The leader deletes the znodes of unused locks within this time. That work belongs to the run that made them. */
 const CLEANING_MS = 3200
 const PROGRAM = new URL('recipes-beside-redis-process.js', import.meta.url)
@@ -59,6 +59,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     checkout: { type: 'string' },
+    // Six threads compile their code on the same cores. On two cores the rates rise for about this many seconds.
+    'warm-up': { type: 'string', default: '10' },
     seconds: { type: 'string', default: '1' },
     rounds: { type: 'string', default: '3' },
   },
@@ -126,7 +128,7 @@ async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
   // A run of new locks must last until the leader deletes as many of their znodes as are created.
   const durationMs = Number(values.seconds) * 1000 + (row.work === 'newLock' ? CLEANING_MS : 0)
   const results = new Map<Side, Result[]>(sides.map((side) => [side, []]))
-  for (const side of sides) await resultOf(side, row, WARM_UP_MS)
+  for (const side of sides) await resultOf(side, row, Number(values['warm-up']) * 1000)
   const turns = [...sides]
   for (let round = 0; round < Number(values.rounds); round += 1) {
     for (const side of turns.reverse())
