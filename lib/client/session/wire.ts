@@ -1,7 +1,7 @@
 /** Converts the writes of a session to requests of ZooKeeper's protocol, and the answers to outcomes. */
 import { InvariantError } from '../../core/base/assert.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
-import { ERRNO } from '../../core/protocol/error-code.js'
+import { ERRNO, TXN_ERROR_CODES } from '../../core/protocol/error-code.js'
 import type { ErrorCode, TxnErrorCode } from '../../core/protocol/error-code.js'
 import type {
   CreateOperation,
@@ -29,18 +29,10 @@ export type Stamp = Pick<Stat, 'mzxid' | 'mtime'>
 /** Apache's `sync` asks no quorum, so a deposed leader would answer it. This txn changes nothing, and needs one. */
 const SYNC: Askable = { kind: 'multi', operations: [{ kind: 'check', path: '/', version: -1 }] }
 
-const DECIDED: ReadonlySet<string> = new Set<TxnErrorCode>([
-  'NO_NODE',
-  'NO_AUTH',
-  'INVALID_ACL',
-  'BAD_VERSION',
-  'NO_CHILDREN_FOR_EPHEMERALS',
-  'NODE_EXISTS',
-  'NOT_EMPTY',
-  'BAD_ARGUMENTS',
-  'SESSION_EXPIRED',
-  'QUOTA_EXCEEDED',
-])
+/** The codes that prove that a write was refused. A server also reports its own failures as `RUNTIME_INCONSISTENCY`. */
+const DECIDED: ReadonlySet<string> = new Set(
+  TXN_ERROR_CODES.filter((code) => code !== 'RUNTIME_INCONSISTENCY'),
+)
 
 /** A gateway's session id is a zxid. Apache's ids begin with the id of a server and a time, and are far greater. */
 export function isGateway({ sessionId, lastZxid }: Link): boolean {

@@ -71,15 +71,18 @@ export const ERRNO = {
 export type ErrorCode = keyof typeof ERRNO
 
 /** The error codes that a txn can record: decided by the leader, the same on every replica. */
-export type TxnErrorCode =
-  | 'NO_NODE'
-  | 'NO_AUTH'
-  | 'INVALID_ACL'
-  | 'BAD_VERSION'
-  | 'NO_CHILDREN_FOR_EPHEMERALS'
-  | 'NODE_EXISTS'
-  | 'NOT_EMPTY'
-  | 'BAD_ARGUMENTS'
-  | 'SESSION_EXPIRED'
-  | 'QUOTA_EXCEEDED'
-  | 'RUNTIME_INCONSISTENCY'
+export const TXN_ERROR_CODES = [
+  'NO_NODE',
+  'NO_AUTH',
+  'INVALID_ACL',
+  'BAD_VERSION',
+  'NO_CHILDREN_FOR_EPHEMERALS',
+  'NODE_EXISTS',
+  'NOT_EMPTY',
+  'BAD_ARGUMENTS',
+  'SESSION_EXPIRED',
+  'QUOTA_EXCEEDED',
+  'RUNTIME_INCONSISTENCY',
+] as const
+
+export type TxnErrorCode = (typeof TXN_ERROR_CODES)[number]

@@ -12,7 +12,7 @@ import {
   REQUEST_BYTES_MAX,
 } from '../../core/base/limits.js'
 import type { Acl } from '../../core/protocol/acl.js'
-import { ERRNO } from '../../core/protocol/error-code.js'
+import { ERRNO, TXN_ERROR_CODES } from '../../core/protocol/error-code.js'
 import type { TxnErrorCode } from '../../core/protocol/error-code.js'
 import { isRetention } from '../../core/protocol/retention.js'
 import type { Retention } from '../../core/protocol/retention.js'
@@ -205,20 +205,6 @@ export function bytesOf(value: unknown): Uint8Array {
   if (!isBytes(value)) throw unexpected('bytes', value)
   return value
 }
-
-const TXN_ERROR_CODES: readonly TxnErrorCode[] = [
-  'NO_NODE',
-  'NO_AUTH',
-  'INVALID_ACL',
-  'BAD_VERSION',
-  'NO_CHILDREN_FOR_EPHEMERALS',
-  'NODE_EXISTS',
-  'NOT_EMPTY',
-  'BAD_ARGUMENTS',
-  'SESSION_EXPIRED',
-  'QUOTA_EXCEEDED',
-  'RUNTIME_INCONSISTENCY',
-]
 
 const TXN_ERROR_BY_ERRNO: ReadonlyMap<unknown, TxnErrorCode> = new Map(
   TXN_ERROR_CODES.map((code) => [ERRNO[code], code]),
