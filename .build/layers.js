@@ -73,6 +73,7 @@ export const LAYERS = {
     packages: ['node:buffer', 'msgpackr/pack'],
     onlyTypes: [...REPLICA, 'core/tree'],
   },
+  'shell/memory': { packages: [NODE] },
   'shell/time': { packages: [NODE] },
 
   'core/replica': {},

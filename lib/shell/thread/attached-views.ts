@@ -5,7 +5,7 @@
  */
 import type { MessagePort } from 'node:worker_threads'
 import type { ViewInput } from '../../core/replica/view-message.js'
-import { free } from '../transport/free.js'
+import { free } from '../memory/free.js'
 import { decodeViewOutputs } from '../wire/port.js'
 import { GREETING } from './attach-port.js'
 import type { Host } from '../host/host.js'

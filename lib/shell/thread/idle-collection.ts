@@ -9,7 +9,7 @@ import { performance } from 'node:perf_hooks'
 import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import { clearInterval, setInterval } from '../time/real-time.js'
 import type { Timer } from '../time/real-time.js'
-import { free } from '../transport/free.js'
+import { askForCollection } from '../memory/collection-hint.js'
 
 const MIB = 1024 * 1024
 const CHECK_MS = 2000
@@ -26,9 +26,6 @@ const GROWTH_SHARE_MIN = 0.1
 export const STOPPED_HEAP_BYTES_MAX: number = 64 * MIB
 /** After such a stop, the thread runs this many times as long before the next one. */
 const REST_FACTOR = 50
-/** V8 collects the young generation when new buffers reach the first size, and begins to mark the whole heap at the second. */
-const YOUNG_PRESSURE_BYTES = 33 * MIB
-const OLD_PRESSURE_BYTES = 65 * MIB
 
 /** Other runtimes cannot tell whether a thread is idle. */
 const IS_NODE = process.versions['bun'] === undefined && process.versions['deno'] === undefined
@@ -97,7 +94,7 @@ export const OWN_HEAP: Heap = {
     return heapBytes + bufferBytes
   },
   usedBytes: () => getHeapStatistics().used_heap_size,
-  collectInSteps: () => press(OLD_PRESSURE_BYTES),
+  collectInSteps: () => askForCollection('full'),
   async collectAtOnce() {
     // This session is within the thread. It opens no port.
     const { Session } = process.getBuiltinModule('node:inspector')
@@ -147,7 +144,7 @@ export class YoungCollection {
     const young = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')
     const isSmall = (young?.physical_space_size ?? 0) < GROWTH_BYTES_MIN
     if (isSmall || ++this.#rounds > ROUNDS_MAX) this.close()
-    else press(YOUNG_PRESSURE_BYTES)
+    else askForCollection('young')
   }
 }
 
@@ -163,16 +160,4 @@ function whileIdle(onIdle: (checks: number) => void): Timer {
   }, CHECK_MS)
   timer.unref()
   return timer
-}
-
-/** Lets V8 see a large buffer for a moment. Its pages are never touched, so it takes no memory. */
-function press(bytes: number): void {
-  try {
-    const large = new ArrayBuffer(bytes)
-    // V8 looks at the new buffers when it makes the next one.
-    free(new ArrayBuffer(1024))
-    free(large)
-  } catch {
-    // The process is at its limit of address space.
-  }
 }

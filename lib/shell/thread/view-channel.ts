@@ -4,7 +4,7 @@
  * thread uses a port from `attach` (attached-thread.ts).
  */
 import type { MessagePort } from 'node:worker_threads'
-import { free } from '../transport/free.js'
+import { free } from '../memory/free.js'
 import { makeAttachPort } from './attach-port.js'
 import { postBatch } from './thread-options.js'
 import type { Port } from './thread-options.js'

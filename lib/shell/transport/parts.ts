@@ -13,7 +13,7 @@
 import { crc32 } from 'node:zlib'
 import { FrameError } from '../wire/frame.js'
 import { viewOf } from '../wire/slab.js'
-import { free } from './free.js'
+import { free } from '../memory/free.js'
 
 /** The first protocol version that splits frames into checksummed parts. */
 export const PARTS_VERSION = 4

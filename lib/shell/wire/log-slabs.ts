@@ -3,19 +3,19 @@
  * 50 MB for the rest of its life, because `malloc` keeps freed memory.
  *
  * V8 maps a growable `SharedArrayBuffer` itself, and unmaps it when it is garbage. Its views are as quick to decode as
- * ordinary ones, unlike those of a resizable buffer (mapped.ts). No other thread gets these buffers.
+ * ordinary ones, unlike those of a resizable buffer (memory/mapped.ts). No other thread gets these buffers.
  */
+import { askForCollection } from '../memory/collection-hint.js'
 import { Slabs, copyInto, viewOf } from './slab.js'
 import type { Part } from './slab.js'
 
 export const MAPPED_SLAB_BYTES: number = 256 * 1024
 /** A larger txn gets an ordinary buffer of its own, which the tree can keep without a copy. */
 export const MAPPED_TXN_BYTES_MAX: number = MAPPED_SLAB_BYTES / 8
-/**
- * V8 does not count mapped slabs, so they cause no collection however many are garbage. After this many bytes without a
- * full collection, ordinary slabs follow. V8 counts those.
- */
-export const UNCOUNTED_BYTES_MAX: number = 48 * 1024 * 1024
+/** V8 does not count mapped slabs, however many are garbage. So it is asked for a full collection after this many bytes. */
+const UNCOUNTED_BYTES = 32 * 1024 * 1024
+/** If none has ended after this many bytes, ordinary slabs follow. V8 counts those. */
+export const UNCOUNTED_BYTES_MAX: number = 2 * UNCOUNTED_BYTES
 /** Beside more data than this, all slabs are ordinary: the limit on the state has no room for uncounted garbage. */
 export const TREE_DATA_BYTES_MAX: number = 16 * 1024 * 1024
 
@@ -47,6 +47,7 @@ export class LogSlabs {
     if (this.#uncountedBytes >= UNCOUNTED_BYTES_MAX) return false
     if (this.#uncountedBytes === 0) this.#collections.register({}, undefined)
     this.#uncountedBytes += MAPPED_SLAB_BYTES
+    if (this.#uncountedBytes === UNCOUNTED_BYTES) askForCollection('full')
     const buffer = new SharedArrayBuffer(MAPPED_SLAB_BYTES, { maxByteLength: MAPPED_SLAB_BYTES })
     // A view without a length would follow the buffer's growth, and be slow.
     this.#mapped = new Uint8Array(buffer, 0, MAPPED_SLAB_BYTES)
