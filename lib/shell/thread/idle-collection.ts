@@ -10,6 +10,7 @@ import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
 import { clearInterval, setInterval } from '../time/real-time.js'
 import type { Timer } from '../time/real-time.js'
 import { askForCollection } from '../memory/collection-hint.js'
+import { everMappedBytes } from '../wire/log-slabs.js'
 
 const MIB = 1024 * 1024
 const CHECK_MS = 2000
@@ -88,14 +89,21 @@ export class ReplicaCollection {
   }
 }
 
+/** V8's statistics leave out the log's mapped slabs. So those that were mapped since the last collection here count as held. */
+let mappedBeforeBytes = 0
+
 export const OWN_HEAP: Heap = {
   heldBytes() {
     const { total_physical_size: heapBytes, external_memory: bufferBytes } = getHeapStatistics()
-    return heapBytes + bufferBytes
+    return heapBytes + bufferBytes + everMappedBytes() - mappedBeforeBytes
   },
   usedBytes: () => getHeapStatistics().used_heap_size,
-  collectInSteps: () => askForCollection('full'),
+  collectInSteps() {
+    mappedBeforeBytes = everMappedBytes()
+    askForCollection('full')
+  },
   async collectAtOnce() {
+    mappedBeforeBytes = everMappedBytes()
     // This session is within the thread. It opens no port.
     const { Session } = process.getBuiltinModule('node:inspector')
     const session = new Session()

@@ -19,6 +19,13 @@ export const UNCOUNTED_BYTES_MAX: number = 2 * UNCOUNTED_BYTES
 /** Beside more data than this, all slabs are ordinary: the limit on the state has no room for uncounted garbage. */
 export const TREE_DATA_BYTES_MAX: number = 16 * 1024 * 1024
 
+let mappedBytes = 0
+
+/** The size of all slabs that this thread has ever mapped. To watch which are still alive would keep them longer. */
+export function everMappedBytes(): number {
+  return mappedBytes
+}
+
 export class LogSlabs {
   /** The bytes of data in the tree of this thread's replica. In a thread without a replica, all slabs are ordinary. */
   treeDataBytes: number = Infinity
@@ -47,6 +54,7 @@ export class LogSlabs {
     if (this.#uncountedBytes >= UNCOUNTED_BYTES_MAX) return false
     if (this.#uncountedBytes === 0) this.#collections.register({}, undefined)
     this.#uncountedBytes += MAPPED_SLAB_BYTES
+    mappedBytes += MAPPED_SLAB_BYTES
     if (this.#uncountedBytes === UNCOUNTED_BYTES) askForCollection('full')
     const buffer = new SharedArrayBuffer(MAPPED_SLAB_BYTES, { maxByteLength: MAPPED_SLAB_BYTES })
     // A view without a length would follow the buffer's growth, and be slow.

@@ -4,6 +4,7 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import test from 'ava'
 import type { Txn } from '../../../lib/core/tree/txn.js'
+import { OWN_HEAP } from '../../../lib/shell/thread/idle-collection.js'
 import {
   LogSlabs,
   MAPPED_TXN_BYTES_MAX,
@@ -51,6 +52,17 @@ test('no slab is mapped beside a tree with much data', (t) => {
   t.true(isMapped(copyIn(slabs)))
   slabs.treeDataBytes += 1
   t.false(isMapped(copyIn(slabs)))
+})
+
+test.serial('an idle thread sees mapped slabs as growth, until it has collected', async (t) => {
+  const slabs = new LogSlabs()
+  slabs.treeDataBytes = 0
+  await OWN_HEAP.collectAtOnce()
+  const before = OWN_HEAP.heldBytes()
+  for (let bytes = 0; bytes < UNCOUNTED_BYTES_MAX; bytes += LARGEST.length) copyIn(slabs)
+  t.true(OWN_HEAP.heldBytes() - before > UNCOUNTED_BYTES_MAX / 2)
+  await OWN_HEAP.collectAtOnce()
+  t.true(OWN_HEAP.heldBytes() - before < UNCOUNTED_BYTES_MAX / 2)
 })
 
 test('only a limited amount is mapped between two full collections', async (t) => {
