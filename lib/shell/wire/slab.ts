@@ -52,8 +52,8 @@ export function copyOf(bytes: Uint8Array, begin = 0, end: number = bytes.length)
   return treeSlabs.copy(bytes, begin, end, viewOf)
 }
 
-/** Up to this length, `set` is faster than a call of native code. */
-const SET_BYTES_MAX = 256
+/** Up to this length, `set` is faster than a call of native code. Deno's `fill` is a loop in JavaScript, and never faster. */
+const SET_BYTES_MAX = process.versions['deno'] === undefined ? 256 : Infinity
 
 /**
  * Like `target.set(source, at)`, for bytes that do not overlap. If either is in a `SharedArrayBuffer` (log-slabs.ts), `set`
