@@ -2,7 +2,7 @@
  * `Counter`, `Lock` and `Queue` beside Redis and BullMQ, in three processes with the default `size`. The contenders take turns, so a
  * change in the machine's load affects all.
  *
- *   node dist/benchmarks/recipes-beside-redis.js [--checkout <a built checkout>] [--warm-up 10] [--seconds 1] [--rounds 3]
+ *   node dist/benchmarks/recipes-beside-redis.js [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--rounds 3]
  *      [beginnings of rows]
  */
 import { fork } from 'node:child_process'
@@ -60,7 +60,7 @@ const { values, positionals } = parseArgs({
   options: {
     checkout: { type: 'string' },
     // Six threads compile their code on the same cores. On two cores the rates rise for about this many seconds.
-    'warm-up': { type: 'string', default: '10' },
+    'warm-up': { type: 'string', default: '8' },
     seconds: { type: 'string', default: '1' },
     rounds: { type: 'string', default: '3' },
   },
