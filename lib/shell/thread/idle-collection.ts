@@ -11,6 +11,7 @@ import { clearInterval, setInterval } from '../time/real-time.js'
 import type { Timer } from '../time/real-time.js'
 import { askForCollection } from '../memory/collection-hint.js'
 import { everMappedBytes } from '../wire/log-slabs.js'
+import { collectLogWith } from '../wire/txn.js'
 
 const MIB = 1024 * 1024
 const CHECK_MS = 2000
@@ -119,6 +120,7 @@ export const OWN_HEAP: Heap = {
 /** Starts the collections in the replica's thread. They end with that thread. */
 export function collectWhenIdle(): void {
   if (!IS_NODE) return
+  collectLogWith(() => askForCollection('full'))
   const collection = new ReplicaCollection(OWN_HEAP, () => performance.now())
   whileIdle((checks) => {
     if (checks >= IDLE_CHECKS_MIN || collection.isUnfinished) void collection.onIdle()

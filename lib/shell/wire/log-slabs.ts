@@ -5,7 +5,6 @@
  * V8 maps a growable `SharedArrayBuffer` itself, and unmaps it when it is garbage. Its views are as quick to decode as
  * ordinary ones, unlike those of a resizable buffer (memory/mapped.ts). No other thread gets these buffers.
  */
-import { askForCollection } from '../memory/collection-hint.js'
 import { Slabs, copyInto, viewOf } from './slab.js'
 import type { Part } from './slab.js'
 
@@ -13,7 +12,7 @@ export const MAPPED_SLAB_BYTES: number = 256 * 1024
 /** A larger txn gets an ordinary buffer of its own, which the tree can keep without a copy. */
 export const MAPPED_TXN_BYTES_MAX: number = MAPPED_SLAB_BYTES / 8
 /** V8 does not count mapped slabs, however many are garbage. So it is asked for a full collection after this many bytes. */
-const UNCOUNTED_BYTES = 32 * 1024 * 1024
+export const UNCOUNTED_BYTES: number = 32 * 1024 * 1024
 /** If none has ended after this many bytes, ordinary slabs follow. V8 counts those. */
 export const UNCOUNTED_BYTES_MAX: number = 2 * UNCOUNTED_BYTES
 /** Beside more data than this, all slabs are ordinary: the limit on the state has no room for uncounted garbage. */
@@ -29,6 +28,8 @@ export function everMappedBytes(): number {
 export class LogSlabs {
   /** The bytes of data in the tree of this thread's replica. In a thread without a replica, all slabs are ordinary. */
   treeDataBytes: number = Infinity
+  /** Asks V8 for a full collection. Only a replica's thread has it. */
+  askForCollection: (() => void) | undefined
   readonly #ordinary = new Slabs()
   #mapped: Uint8Array = new Uint8Array(0)
   #usedBytes = 0
@@ -55,7 +56,7 @@ export class LogSlabs {
     if (this.#uncountedBytes === 0) this.#collections.register({}, undefined)
     this.#uncountedBytes += MAPPED_SLAB_BYTES
     mappedBytes += MAPPED_SLAB_BYTES
-    if (this.#uncountedBytes === UNCOUNTED_BYTES) askForCollection('full')
+    if (this.#uncountedBytes === UNCOUNTED_BYTES) this.askForCollection?.()
     const buffer = new SharedArrayBuffer(MAPPED_SLAB_BYTES, { maxByteLength: MAPPED_SLAB_BYTES })
     // A view without a length would follow the buffer's growth, and be slow.
     this.#mapped = new Uint8Array(buffer, 0, MAPPED_SLAB_BYTES)

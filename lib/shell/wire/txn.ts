@@ -22,6 +22,11 @@ export function noteTreeData(bytes: number): void {
   slabs.treeDataBytes = bytes
 }
 
+/** Gives the memory of the log a way to ask for a full collection (log-slabs.ts). */
+export function collectLogWith(askForCollection: () => void): void {
+  slabs.askForCollection = askForCollection
+}
+
 /** Returns the txn's bytes. Do not change or transfer them. */
 export function encodeTxn(txn: Txn): Uint8Array {
   return (txn instanceof StoredTxn ? txn : storeTxn(txn)).bytes

@@ -7,8 +7,10 @@ import type { Txn } from '../../../lib/core/tree/txn.js'
 import { OWN_HEAP } from '../../../lib/shell/thread/idle-collection.js'
 import {
   LogSlabs,
+  MAPPED_SLAB_BYTES,
   MAPPED_TXN_BYTES_MAX,
   TREE_DATA_BYTES_MAX,
+  UNCOUNTED_BYTES,
   UNCOUNTED_BYTES_MAX,
 } from '../../../lib/shell/wire/log-slabs.js'
 import { viewOf } from '../../../lib/shell/wire/slab.js'
@@ -63,6 +65,16 @@ test.serial('an idle thread sees mapped slabs as growth, until it has collected'
   t.true(OWN_HEAP.heldBytes() - before > UNCOUNTED_BYTES_MAX / 2)
   await OWN_HEAP.collectAtOnce()
   t.true(OWN_HEAP.heldBytes() - before < UNCOUNTED_BYTES_MAX / 2)
+})
+
+test('the log asks for one collection before it falls back to ordinary slabs', (t) => {
+  const slabs = new LogSlabs()
+  const asked: number[] = []
+  let bytes = 0
+  slabs.treeDataBytes = 0
+  slabs.askForCollection = () => asked.push(bytes)
+  while (bytes <= UNCOUNTED_BYTES_MAX && isMapped(copyIn(slabs))) bytes += LARGEST.length
+  t.deepEqual(asked, [UNCOUNTED_BYTES - MAPPED_SLAB_BYTES])
 })
 
 test('only a limited amount is mapped between two full collections', async (t) => {
