@@ -26,7 +26,11 @@ const counter: Use = async (t, { one, two, until, cut }) => {
     }
   }
   await Promise.all([addTen(shown), addTen(new Counter(two, '/deep/count'))])
-  t.deepEqual(new Set(sums), new Set(numbers(20).map((sum) => sum + 1)))
+  // The answers of two sessions have no order.
+  t.deepEqual(
+    sums.toSorted((left, right) => left - right),
+    numbers(20).map((sum) => sum + 1),
+  )
   await until(() => shown.value === 20)
   await shown.set(5)
   t.is(shown.value, 5)

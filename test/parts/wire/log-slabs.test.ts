@@ -35,6 +35,8 @@ test('txns in mapped slabs are encoded and decoded like others', (t) => {
   noteTreeData(0)
   const prepared = txns.map((txn) => storeTxn(txn))
   const received = prepared.map(({ bytes }) => decodeTxn(bytes))
+  // Other tests share this process.
+  noteTreeData(Infinity)
   for (const log of [prepared, received]) {
     for (const [index, { bytes, body }] of log.entries()) {
       t.is(isMapped(bytes), bytes.length <= MAPPED_TXN_BYTES_MAX)
