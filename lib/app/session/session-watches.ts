@@ -38,10 +38,7 @@ export interface RemoveWatchesOptions {
 export interface Watcher {
   /** True if `notify` only stores the event and runs no application code. */
   readonly isBuffer: boolean
-  /**
-   * Has the identities of the session, which decide which events the watcher may get. A getter of the watcher itself would
-   * keep each listener in memory until a full collection.
-   */
+  /** The identities of the owner decide which events the watcher may get. */
   readonly owner: Pick<WatchOwner, 'auth'>
   /** Delivers an event to the watcher. Must not throw. */
   notify(event: WatchEvent): void

@@ -1,6 +1,6 @@
 /**
  * The memory of the log's txns. With the whole log in ordinary slabs (slab.ts), one burst of writes would cost a process
- * 50 MB for the rest of its life, because `malloc` keeps freed memory.
+ * 30 to 40 MiB for the rest of its life, because `malloc` keeps freed memory.
  *
  * V8 maps a growable `SharedArrayBuffer` itself, and unmaps it when it is garbage. Its views are as quick to decode as
  * ordinary ones, unlike those of a resizable buffer (memory/mapped.ts). No other thread gets these buffers.
@@ -20,7 +20,7 @@ export const TREE_DATA_BYTES_MAX: number = 16 * 1024 * 1024
 
 let mappedBytes = 0
 
-/** The size of all slabs that this thread has ever mapped. To watch which are still alive would keep them longer. */
+/** The size of all slabs that this thread has ever mapped. It includes those that were collected since. */
 export function everMappedBytes(): number {
   return mappedBytes
 }
