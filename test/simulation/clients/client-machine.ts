@@ -30,6 +30,8 @@ export class ClientMachine implements Clock, Network {
   readonly random: Random
   /** Further time for each chunk that is sent from now on, to a server and from a server. */
   delayMs: { readonly up: number; readonly down: number } = { up: 0, down: 0 }
+  /** Like `delayMs`, for both directions. `heal` does not end it. */
+  distanceMs = 0
   /** Called with each chunk before it is sent. It may cause a fault. */
   onWrite: ((direction: 'up' | 'down', bytes: Uint8Array) => void) | undefined
   /** The time by which this machine's wall clock is ahead. */
@@ -209,7 +211,8 @@ export class ClientMachine implements Clock, Network {
 
   #pipe(direction: 'up' | 'down', receive: (chunk: Uint8Array | undefined) => void): Pipe {
     const random = this.#dice
-    const delayMs = (): number => LATENCY_MS * (0.5 + random.next()) + this.delayMs[direction]
+    const delayMs = (): number =>
+      LATENCY_MS * (0.5 + random.next()) + this.distanceMs + this.delayMs[direction]
     return new Pipe({ scheduler: this.#scheduler, random, delayMs, receive })
   }
 

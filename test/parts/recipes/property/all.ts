@@ -1,4 +1,5 @@
 /** The properties of all recipes by name. */
+import { ANSWER_PROPERTIES } from './answers.js'
 import type { Property } from './frame.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
 import { foundation } from './foundation.js'
@@ -18,6 +19,7 @@ export const PROPERTIES: readonly Property[] = [
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
   ...KEY_PROPERTIES,
+  ...ANSWER_PROPERTIES,
   foundation,
   nextSession,
   rateLimiterProperty,

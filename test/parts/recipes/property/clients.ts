@@ -6,7 +6,17 @@ import type { Ensemble } from '../../../../lib/testing/index.js'
 import { ClientMachine } from '../../../simulation/clients/client-machine.js'
 import { Gateways } from '../../../simulation/clients/gateways.js'
 
-const KINDS = ['cut', 'storm', 'silence', 'delay', 'isolate', 'pause', 'kill', 'close'] as const
+const KINDS = [
+  'cut',
+  'storm',
+  'silence',
+  'delay',
+  'isolate',
+  'pause',
+  'kill',
+  'close',
+  'trip',
+] as const
 
 type Kind = (typeof KINDS)[number]
 
@@ -18,6 +28,8 @@ const LASTING_MS_MAX = 4000
 const BETWEEN_MS = [150, 400, 1000]
 /** In a storm, this share of all chunks breaks its connection. So answers get lost when it hurts. */
 const STORM_CHANCE = 0.1
+/** The longest delay of a distant client in each direction. A lease needs round trips well below the session timeout. */
+const DISTANCE_MS_MAX = 80
 
 /** One life of a client process. */
 class ClientProcess {
@@ -39,6 +51,8 @@ export class Clients {
   readonly #dice: Random
   readonly #counts: Record<string, number>
   readonly #processes = new Map<number, ClientProcess>()
+  /** The delay of the first client, in every second seed. */
+  readonly #distanceMs: number
   #lives = 0
 
   /** @param counts Gets the number of faults of each kind. */
@@ -48,6 +62,7 @@ export class Clients {
     this.#gateways = new Gateways(world)
     this.#dice = dice
     this.#counts = counts
+    this.#distanceMs = dice.chance(0.5) ? dice.next() * DISTANCE_MS_MAX : 0
     for (const id of this.ids) this.#start(id)
   }
 
@@ -97,6 +112,7 @@ export class Clients {
   #start(id: number): void {
     this.#lives += 1
     const machine = new ClientMachine(this.#gateways, `${id}.${this.#lives}`)
+    if (id === FIRST_CLIENT) machine.distanceMs = this.#distanceMs
     this.#processes.set(id, new ClientProcess(machine))
   }
 
@@ -108,7 +124,7 @@ export class Clients {
     process.isFaulty = true
     this.#begin(kind, id, process, ms)
     if (kind === 'kill') return
-    await this.#world.advance(kind === 'cut' ? 0 : ms)
+    await this.#world.advance(kind === 'cut' ? 0 : kind === 'trip' ? LASTING_MS_MAX : ms)
     process.isFaulty = false
     process.machine.onWrite = undefined
     process.machine.heal()
@@ -133,6 +149,12 @@ export class Clients {
         return
       case 'isolate':
         return machine.isolate()
+      case 'trip': {
+        // The network fails between two steps of a call, for longer than the session lasts.
+        let chunks = dice.integer(12)
+        machine.onWrite = () => (chunks-- === 0 ? machine.isolate() : undefined)
+        return
+      }
       case 'pause':
         process.awakeAt = Infinity
         return machine.pause()

@@ -2,6 +2,7 @@
 // run.ts runs many.
 import test from 'ava'
 import { IS_THOROUGH } from '../../../thorough.js'
+import { ANSWER_PROPERTIES } from './answers.js'
 import { COORDINATION_PROPERTIES } from './coordination.js'
 import { runProperty } from './frame.js'
 import { foundation } from './foundation.js'
@@ -19,6 +20,7 @@ const PROPERTIES = [
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
   ...KEY_PROPERTIES,
+  ...ANSWER_PROPERTIES,
   foundation,
   nextSession,
   rateLimiterProperty,

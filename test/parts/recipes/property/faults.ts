@@ -1,7 +1,9 @@
 /** The faults in a run of a recipe. The seed decides their kind, frequency and victims. */
 import type { Random } from '../../../../lib/core/base/random.js'
 import type { Session } from '../../../../lib/index.js'
+import { insideOf } from '../../../../lib/testing/ensemble.js'
 import type { Ensemble } from '../../../../lib/testing/index.js'
+import { backupOf, restore } from '../../../simulation/clients/restore.js'
 
 const KINDS = [
   'kill',
@@ -12,6 +14,10 @@ const KINDS = [
   'isolate',
   'expire',
   'close',
+  'deafen',
+  'delete',
+  'lull',
+  'restore',
 ] as const
 
 type Kind = (typeof KINDS)[number]
@@ -23,7 +29,23 @@ const LASTING_MS_MAX = 4000
 /** The mean time in ms between two faults. */
 const BETWEEN_MS = [250, 600, 1500]
 
+/** In this time without calls, recipes remove their znodes. */
+const LULL_MS = 14_000
+/** An operator needs longer for a restore than any lease lasts. */
+const RESTORE_MS = 2000
+/** A restore takes long. So only one in this many is made, and the same holds for a lull. */
+const RARITY = 3
+
 export interface Victims {
+  /** The paths that an operator may delete. Only a property that names some gets lulls too. */
+  readonly paths: readonly string[]
+  /** Called before a deletion. Returns the function to call after it. */
+  onDelete(path: string): () => void
+  /**
+   * Called at a backup. Returns the function to call at its restore, or `undefined` if the property allows only restores
+   * that lose no write.
+   */
+  onBackup(): (() => void) | undefined
   sessions(): readonly Session[]
   /** The process runs again. */
   restarted(id: number): void
@@ -31,6 +53,8 @@ export interface Victims {
 
 export class Faults {
   readonly counts: Record<string, number> = {}
+  /** Users make no calls before this time. */
+  lullUntil = 0
   readonly #world: Ensemble
   readonly #dice: Random
   readonly #check: () => boolean
@@ -66,13 +90,16 @@ export class Faults {
 
   /** Causes faults for `ms`. Resolves when all of them have ended, or when the check has returned true. */
   async run(ms: number, victims: Victims): Promise<void> {
-    const end = this.#world.now + ms
+    let end = this.#world.now + ms
     for (;;) {
       const next = Math.min(end, this.#world.now + this.#meanMs * (0.2 + 1.6 * this.#dice.next()))
       if (await this.#pass(next)) return
       if (this.#world.now >= end) break
       const kind = this.#kinds[this.#dice.integer(Math.max(1, this.#kinds.length))]
+      const before = this.#world.now
       if (kind !== undefined) await this.#strike(kind, victims)
+      // A lull or a restore uses only a part of the time for faults.
+      end += 0.8 * (this.#world.now - before)
     }
     await this.#healAll()
   }
@@ -104,7 +131,9 @@ export class Faults {
     const running = world.running
     const id = running[this.#dice.integer(Math.max(1, running.length))]
     const ms = 20 + this.#dice.next() ** 2 * LASTING_MS_MAX
-    if (id === undefined) return
+    const isRare = kind === 'lull' || kind === 'restore'
+    if (id === undefined || (isRare && this.#dice.integer(RARITY) > 0)) return
+    if ((kind === 'delete' || kind === 'lull') && victims.paths.length === 0) return
     this.counts[kind] = (this.counts[kind] ?? 0) + 1
     switch (kind) {
       case 'kill':
@@ -129,7 +158,56 @@ export class Faults {
         return this.#endOne(victims, (session) => world.expire(session))
       case 'close':
         return this.#close(victims, ms)
+      case 'deafen':
+        return this.#deafen(id, ms)
+      case 'delete':
+        return this.#delete(victims)
+      case 'lull':
+        return this.#lull(id)
+      case 'restore':
+        return this.#restore(victims)
     }
+  }
+
+  /** The replica's requests still reach the leader, but the answers wait. */
+  #deafen(id: number, ms: number): void {
+    const { network, machines } = insideOf(this.#world).world
+    this.#isCut = true
+    for (const other of machines) if (other.id !== id) network.block(other.id, id)
+    this.#later(ms, () => void this.#heal())
+  }
+
+  #delete(victims: Victims): void {
+    const path = this.#dice.pick(victims.paths)
+    this.#endOne(victims, async (session) => {
+      const onEnd = victims.onDelete(path)
+      await session.deleteRecursive(path)
+      onEnd()
+    })
+  }
+
+  /** One replica hears nothing from just before the lull until just after it. */
+  async #lull(id: number): Promise<void> {
+    const start = this.#world.now
+    this.#deafen(id, LULL_MS + 1000)
+    if (await this.#pass(start + 300)) return
+    this.lullUntil = start + LULL_MS
+    await this.#pass(this.lullUntil)
+  }
+
+  /** Makes a backup, and restores it at once or a little later. The clients live on. */
+  async #restore(victims: Victims): Promise<void> {
+    const world = this.#world
+    for (const { end } of this.#ends.splice(0)) end()
+    if (await this.#pass(world.now + RESTORE_MS)) return
+    if (world.leader === undefined || world.running.length < world.size) return
+    const [state, onRestore] = [backupOf(world), victims.onBackup()]
+    if (onRestore !== undefined && (await this.#pass(world.now + this.#dice.integer(3000)))) return
+    const ids = world.running
+    onRestore?.()
+    await restore(world, state)
+    for (const id of ids) this.#restartLater(id, RESTORE_MS, victims)
+    await this.#pass(world.now + RESTORE_MS)
   }
 
   async #cut(ids: readonly number[], ms: number): Promise<void> {

@@ -1,7 +1,8 @@
 /**
  * Runs a recipe with one seed, in an ensemble under virtual time. A few sessions have users that use the recipe again
  * and again. Meanwhile there are faults: processes are killed or paused, threads are blocked, members lose their links,
- * and sessions expire or are closed. After each event the recipe's property is checked.
+ * sessions expire or are closed, answers are slow, paths are deleted, and backups are restored. After each event the
+ * recipe's property is checked.
  *
  * Then all faults end. The recipe must work again. When its users have stopped, it must have left no znode and no
  * watch.
@@ -34,6 +35,8 @@ export interface Property<Kind extends Coordinator = Session> {
   readonly bounds?: Partial<ReplicaBounds>
   /** True if the recipe runs on clients. Two seeds of three then mix replicas and clients. */
   readonly clients?: boolean
+  /** An operator deletes these subtrees now and then. There are also lulls, in which they clean themselves up. */
+  readonly paths?: readonly string[]
   start(trial: Trial): Subject<Kind>
 }
 
@@ -43,6 +46,10 @@ export interface Subject<Kind extends Coordinator = Session> {
   use(user: User<Kind>): Promise<void>
   /** Called after every event. Returns a violation in words. Must not change anything. */
   violation(): string | undefined
+  /** Called before one of the `paths` is deleted. Returns the function to call if that has succeeded. */
+  onDelete?(path: string): () => void
+  /** Called at a backup. Returns the function to call at its restore. Without this method, no restore loses a write. */
+  onBackup?(): () => void
   /** After the faults, every user must make progress. If this is true, one user is enough. */
   readonly isUnfair?: boolean
   /** Called when the users have stopped, for a recipe that needs requests or time to end. */
@@ -78,6 +85,10 @@ export class User<Kind extends Coordinator = Session> {
   readonly dice: Random
   /** The number of successes. The property counts them. */
   achieved = 0
+  /** `goesOn` is false from this time on, as for a short job. */
+  endsAt: number = Infinity
+  /** Returns the time before which `sleep` does not end. */
+  lullUntil: () => number = () => 0
   readonly #world: Pick<Ensemble, 'now' | 'advance'>
   readonly #isStopping: () => boolean
 
@@ -128,12 +139,12 @@ export class User<Kind extends Coordinator = Session> {
   }
 
   goesOn(): boolean {
-    return !this.isOver && !this.isStopping
+    return !this.isOver && !this.isStopping && this.now < this.endsAt
   }
 
   /** Waits in virtual time. Throws if the session has ended. */
   async sleep(ms: number): Promise<void> {
-    await this.#world.advance(ms)
+    await this.#world.advance(Math.max(ms, this.lullUntil() - this.now))
     if (this.isOver) throw new SessionOver()
   }
 }
@@ -206,6 +217,9 @@ class Run implements Trial {
   readonly #acting = new Set<Promise<void>>()
   /** The successes of users that have ended. */
   #past = 0
+  readonly #paths: readonly string[]
+  /** During the faults, the sessions of this client process end after one or a few calls. */
+  #shortLived: number | undefined
   #isStopping = false
   #lives = 0
 
@@ -218,6 +232,8 @@ class Run implements Trial {
     this.hasClients = options.clients
     const count = options.clients ? Math.max(2, world.size) : 0
     this.#clients = new Clients(world, count, dice.fork('clients'), this.faults.counts)
+    this.#paths = property.paths ?? []
+    this.#shortLived = dice.fork('lives').chance(0.5) ? this.#clients.ids.at(-1) : undefined
     this.#subject = property.start(this)
   }
 
@@ -254,9 +270,13 @@ class Run implements Trial {
     const onHealed = (): boolean => (areClientsHealed = true)
     void this.#clients.run(this.#options.faultMs).then(onHealed, onHealed)
     await this.faults.run(this.#options.faultMs, {
+      paths: this.#paths,
+      onDelete: (path) => this.#subject.onDelete?.(path) ?? (() => undefined),
+      onBackup: () => this.#subject.onBackup?.(),
       sessions: () => this.#sessions.filter((session) => session instanceof Session),
       restarted: (id) => this.#live(id),
     })
+    this.#shortLived = undefined
     await this.#world.until(() => this.#check() || areClientsHealed)
     if (this.violation === undefined) await this.#goOn()
     if (this.violation === undefined) await this.#rest()
@@ -316,6 +336,8 @@ class Run implements Trial {
   ): Promise<void> {
     for (let session = first; ;) {
       const user = new User(this.#world, id, session, dice, () => this.#isStopping)
+      user.lullUntil = () => this.faults.lullUntil
+      if (id === this.#shortLived) user.endsAt = user.now + 1 + dice.integer(2) * dice.integer(500)
       this.#users.add(user)
       let isResumed = false
       try {
@@ -330,7 +352,9 @@ class Run implements Trial {
       this.#past += user.achieved
       this.#users.delete(user)
       try {
-        if (!isResumed) session = await open()
+        if (isResumed) continue
+        if (user.endsAt < Infinity) await session.close()
+        session = await open()
       } catch {
         return
       }

@@ -283,6 +283,11 @@ function valuesOf(set: ConfigSet<Coordinator>): unknown {
   }
 }
 
+/** Every second change removes the third value. */
+function optionalOf(value: number | undefined): number | undefined {
+  return value !== undefined && value % 2 === 0 ? value : undefined
+}
+
 /** Every read shows values that were written together. */
 function configProperty(name: string, ready: boolean): Property<Coordinator> {
   return {
@@ -292,7 +297,7 @@ function configProperty(name: string, ready: boolean): Property<Coordinator> {
       const sets = new Set<ConfigSet<Coordinator>>()
       const check = (set: ConfigSet<Coordinator>): string | undefined => {
         const { a, b, c } = valuesOf(set) as Record<string, number | undefined>
-        return a === b && b === c ? undefined : `half a change: ${a}, ${b}, ${c}`
+        return a === b && c === optionalOf(a) ? undefined : `half a change: ${a}, ${b}, ${c}`
       }
       let newest = 0
       return {
@@ -337,7 +342,7 @@ async function changeSet(
   const abort = new AbortController()
   const options = { signal: abort.signal }
   const value = dice.integer(6) === 0 ? undefined : n
-  const values = { a: value, b: value, c: value }
+  const values = { a: value, b: value, c: optionalOf(value) }
   const whole = ready && dice.integer(2) === 0
   const doing = whole ? set.replace(values, options) : set.change(values, options)
   doing.catch(() => undefined)
