@@ -8,7 +8,7 @@ import { ERRNO } from '../core/protocol/error-code.js'
 import { ZooKeeperError } from '../core/protocol/zookeeper-error.js'
 import type { RemoteSession } from '../app/view/gateway-port.js'
 import { MULTI_READ_BYTES_MAX } from './bounds.js'
-import { encodeLeaseAge, LEASE_PATH, NO_STAT } from '../shell/jute/lease-age.js'
+import { encodeLease, LEASE_PATH, NO_STAT } from '../shell/jute/extensions.js'
 import { WIRE_ERROR } from '../shell/jute/opcodes.js'
 import type { ReadOperation } from '../shell/jute/operations.js'
 import type { ReplyBody } from '../shell/jute/replies.js'
@@ -46,8 +46,10 @@ export function evaluate(session: RemoteSession, request: ReadRequest): Answer {
       return exists(session, request.path, request.watch)
     case 'getData': {
       const { path, watch } = request
-      if (path === LEASE_PATH)
-        return answer({ kind: 'getData', data: encodeLeaseAge(session.leaseAgeMs), stat: NO_STAT })
+      if (path === LEASE_PATH) {
+        const lease = encodeLease(session.leaseAgeMs, session.stateLimitBytes)
+        return answer({ kind: 'getData', data: lease, stat: NO_STAT })
+      }
       const { data, stat } = session.data(path)
       if (watch) session.addWatch(path, 'data')
       return answer({ kind: 'getData', data, stat })

@@ -23,6 +23,7 @@ import type {
   RequestBody,
 } from '../core/protocol/request.js'
 import { CONTAINER, TTL_MS_MAX } from '../core/protocol/retention.js'
+import { decodeCheckedPath } from '../shell/jute/extensions.js'
 import { CREATE_FLAGS } from '../shell/jute/opcodes.js'
 import type { CreateRequest, CreateTtlRequest, WriteOperation } from '../shell/jute/operations.js'
 import type { WireAcl } from '../shell/jute/records.js'
@@ -97,6 +98,11 @@ export function answerOf(request: WriteRequest, outcome: Outcome): Answer {
 }
 
 function operationOf(request: WriteOperation): Operation {
+  if (request.kind === 'check') {
+    const checked = decodeCheckedPath(request.path)
+    if (!isPathInBounds(checked.path)) return REFUSED
+    return { kind: 'check', ...checked, version: request.version }
+  }
   if (!isPathInBounds(request.path)) return REFUSED
   switch (request.kind) {
     case 'create':
@@ -105,8 +111,7 @@ function operationOf(request: WriteOperation): Operation {
     case 'createTTL':
       return createOf(request)
     case 'delete':
-    case 'check':
-      return { kind: request.kind, path: request.path, version: request.version }
+      return { kind: 'delete', path: request.path, version: request.version }
     case 'setData':
       return { kind: 'setData', path: request.path, data: request.data, version: request.version }
   }

@@ -3,7 +3,7 @@
  *
  * Only the form is checked here. The leader checks whether a znode exists and a version matches.
  */
-import { brief } from '../../core/base/brief.js'
+import { brief, escaped } from '../../core/base/brief.js'
 import { types } from 'node:util'
 import { DATA_BYTES_MAX, PATH_BYTES_MAX } from '../../core/base/limits.js'
 import { validatePath, validateSequentialPath } from '../../core/protocol/path.js'
@@ -40,7 +40,7 @@ export function checkPath(path: unknown, sequential = false): asserts path is st
   if (typeof path !== 'string') throw badArguments(`a path must be a string, not ${describe(path)}`)
   const problem = sequential ? validateSequentialPath(path) : validatePath(path)
   if (problem === undefined) return
-  const shown = JSON.stringify(path.slice(0, SHOWN_PATH_UNITS_MAX))
+  const shown = escaped(JSON.stringify(path.slice(0, SHOWN_PATH_UNITS_MAX)))
   const rest = path.length > SHOWN_PATH_UNITS_MAX ? '…' : ''
   throw badArguments(`path ${shown}${rest}: ${problem}${adviceFor(path)}`)
 }
@@ -111,7 +111,7 @@ export function checkOptions(options: unknown, allowed: readonly string[]): void
   for (const name in options) {
     if (allowed.includes(name) || !Object.hasOwn(options, name)) continue
     if ((options as Record<string, unknown>)[name] !== undefined)
-      throw badArguments(`unknown option '${name}'`)
+      throw badArguments(`unknown option '${escaped(name)}'`)
   }
 }
 
@@ -156,7 +156,7 @@ export function checkListener(listener: unknown): asserts listener is WatchListe
 /** Describes a value for an error message. Shows at most 40 characters of a string, and no bytes. */
 export function describe(value: unknown): string {
   if (value === null) return 'null'
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, 40))
+  if (typeof value === 'string') return escaped(JSON.stringify(value.slice(0, 40)))
   if (typeof value === 'object') return Array.isArray(value) ? 'an array' : 'an object'
   if (typeof value === 'function') return 'a function'
   return String(value as number)

@@ -3,6 +3,7 @@
  * and copy the arguments.
  */
 import type { Acl } from '../../core/protocol/acl.js'
+import type { Stat } from '../../core/protocol/stat.js'
 import type { Encoding } from './data.js'
 
 export interface CreateOp {
@@ -104,4 +105,27 @@ export const op: OpBuilders = {
     options?: { readonly encoding?: E | undefined },
   ): GetDataOp<E> => ({ kind: 'getData', path, encoding: options?.encoding }),
   getChildren: (path) => ({ kind: 'getChildren', path }),
+}
+
+/** A check that also names a zxid (`CheckOperation`). Only recipes use it. */
+export interface ZxidCheckOp extends CheckOp {
+  readonly zxid: number
+}
+
+/**
+ * Succeeds only for the znode that was created at `czxid`. For a later one at that path it fails with `NO_NODE`.
+ *
+ * Like `checkUnchanged`, it is a plain `op.check` at Apache ZooKeeper, and at a gateway or leader of 0.2.0 or earlier.
+ */
+export function checkSameZnode(path: string, czxid: number): ZxidCheckOp {
+  return { kind: 'check', path, version: -1, zxid: czxid }
+}
+
+/** Succeeds only if the znode's data was not written since it had that stat, and no deletion or restore came between. */
+export function checkUnchanged(
+  path: string,
+  { version, czxid, mzxid }: Pick<Stat, 'version' | 'czxid' | 'mzxid'>,
+): ZxidCheckOp {
+  // A version passes −1 when it wraps around.
+  return { kind: 'check', path, version, zxid: version === -1 ? czxid : mzxid }
 }

@@ -3,6 +3,7 @@ import { InvariantError } from '../../core/base/assert.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import { refusalOf } from '../../core/protocol/change-refusal.js'
 import type { ErrorCode, TxnErrorCode } from '../../core/protocol/error-code.js'
+import { parentOf } from '../../core/protocol/path.js'
 import type {
   Operation,
   OperationResult,
@@ -45,17 +46,22 @@ const REFUSALS: Partial<Record<ErrorCode, string>> = {
   RECONFIG_IN_PROGRESS: 'another change of the voters is not decided yet',
 }
 
-/** For a create, NO_NODE means that the parent is missing. */
 function meaningOf(
-  kind: Operation['kind'] | RequestBody['kind'],
+  request: Operation | RequestBody | undefined,
   failure: Failure,
+  toClientPath: (path: string) => string,
   stateBytes: number,
 ): string {
   const { code } = failure
   const limitBytes = refusingLimitOf(failure)
   if (limitBytes !== undefined) return stateFullReason(stateBytes, limitBytes)
-  if (kind === 'create' && code === 'NO_NODE') return 'its parent is missing'
-  return MEANING[code]
+  if (request?.kind !== 'create' || code !== 'NO_NODE') return MEANING[code]
+  const { path, sequential } = request
+  const parent = parentOf(sequential ? `${path}0` : path)
+  if (parent !== '/' && !sequential && toClientPath(path) === '/')
+    return `the chroot or namespace ${path} has no parent: create ${parent} first`
+  const isRoot = parent !== '/' && toClientPath(parent) === '/'
+  return `its parent is missing${isRoot ? `, which is the chroot or namespace ${parent}` : ''}`
 }
 
 /** Methods whose name differs from the kind of their request. */
@@ -83,7 +89,7 @@ export function requestError(
     return new ZooKeeperError(code, `reconfigure: ${reason ?? MEANING[failure.code]}`)
   }
   const path = 'path' in body ? toClientPath(body.path) : undefined
-  const message = `${NAMES[body.kind] ?? body.kind}${path === undefined ? '' : ` ${path}`}: ${meaningOf(body.kind, failure, stateBytes)}`
+  const message = `${NAMES[body.kind] ?? body.kind}${path === undefined ? '' : ` ${path}`}: ${meaningOf(body, failure, toClientPath, stateBytes)}`
   return new ZooKeeperError(failure.code, message, { path })
 }
 
@@ -97,7 +103,7 @@ function multiError(
   const operation = operations[index]
   const path = operation && toClientPath(operation.path)
   const where = operation === undefined ? '' : ` (${operation.kind} ${path})`
-  const meaning = meaningOf(operation?.kind ?? 'multi', failure, stateBytes)
+  const meaning = meaningOf(operation, failure, toClientPath, stateBytes)
   const message = `multi: operation ${index}${where}: ${meaning}`
   const results = operations.map((_, at) => operationFailure(at, failure.code, index))
   return new ZooKeeperError(failure.code, message, { path, results, index })

@@ -33,7 +33,7 @@ import {
 } from './arguments.js'
 import type { RequestOptions } from './arguments.js'
 import { CREATE_OP_OPTIONS } from './op.js'
-import type { CreateOpOptions, Op } from './op.js'
+import type { CreateOpOptions, Op, ZxidCheckOp } from './op.js'
 
 /** Checks a path and adds the namespace prefix (namespace.ts). */
 export interface PathResolver {
@@ -209,7 +209,9 @@ function operation(paths: PathResolver, op: Op | undefined): Operation {
     case 'check': {
       const path = paths.toTreePath(op.path)
       checkVersion(op.version)
-      return { kind: 'check', path, version: op.version }
+      const check = { kind: 'check', path, version: op.version } as const
+      const { zxid } = op as Partial<ZxidCheckOp>
+      return Number.isSafeInteger(zxid) && zxid! >= 0 ? { ...check, zxid } : check
     }
     default:
       throw badArguments(

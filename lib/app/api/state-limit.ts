@@ -26,7 +26,7 @@ export class StateWarning {
   }
 
   /** Call it whenever the state may have changed. */
-  check(bytes: number, limitBytes: number = Infinity): void {
+  check(bytes: number, limitBytes: number): void {
     if (bytes < limitBytes * REARM_SHARE) this.#hasWarned = false
     if (this.#hasWarned || bytes < limitBytes * WARN_SHARE) return
     this.#hasWarned = true

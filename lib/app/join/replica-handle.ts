@@ -87,8 +87,7 @@ export class OpenReplica implements ReplicaHandle {
       },
     })
     afterBatch = () => {
-      const limitBytes = this.reported?.counters['treeBytesLimit']
-      stateWarning?.check(this.#view.localState.tree.bytes, limitBytes)
+      stateWarning?.check(this.#view.localState.tree.bytes, this.#view.stateLimitBytes)
     }
     this.#view.localState.heapBytes = heapRoomBytes()
     bindView(this, this.#view)

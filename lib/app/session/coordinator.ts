@@ -186,6 +186,14 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return this.#target.chain.jobs
   }
 
+  /**
+   * Internal. Returns a pair that no other call returns, in any process. Unlike `id`, its session id is not 0 between two
+   * sessions.
+   */
+  uniqueId(): [session: Id, number: number] {
+    return [this.current.id, this.#target.chain.nextNumber()]
+  }
+
   /** True if this object goes on in the next session after an expiry: it was opened with the option `resume`. */
   get resumes(): boolean {
     return this.#target.resumes

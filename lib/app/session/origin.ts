@@ -26,8 +26,10 @@ export interface Origin extends SessionOpener {
   readonly identity: object
   /** The limit on the size of the state; `Infinity` if it is unknown. */
   stateLimitBytes(): number
-  /** False for Apache ZooKeeper, which by default refuses the option `ttl`. */
-  hasTtl(): boolean
+  /** The size of the largest request. */
+  readonly requestBytesMax: number
+  /** Apache ZooKeeper by default refuses the option `ttl`, and its sequence numbers have 32 bits. */
+  isZooKeeper(): boolean
   /** A number that never falls. The `id` of a session's core is the position at which it was opened. */
   position(): number
 }

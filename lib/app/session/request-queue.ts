@@ -172,6 +172,16 @@ export class RequestQueue {
     return entry
   }
 
+  /** Removes sent requests that the caller settles later. Call it only when the session ends. */
+  removeSent(requests: ReadonlySet<PendingRequest>): void {
+    const entries = this.#sent.toArray()
+    this.#sent.clear()
+    for (const entry of entries) {
+      if (requests.has(entry.request)) this.#forget(entry)
+      else this.#sent.push(entry)
+    }
+  }
+
   /** All requests, in their order. */
   get requests(): PendingRequest[] {
     return this.#entries().map(({ request }) => request)

@@ -81,6 +81,7 @@ export class SessionChain {
   #opening: Deferred<SessionTarget> | undefined
   #reportedState: SessionState = 'suspended'
   #closed: Promise<unknown> | undefined
+  #number = 0
 
   constructor(host: SessionHost, options: ChainOptions) {
     this.#host = host
@@ -97,6 +98,11 @@ export class SessionChain {
 
   get hasUnsettled(): boolean {
     return this.#newest.core.pending > 0
+  }
+
+  /** Returns 1, 2, 3 and so on. Together with the id of a session, the number never repeats. */
+  nextNumber(): number {
+    return (this.#number += 1)
   }
 
   /** Announces a drain. Returns the jobs that will end with this chain. */

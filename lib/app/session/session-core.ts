@@ -114,6 +114,10 @@ export class SessionCore implements ViewSession, WatchOwner {
     return this.#host.superDigest
   }
 
+  get stateLimitBytes(): number {
+    return this.#host.stateLimitBytes
+  }
+
   get clock(): Clock {
     return this.#host.clock
   }

@@ -88,6 +88,8 @@ export interface SessionHost {
   readonly superDigest: string | undefined
   /** True if the replica has stopped or failed. It turns true before the replica releases its database. */
   readonly isGone: boolean
+  /** The limit on the size of the state; `Infinity` if it is unknown. */
+  readonly stateLimitBytes: number
   /** Bytes of the unsettled requests of all sessions. */
   bytesInFlight: number
   /** The running jobs of all sessions. */

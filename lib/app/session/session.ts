@@ -6,6 +6,7 @@
  * An asynchronous read waits for the session's earlier writes. A Sync method reads the state in memory at once.
  */
 import { isMarked } from '../../core/base/kind.js'
+import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
 import type { SessionId } from '../../core/protocol/request.js'
 import type { Stat } from '../../core/protocol/stat.js'
@@ -103,8 +104,9 @@ export class Session extends Coordinator<SessionId> {
         opened.#target.core.auth = this.#target.core.auth
         return this.#prefix === '' ? opened : opened.namespace(this.#prefix)
       },
-      stateLimitBytes: () => replica.status().bytesLimit,
-      hasTtl: () => true,
+      stateLimitBytes: () => this.#target.core.stateLimitBytes,
+      requestBytesMax: REQUEST_BYTES_MAX,
+      isZooKeeper: () => false,
       position: () => localState.tree.lastZxid,
     }
   }

@@ -59,7 +59,8 @@ export async function createPath(
     }
     if (!hasCode(error, 'NO_NODE')) throw error
     // A namespace creates nothing above its root. If the parent of the root is missing, each attempt would fail.
-    if (all[0]?.path === namespace.prefix && hasCode(reasonOf(settled[0]), 'NO_NODE')) throw error
+    const first = reasonOf(settled[0])
+    if (all[0]?.path === namespace.prefix && hasCode(first, 'NO_NODE')) throw first
     for (const one of settled) {
       const reason = reasonOf(one)
       if (reason === undefined || hasCode(reason, 'NODE_EXISTS') || hasCode(reason, 'NO_NODE'))

@@ -107,6 +107,8 @@ export interface RemoteSession {
    * expire before its timeout has passed since then.
    */
   readonly leaseAgeMs: number
+  /** This member's limit on the size of the state. */
+  readonly stateLimitBytes: number
   /** The client has sent something. Its session timeout starts again. */
   touch(): void
   /**

@@ -106,6 +106,10 @@ export class RemoteCore implements ViewSession, RemoteSession {
     return Math.max(clock.mono() - this.#confirmed.mono, clock.wall() - this.#confirmed.wall)
   }
 
+  get stateLimitBytes(): number {
+    return this.#host.stateLimitBytes
+  }
+
   opened(id: SessionId, attached: Zxid): void {
     assert(this.#id === 0 && id > 0, 'a session must be opened only once, with a positive id')
     assert(attached >= id, 'a session must not be attached before it was created')

@@ -162,6 +162,10 @@ export class View implements SessionHost {
     return this.#refusal !== undefined
   }
 
+  get stateLimitBytes(): number {
+    return this.#status?.counters['treeBytesLimit'] ?? Infinity
+  }
+
   status(): Status {
     return statusOf(this, this.#status, this.#statusAt, this.#error)
   }

@@ -19,7 +19,8 @@ import { Credentials } from './credentials.js'
 import type { Credential } from './credentials.js'
 import { Ephemerals } from './ephemerals.js'
 import type { Target } from './network.js'
-import { Renewal } from './renewal.js'
+import { Renewal, ZOOKEEPER } from './renewal.js'
+import type { ServerKind } from './renewal.js'
 import { ServerRotation } from './server-rotation.js'
 import type { RotationOptions } from './server-rotation.js'
 import { ServerWatches } from './server-watches.js'
@@ -145,6 +146,11 @@ export class Link {
   /** Why the last connection or attempt has failed. */
   get lastError(): ClientError | undefined {
     return this.#lastError
+  }
+
+  /** What the server of the latest connection has told of itself. Only a link with `onLease` asks for that. */
+  get server(): ServerKind {
+    return this.#renewal?.server ?? ZOOKEEPER
   }
 
   get watches(): Watches {
@@ -274,11 +280,11 @@ export class Link {
     if (this.#closing !== undefined) return this.#sendClose()
     this.#watches.restore(connection, this.#watchedZxid, send)
     if (this.#listener?.onLease !== undefined) {
-      const { sessionId, timeoutMs } = this
+      const { timeoutMs } = this
       const confirm = (sent: Moment): void => this.#listener?.onLease?.(sent)
       const { clock } = this.#options
       const ephemerals = this.#ephemerals
-      this.#renewal = new Renewal({ connection, clock, sessionId, timeoutMs, ephemerals, confirm })
+      this.#renewal = new Renewal({ connection, clock, timeoutMs, ephemerals, confirm })
       this.#renewal.start(greeted, isNew)
       // Its answer comes after the first renewal, so the session is alive when it is connected.
       send({ kind: 'ping' })

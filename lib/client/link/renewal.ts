@@ -13,8 +13,8 @@
  */
 import type { Moment } from '../../app/api/lease.js'
 import type { Clock, TimerHandle } from '../../app/session/port.js'
-import { decodeLeaseAge, LEASE_PATH } from '../../shell/jute/lease-age.js'
-import type { Long } from '../../shell/jute/long.js'
+import { decodeLease, LEASE_PATH } from '../../shell/jute/extensions.js'
+import type { LeaseAnswer } from '../../shell/jute/extensions.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Connection, Sendable } from './connection.js'
@@ -35,15 +35,29 @@ const LISTEN = 0.04
 const REST = 0.12
 
 const LEASE: Sendable = { kind: 'getData', path: LEASE_PATH, watch: false }
+/** Apache ZooKeeper takes the empty path for the root. Every gateway answers `NO_NODE`. */
+const EMPTY_PATH: Sendable = { kind: 'exists', path: '', watch: false }
 const PING: Sendable = { kind: 'ping' }
 const SYNC: Sendable = { kind: 'sync', path: '/' }
 /** A txn that changes nothing. */
 const CHECK: Sendable = { kind: 'multi', operations: [{ kind: 'check', path: '/', version: -1 }] }
 
+export interface ServerKind {
+  readonly isGateway: boolean
+  /** True if a `check` may name a zxid. */
+  readonly checksZxids: boolean
+  readonly stateLimitBytes: number | undefined
+}
+
+export const ZOOKEEPER: ServerKind = {
+  isGateway: false,
+  checksZxids: false,
+  stateLimitBytes: undefined,
+}
+
 export interface RenewalOptions {
   readonly connection: Connection
   readonly clock: Clock
-  readonly sessionId: Long
   readonly timeoutMs: number
   readonly ephemerals: Ephemerals
   /** The ensemble does not expire the session before `timeoutMs` has passed since `sent`. */
@@ -51,6 +65,8 @@ export interface RenewalOptions {
 }
 
 export class Renewal {
+  /** Known when the answers to the requests of `start` have come. */
+  server: ServerKind = ZOOKEEPER
   readonly #options: RenewalOptions
   #timer: TimerHandle
 
@@ -67,11 +83,13 @@ export class Renewal {
     if (isNew) this.#options.confirm(greeted)
     else this.#write(greeted, () => undefined)
     this.#ask(LEASE, (reply, sent) => {
-      if (ageOf(reply) !== undefined) return this.#onAge(reply, sent)
-      // A gateway's session id is a zxid. Apache's ids begin with the id of a server, and are far greater.
-      const { sessionId } = this.#options
-      if (sessionId > 0 && sessionId <= reply.zxid) this.#writeRound(sent)
-      else this.#syncRound(sent)
+      if (leaseIn(reply) !== undefined) this.#onLease(reply, sent)
+    })
+    this.#ask(EMPTY_PATH, ({ err }, sent) => {
+      if (this.server.isGateway) return
+      if (err !== WIRE_ERROR.NO_NODE) return this.#syncRound(sent)
+      this.server = { ...ZOOKEEPER, isGateway: true }
+      this.#writeRound(sent)
     })
   }
 
@@ -79,9 +97,12 @@ export class Renewal {
     if (this.#timer !== undefined) this.#options.clock.clearTimer(this.#timer)
   }
 
-  #onAge(reply: Reply, { mono, wall }: Moment): void {
-    this.#after(ASK, LEASE, (next, sent) => this.#onAge(next, sent))
-    const ageMs = ageOf(reply) ?? Infinity
+  #onLease(reply: Reply, { mono, wall }: Moment): void {
+    this.#after(ASK, LEASE, (next, sent) => this.#onLease(next, sent))
+    const lease = leaseIn(reply)
+    if (lease === undefined) return
+    const { ageMs, stateLimitBytes } = lease
+    this.server = { isGateway: true, checksZxids: stateLimitBytes !== undefined, stateLimitBytes }
     if (ageMs !== Infinity) this.#options.confirm({ mono: mono - ageMs, wall: wall - ageMs })
   }
 
@@ -134,6 +155,6 @@ export class Renewal {
   }
 }
 
-function ageOf({ body }: Reply): number | undefined {
-  return body?.kind === 'getData' ? decodeLeaseAge(body.data) : undefined
+function leaseIn({ body }: Reply): LeaseAnswer | undefined {
+  return body?.kind === 'getData' ? decodeLease(body.data) : undefined
 }

@@ -1,4 +1,4 @@
-/** Keeps oversized input out of error messages. */
+/** Makes the input of users fit for error messages and warnings. */
 
 /** Enough for two paths of the greatest length. */
 const LINE_UNITS_MAX = 9000
@@ -13,4 +13,14 @@ function shortened(line: string): string {
   if (line.length <= LINE_UNITS_MAX) return line
   const omitted = line.length - 2 * KEPT_UNITS
   return `${line.slice(0, KEPT_UNITS)}… (${omitted} more characters) …${line.slice(-KEPT_UNITS)}`
+}
+
+/** Control characters, and the marks that reverse the direction of text. */
+const CONTROLS = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
+
+/** Shows control characters as escapes, so that a user's text cannot steer a terminal or forge a line of a log. */
+export function escaped(text: string): string {
+  return text.replaceAll(CONTROLS, (control) =>
+    control === '\n' ? '\\n' : `\\u${control.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  )
 }

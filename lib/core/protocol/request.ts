@@ -52,6 +52,11 @@ export interface CheckOperation {
   readonly path: string
   /** −1 matches any version, but the znode must exist. */
   readonly version: number
+  /**
+   * The `mzxid` that the znode must have; with version −1, its `czxid`. A version repeats after a deletion or a restore,
+   * and a zxid does not.
+   */
+  readonly zxid?: Zxid | undefined
 }
 
 export type Operation = CreateOperation | DeleteOperation | SetDataOperation | CheckOperation

@@ -33,3 +33,13 @@ export interface Stat<Id extends AnySessionId = number> {
   readonly dataLength: number
   readonly numChildren: number
 }
+
+/** True if both stats are of one znode. Zxids begin again in a new ensemble, so the time must be equal too. */
+export function isSameZnode(one: Stat<AnySessionId>, other: Stat<AnySessionId>): boolean {
+  return one.czxid === other.czxid && one.ctime === other.ctime
+}
+
+/** Like `isSameZnode`, for the write that has set the data. */
+export function isSameData(one: Stat<AnySessionId>, other: Stat<AnySessionId>): boolean {
+  return one.mzxid === other.mzxid && one.mtime === other.mtime
+}

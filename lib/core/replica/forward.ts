@@ -3,7 +3,12 @@
  * other sessions' requests need not wait for them. Each session's requests stay in order (lane.ts).
  */
 import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
-import { LISTED_OBSERVERS_PROTOCOL, MEMBER_CHANGES_PROTOCOL } from '../protocol/member.js'
+import {
+  LISTED_OBSERVERS_PROTOCOL,
+  MEMBER_CHANGES_PROTOCOL,
+  PROTOCOL_VERSION,
+  ZXID_CHECK_PROTOCOL,
+} from '../protocol/member.js'
 import type { Request, SessionId, SessionRequest } from '../protocol/request.js'
 import { sizeOfRequest } from '../tree/size.js'
 import type { Tree } from '../tree/tree.js'
@@ -36,7 +41,7 @@ export class Forwards {
     let bytes = 0
     let isBatchLarge = false
     for (const given of requests) {
-      const request = leader < LISTED_OBSERVERS_PROTOCOL ? forOlderLeader(given, leader) : given
+      const request = leader < PROTOCOL_VERSION ? forOlderLeader(given, leader) : given
       const size = sizeOfRequest(request)
       const isLarge = this.#isLarge(request, size)
       if (batch.length === 0 || isLarge !== isBatchLarge || bytes + size > PROPOSAL_BYTES_MAX) {
@@ -60,13 +65,26 @@ export class Forwards {
   }
 }
 
-/**
- * Replaces a `reconfigure` that a leader of an earlier release cannot decode by a `create` of the root. Dropping the
- * request would block the session's later requests. The `create` always fails, with the code that stands for
- * RECONFIG_DISABLED in the log (core/protocol/change-refusal.ts). A voter's second port is only dropped.
- */
+/** Leaves out what a leader of an earlier release cannot decode. */
 function forOlderLeader(request: Request, leader: number): Request {
-  if (request.kind === 'createSession' || request.body.kind !== 'reconfigure') return request
+  if (request.kind === 'createSession') return request
+  const { body } = request
+  if (body.kind === 'multi' && leader < ZXID_CHECK_PROTOCOL) {
+    const operations = body.operations.map((one) =>
+      one.kind === 'check' ? { ...one, zxid: undefined } : one,
+    )
+    return { ...request, body: { ...body, operations } }
+  }
+  return leader < LISTED_OBSERVERS_PROTOCOL ? withOlderChange(request, leader) : request
+}
+
+/**
+ * Replaces a `reconfigure` that the leader cannot decode by a `create` of the root. Dropping the request would block the
+ * session's later requests. The `create` always fails, with the code that stands for RECONFIG_DISABLED in the log
+ * (core/protocol/change-refusal.ts). A voter's second port is only dropped.
+ */
+function withOlderChange(request: SessionRequest, leader: number): Request {
+  if (request.body.kind !== 'reconfigure') return request
   const { add } = request.body
   if (leader >= MEMBER_CHANGES_PROTOCOL && add?.isObserver !== true) {
     const voter = add && { id: add.id, address: add.address, client: add.client }

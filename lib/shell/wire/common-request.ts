@@ -54,9 +54,11 @@ function writeBody(writer: Writer, body: RequestBody | Operation): void {
     writer.bytes(body.data)
     writer.number(body.version)
   } else if (body.kind === 'delete' || body.kind === 'check') {
-    writer.variant(body.kind === 'delete' ? DELETE : CHECK, 3)
+    const zxid = body.kind === 'check' ? body.zxid : undefined
+    writer.variant(body.kind === 'delete' ? DELETE : CHECK, zxid === undefined ? 3 : 4)
     writer.text(body.path)
     writer.number(body.version)
+    if (zxid !== undefined) writer.number(zxid)
   } else if (body.kind === 'create') {
     writer.variant(CREATE, countFields(5, body))
     writer.text(body.path)
@@ -93,7 +95,10 @@ function readOther(reader: Reader): RequestBody {
   while (operations.length < count) {
     if (reader.takesVariant(CHECK, 3))
       operations.push({ kind: 'check', path: reader.path(), version: int32Of(reader.number()) })
-    else operations.push(readPlain(reader) ?? decodeOperation(reader.value()))
+    else if (reader.takesVariant(CHECK, 4)) {
+      const [path, version] = [reader.path(), int32Of(reader.number())]
+      operations.push({ kind: 'check', path, version, zxid: zxidOf(reader.number()) })
+    } else operations.push(readPlain(reader) ?? decodeOperation(reader.value()))
   }
   return { kind: 'multi', operations }
 }

@@ -177,8 +177,10 @@ function encodeOperation(operation: Operation): Packable {
       return [DELETE, operation.path, operation.version]
     case 'setData':
       return [SET_DATA, operation.path, operation.data, operation.version]
-    case 'check':
-      return [CHECK, operation.path, operation.version]
+    case 'check': {
+      const { path, version, zxid } = operation
+      return zxid === undefined ? [CHECK, path, version] : [CHECK, path, version, zxid]
+    }
     default:
       return unreachable(operation)
   }
@@ -255,8 +257,10 @@ export function decodeOperation(value: unknown): Operation {
       }
     }
     case CHECK: {
-      const fields = fieldsOf(value, 3)
-      return { kind: 'check', path: pathOf(fields[1]), version: int32Of(fields[2]) }
+      const hasZxid = Array.isArray(value) && value.length === 4
+      const fields = fieldsOf(value, hasZxid ? 4 : 3)
+      const check = { kind: 'check', path: pathOf(fields[1]), version: int32Of(fields[2]) } as const
+      return hasZxid ? { ...check, zxid: zxidOf(fields[3]) } : check
     }
     default:
       throw unexpected('the type code of an operation', code)

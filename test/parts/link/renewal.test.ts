@@ -8,7 +8,11 @@ import { CREATE_FLAGS, WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
 import { linkOf } from '../client/simulated.js'
 import { APACHE_ID, StandIn, TIMEOUT_MS } from './stand-in.js'
 
-const KINDS = { 'Apache ZooKeeper': APACHE_ID, 'an older gateway': 7 }
+const KINDS = {
+  'Apache ZooKeeper': { sessionId: APACHE_ID },
+  'Apache ZooKeeper with small session ids': { sessionId: 7 },
+  'a gateway that tells no lease': { sessionId: 7, isOldGateway: true },
+}
 
 interface Leased {
   readonly lease: Lease
@@ -32,9 +36,9 @@ function leased(servers: StandIn): Leased {
   return made
 }
 
-for (const [kind, sessionId] of Object.entries(KINDS)) {
+for (const [kind, settings] of Object.entries(KINDS)) {
   test(`at ${kind}, an idle client stays alive and allows for late reports`, async (t) => {
-    const servers = Object.assign(new StandIn(), { sessionId })
+    const servers = Object.assign(new StandIn(), settings)
     const client = leased(servers)
     await servers.advance(10 * TIMEOUT_MS)
     t.true(client.lease.until > servers.mono())
@@ -44,7 +48,7 @@ for (const [kind, sessionId] of Object.entries(KINDS)) {
   })
 
   test(`at ${kind}, answers without a quorum renew no lease`, async (t) => {
-    const servers = Object.assign(new StandIn(), { sessionId })
+    const servers = Object.assign(new StandIn(), settings)
     const { lease } = leased(servers)
     await servers.advance(TIMEOUT_MS)
     servers.hasQuorum = false

@@ -6,6 +6,7 @@ import type { LinkListener, LinkOptions } from '../../../lib/client/link/link.js
 import type { Channel, ChannelListener, Network, Target } from '../../../lib/client/link/network.js'
 import { decodeConnectRequest, encodeConnectResponse } from '../../../lib/shell/jute/connect.js'
 import type { ConnectRequest } from '../../../lib/shell/jute/connect.js'
+import { NO_STAT } from '../../../lib/shell/jute/extensions.js'
 import { FrameCutter } from '../../../lib/shell/jute/frames.js'
 import type { Long } from '../../../lib/shell/jute/long.js'
 import { WIRE_ERROR } from '../../../lib/shell/jute/opcodes.js'
@@ -29,6 +30,8 @@ export class StandIn implements Network, Clock {
   readonly dials: { readonly address: string; readonly at: number }[] = []
   readonly greetings: ConnectRequest[] = []
   sessionId: Long = APACHE_ID
+  /** True for a gateway that tells no lease. */
+  isOldGateway = false
   zxid = 100
   /** Without it, the server still answers pings and `sync`, like a leader that has not noticed its loss. */
   hasQuorum = true
@@ -104,6 +107,9 @@ export class StandIn implements Network, Clock {
   #answer({ xid, request }: RequestFrame): Uint8Array | undefined {
     const header = { xid, zxid: this.zxid, err: 0 }
     if (request.kind === 'getData') return encodeReply({ ...header, err: WIRE_ERROR.NO_NODE })
+    if (request.kind === 'exists' && this.isOldGateway)
+      return encodeReply({ ...header, err: WIRE_ERROR.NO_NODE })
+    if (request.kind === 'exists') return encodeReply(header, { kind: 'exists', stat: NO_STAT })
     if (request.kind === 'sync')
       return encodeReply(header, request as { kind: 'sync'; path: string })
     if (request.kind === 'getEphemerals')

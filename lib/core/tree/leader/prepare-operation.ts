@@ -153,7 +153,10 @@ function prepareCheck(
   const znode = overlay.get(path)
   if (znode === undefined) return 'NO_NODE'
   if (!mayDo(znode.acl, PERMS.READ, auth)) return 'NO_AUTH'
-  return isVersion(operation.version, znode.version) ? CHECKED : 'BAD_VERSION'
+  const { version, zxid } = operation
+  if (version === -1) return zxid === undefined || zxid === znode.czxid ? CHECKED : 'NO_NODE'
+  const isSame = version === znode.version && (zxid === undefined || zxid === znode.mzxid)
+  return isSame ? CHECKED : 'BAD_VERSION'
 }
 
 /** True if a hard quota forbids this increase at `path`. */

@@ -1,0 +1,64 @@
+/**
+ * The gateway's additions to ZooKeeper's protocol. Both use paths that no znode can have.
+ *
+ * - A client reads `LEASE_PATH`, and gets the age of its lease and the limit on the state. Every other server answers
+ *   `NO_NODE`, and a gateway of 0.2.0 tells only the age.
+ * - A `check` can name a zxid before its path. A gateway that tells the limit understands that.
+ */
+import type { WireStat } from './records.js'
+
+export const LEASE_PATH = 'vivarium:lease'
+/** The stat in the answer. */
+export const NO_STAT: WireStat = {
+  czxid: 0,
+  mzxid: 0,
+  ctime: 0,
+  mtime: 0,
+  version: 0,
+  cversion: 0,
+  aversion: 0,
+  ephemeralOwner: 0,
+  dataLength: 0,
+  numChildren: 0,
+  pzxid: 0,
+}
+
+const AGE_BYTES = 4
+const LIMIT_BYTES = 8
+const AGE_MS_MAX = 0xffff_ffff
+const ZXID_CHECK = /^vivarium:zxid:(\d{1,16})(\/.*)$/s
+
+export interface LeaseAnswer {
+  /** The time since the newest confirmed heartbeat was sent; Infinity without one. */
+  readonly ageMs: number
+  readonly stateLimitBytes: number | undefined
+}
+
+export function encodeLease(ageMs: number, stateLimitBytes: number): Uint8Array {
+  const bytes = Buffer.allocUnsafe(AGE_BYTES + LIMIT_BYTES)
+  bytes.writeUInt32BE(Math.min(Math.ceil(ageMs), AGE_MS_MAX))
+  bytes.writeDoubleBE(stateLimitBytes, AGE_BYTES)
+  return bytes
+}
+
+/** Ignores further bytes. @returns `undefined` if there are too few. */
+export function decodeLease(data: Uint8Array | undefined): LeaseAnswer | undefined {
+  if (data === undefined || data.length < AGE_BYTES) return undefined
+  const view = new DataView(data.buffer, data.byteOffset)
+  const ageMs = view.getUint32(0)
+  const hasLimit = data.length >= AGE_BYTES + LIMIT_BYTES
+  return {
+    ageMs: ageMs === AGE_MS_MAX ? Infinity : ageMs,
+    stateLimitBytes: hasLimit ? view.getFloat64(AGE_BYTES) : undefined,
+  }
+}
+
+export function encodeCheckedPath(path: string, zxid: number): string {
+  return `vivarium:zxid:${zxid}${path}`
+}
+
+export function decodeCheckedPath(text: string): { path: string; zxid?: number } {
+  const [, digits, path] = ZXID_CHECK.exec(text) ?? []
+  const zxid = Number(digits)
+  return path === undefined || !Number.isSafeInteger(zxid) ? { path: text } : { path, zxid }
+}
