@@ -1,12 +1,16 @@
 /** Keeps the server's watches for the areas of a copy, and asks again for a watch that a server has refused. */
+import { warn } from '../../app/api/warning.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
 import type { Extent } from '../../app/session/mirror.js'
 import type { Clock, TimerHandle } from '../../app/session/port.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
+import { errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Area } from './areas.js'
 
 /** The pause after a refusal. A server refuses when the session has too many watches. */
 const RETRY_MS = 1000
+/** A server under load throttles single requests. That is a reason for a warning only if it happens so often in a row. */
+const THROTTLED_MAX = 5
 
 const MODES: Readonly<Record<Extent, readonly WatchMode[]>> = {
   znode: ['persistent'],
@@ -31,6 +35,9 @@ export class AreaWatches {
   readonly #modes = new Map<Area, Set<WatchMode>>()
   #watches: SessionWatches | undefined
   #timer: TimerHandle
+  /** How often each area was refused in a row. */
+  readonly #retries = new WeakMap<Area, number>()
+  #hasWarned = false
 
   /** @param onRetry The area must be read again. */
   constructor(clock: Clock, onRetry: (area: Area) => void) {
@@ -57,9 +64,10 @@ export class AreaWatches {
       modes.add(mode)
       watches.add(area.path, mode, (err) => {
         // CONNECTION_LOSS: the session has ended.
+        if (err === 0) this.#retries.delete(area)
         if (err === 0 || err === ERRNO.CONNECTION_LOSS || watches !== this.#watches) return
         modes.delete(mode)
-        if (this.#modes.has(area)) this.#onRefusal(area)
+        if (this.#modes.has(area)) this.#onRefusal(area, err)
       })
     }
   }
@@ -73,7 +81,10 @@ export class AreaWatches {
     this.#timer = undefined
   }
 
-  #onRefusal(area: Area): void {
+  #onRefusal(area: Area, err: number): void {
+    const count = (this.#retries.get(area) ?? 0) + 1
+    this.#retries.set(area, count)
+    if (err !== WIRE_ERROR.THROTTLED_OP || count >= THROTTLED_MAX) this.#warn(area, err)
     this.refused.add(area)
     this.#timer ??= this.#clock.setTimer(RETRY_MS, () => {
       const areas = [...this.refused]
@@ -84,5 +95,18 @@ export class AreaWatches {
         this.#onRetry(each)
       }
     })
+  }
+
+  #warn({ path }: Area, err: number): void {
+    if (this.#hasWarned) return
+    this.#hasWarned = true
+    const cause =
+      err === WIRE_ERROR.THROTTLED_OP
+        ? 'The server is overloaded, or this session has too many watches'
+        : 'Apache ZooKeeper has no persistent watches before 3.6, or with WatchManagerOptimized'
+    warn(
+      `the server has refused the watch on ${path} with ${errorName(err) ?? `error ${err}`}. ` +
+        `So recipes read their znodes again every second, and notice changes that much later. ${cause}`,
+    )
   }
 }

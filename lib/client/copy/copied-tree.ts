@@ -5,6 +5,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Content } from '../../app/api/data.js'
 import { isAny, isLoaded, NEED } from './areas.js'
 import type { Area, Areas } from './areas.js'
+import type { Found } from './round.js'
 
 /** Only the owner of a znode can exceed the safe integers. */
 export type Stat = StatOf<AnySessionId>
@@ -65,6 +66,13 @@ export class CopiedTree {
     const { names, stat } = this.existing(path, shown)
     if (this.#areas.needOf(path, isLoaded) < NEED.folder) throw this.#lack(path, NEED.folder, shown)
     return { children: [...(names ?? [])], stat }
+  }
+
+  /** True if the copy has the znode as a read has found it. */
+  shows(path: string, found: Found): boolean {
+    const known = this.znodes.get(path)
+    if (typeof found === 'string') return (known === undefined) === (found === 'missing')
+    return known?.stat?.mzxid === found.stat.mzxid && known.stat.pzxid === found.stat.pzxid
   }
 
   /** True if the path's parent has a child of that name. */

@@ -116,6 +116,11 @@ export class Copy {
     this.#waiting.push({ round: this.#rounds + (hasWork ? 1 : 0), callback })
   }
 
+  /** Calls the callbacks of `whenCurrent`, because no session will read again. */
+  end(): void {
+    for (let next; (next = this.#waiting.shift()) !== undefined;) next.callback()
+  }
+
   /** Reads the znode again, because it may have changed without an event. */
   doubt(path: string): void {
     this.#mark(path, OWN)
@@ -254,7 +259,9 @@ export class Copy {
 
   #finish(round: Round, { names }: News, read: readonly Area[], isBetweenTxns: boolean): void {
     const { tree } = this
-    const exact = this.#moments.onDone(round, this.#news, isBetweenTxns)
+    const exact = this.#moments.onDone(round, this.#news, isBetweenTxns, (area, path) =>
+      this.#watches.refused.has(area) ? !tree.shows(path, round.found.get(path)!) : false,
+    )
     const update = new Update(tree, this.#areas, round.found, this.#news)
     const changes = update.apply(names)
     const isChanged = changes.length + update.parents.length > 0

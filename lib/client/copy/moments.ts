@@ -5,6 +5,8 @@
  * - The round began at an answer, so between two txns, and none of its answers shows a later change. The copy then
  *   shows the moment of that beginning.
  *
+ * Both rely on events. If a server has refused the watch, the round must also have found no change.
+ *
  * Writes to many znodes in turn can spoil both. Then every second round reads all of them in one request.
  */
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -62,9 +64,15 @@ export class Moments {
    * Call this before the update.
    *
    * @param later The events that came during the round.
+   * @param isUnreported True if the area lacks its watch, and the round has found a change of that path.
    * @returns The areas that have become exact.
    */
-  onDone(round: Round, later: News, isBetweenTxns: boolean): Area[] {
+  onDone(
+    round: Round,
+    later: News,
+    isBetweenTxns: boolean,
+    isUnreported: (area: Area, path: string) => boolean,
+  ): Area[] {
     if (this.#count === 0) return []
     const unread = new Set([...later.unread.keys()].flatMap((path) => this.#around(path)))
     const ahead = new Set([...round.ahead].flatMap((path) => this.#around(path)))
@@ -73,7 +81,8 @@ export class Moments {
     for (const path of round.found.keys()) {
       for (const area of this.#around(path)) {
         read.add(area)
-        if (!unread.has(area) || (isBetweenTxns && !ahead.has(area))) continue
+        const isAtMoment = !unread.has(area) || (isBetweenTxns && !ahead.has(area))
+        if (isAtMoment && !isUnreported(area, path)) continue
         missed.add(area)
         this.#remember(area, path)
       }

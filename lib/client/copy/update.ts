@@ -1,5 +1,6 @@
 /** Puts the results of one round into the copy, and lists the changes that its watches must report. */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import type { Change } from '../../core/tree/change.js'
 import { isBegun, isLoaded, NEED } from './areas.js'
 import type { Areas } from './areas.js'
@@ -86,9 +87,10 @@ export class Update {
       json: undefined,
       names: undefined,
     }
-    const isReplaced =
-      known?.stat !== undefined && stat !== undefined && known.stat.czxid !== stat.czxid
-    const hasNewData = known === undefined || isReplaced || known.stat?.mzxid !== stat?.mzxid
+    const old = known?.stat
+    const isReplaced = old !== undefined && stat !== undefined && !isSameZnode(old, stat)
+    const isKept = old === undefined || stat === undefined ? old === stat : isSameData(old, stat)
+    const hasNewData = known === undefined || isReplaced || !isKept
     if (isReplaced) this.#report('deleted', path, LAST)
     if (isReplaced || (known === undefined && !this.#tree.isListed(path)))
       this.#report('created', path, stat?.czxid ?? LAST)
@@ -96,7 +98,7 @@ export class Update {
     if (known === undefined) znodes.set(path, znode)
     this.#setName(path, true, isReplaced)
     if (hasNewData) setData(znode, found)
-    const before = isReplaced ? undefined : known?.stat
+    const before = isReplaced ? undefined : old
     this.#touched.set(path, { before, read: stat, changes: 0 })
     znode.stat = stat
     if (found !== 'hidden' && found.names !== undefined) this.#putListing(path, znode, found.names)
@@ -216,7 +218,7 @@ function setData(znode: CopiedZnode, found: FoundZnode | 'hidden'): void {
 
 function isSame(left: Stat, right: Stat): boolean {
   return (
-    left.mzxid === right.mzxid &&
+    isSameData(left, right) &&
     left.pzxid === right.pzxid &&
     left.cversion === right.cversion &&
     left.aversion === right.aversion &&

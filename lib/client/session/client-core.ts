@@ -30,7 +30,7 @@ import type { ClientHost } from './client-host.js'
 import type { ReadBody, ReadResult } from './flights.js'
 import { connectionLoss, Pipeline } from './pipeline.js'
 import { isReceipt } from './receipts.js'
-import { checkNumbers, codeOfErr, isGateway } from './wire.js'
+import { checkNumbers, codeOfErr } from './wire.js'
 
 /** A server that restarts is no reason for a warning. */
 const PATIENCE_MS = 2000
@@ -158,6 +158,7 @@ export class ClientCore extends SessionCore {
     if (this.id !== 0) watches.onDisconnected()
     copy.onDisconnected()
     this.#pipeline.end(`the session has ${why === 'closed' ? 'been closed' : why} meanwhile`)
+    if (why !== 'expired' || this.refusal !== undefined) copy.end()
     this.#caller?.rejectQuietly(refusalError(refusal))
     super.end(why, refusal, refusalError(refusal))
   }
@@ -174,6 +175,7 @@ export class ClientCore extends SessionCore {
     if (sent.mono > (this.#confirmed?.mono ?? -Infinity)) this.#confirmed = sent
     if (this.id === 0) this.#takeTimeout()
     else this.confirm(sent)
+    this.#takeStateLimit()
     this.#watchLease()
   }
 
@@ -181,6 +183,11 @@ export class ClientCore extends SessionCore {
     this.#takeTimeout()
     this.#watchLease()
     this.#review()
+  }
+
+  /** A server that tells no limit may be an older member of the same ensemble. So the last known one stays. */
+  #takeStateLimit(): void {
+    this.#host.stateLimitBytes = this.#link.server.stateLimitBytes ?? this.#host.stateLimitBytes
   }
 
   #takeTimeout(): void {
@@ -211,7 +218,8 @@ export class ClientCore extends SessionCore {
   #onConnected(): void {
     this.#failures.clear()
     this.#hasWarned = false
-    this.#host.isAtGateway = isGateway(this.#link)
+    this.#host.isAtGateway = this.#link.server.isGateway
+    this.#takeStateLimit()
     this.#host.copy.onConnected()
     this.#host.watches.onConnected()
     if (this.#isEnded) return

@@ -37,6 +37,7 @@ export class ClientHost implements SessionHost {
   bytesInFlight = 0
   /** As of the latest connection. */
   isAtGateway = false
+  stateLimitBytes: number = Infinity
   #newest: ClientCore | undefined
 
   constructor(settings: ClientSettings, jobs: Jobs = new Jobs()) {

@@ -18,7 +18,7 @@ import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Notification } from '../../shell/jute/replies.js'
 import type { Link } from '../link/link.js'
 import type { Flights } from './flights.js'
-import { isGateway, serverError, statIn } from './wire.js'
+import { sendUntilTaken, serverError, statIn } from './wire.js'
 
 const KINDS: readonly WatchKind[] = ['data', 'child', 'persistent', 'persistentRecursive']
 
@@ -63,7 +63,7 @@ export class ClientWatches extends WatchTable<Watcher> {
     this.#addLasting(path, kind)
     const { link, flights } = this.#carrier!
     if (kind === 'persistentRecursive' || !link.isConnected) return
-    link.send({ kind: 'exists', path, watch: false }, (reply) => {
+    sendUntilTaken(link, { kind: 'exists', path, watch: false }, (reply) => {
       if (reply === undefined) return
       flights.inOrder(() => this.noteAbsent(path, reply.err === WIRE_ERROR.NO_NODE))
     })
@@ -136,11 +136,12 @@ export class ClientWatches extends WatchTable<Watcher> {
       awaited -= 1
       if (awaited === 0) this.#gap = undefined
     }
-    for (const path of gap.isNewSession || !isGateway(link) ? this.paths() : []) {
+    for (const path of gap.isNewSession || !link.server.isGateway ? this.paths() : []) {
       for (const kind of kinds.filter((one) => this.watchersOf(path, one).length > 0)) {
         awaited += 1
         const watch = kind !== 'persistent'
-        link.send({ kind: kind === 'child' ? 'getChildren2' : 'exists', path, watch }, (reply) => {
+        const read = { kind: kind === 'child' ? 'getChildren2' : 'exists', path, watch } as const
+        sendUntilTaken(link, read, (reply) => {
           if (reply === undefined) return
           onRead()
           if (reply.err !== 0 && reply.err !== WIRE_ERROR.NO_NODE) return
@@ -156,9 +157,15 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   #addLasting(path: string, mode: WatchMode): void {
-    this.#carrier?.link.watches.add(path, mode, (err) => {
+    const link = this.#carrier?.link
+    link?.watches.add(path, mode, (err) => {
       if (err === 0 || err === WIRE_ERROR.CONNECTION_LOSS) return
-      warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
+      if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway)
+        return warn(`${serverError(`the watch on ${path}`, err).message}, so it gets no events`)
+      if (this.watchersOf(path, mode).length === 0) return
+      // Later requests have overtaken the watch. After a move it is told what it has missed.
+      this.#addLasting(path, mode)
+      link.move()
     })
   }
 

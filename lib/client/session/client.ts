@@ -36,6 +36,7 @@ import type { WatchMode } from '../../app/session/session-watches.js'
 import { createPath } from '../../app/session/subtrees.js'
 import type { Knowledge } from '../../app/session/subtrees.js'
 import { addWatch } from '../../app/session/watch-calls.js'
+import { FRAME_BYTES_MAX_DEFAULT } from '../../shell/jute/frames.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import { CopyReads } from '../copy/copy-reads.js'
 import { ClientCore } from './client-core.js'
@@ -87,7 +88,7 @@ export class Client extends Coordinator {
   }
 
   get origin(): Origin {
-    const { clock, servers } = this.#host.settings
+    const { clock, servers, requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
     const known = identities.get(clock) ?? new Map<string, object>()
     const key = String(servers.map(({ name }) => name).sort())
     const identity = known.get(key) ?? {}
@@ -95,8 +96,9 @@ export class Client extends Coordinator {
     return {
       identity,
       openSession: (options) => this.#openSession(options),
-      stateLimitBytes: () => Infinity,
-      hasTtl: () => this.#host.isAtGateway,
+      stateLimitBytes: () => this.#host.stateLimitBytes,
+      requestBytesMax,
+      isZooKeeper: () => !this.#host.isAtGateway,
       position: nextPosition,
     }
   }
@@ -237,6 +239,7 @@ export class Client extends Coordinator {
       const err = await this.#host.watches.confirmed(namespace.toTreePath(path), mode)
       if (err === 0) return
       namespace.checkOpen()
+      if (err === WIRE_ERROR.THROTTLED_OP && !core.link.server.isGateway) continue
       if (err !== WIRE_ERROR.CONNECTION_LOSS || core === this.#core)
         throw serverError(`addWatch ${path}`, err, path)
     }

@@ -25,6 +25,8 @@ export interface ReadResult {
 
 export interface Flight {
   readonly request: Submission<unknown>
+  /** Its place in the order of the session's requests. */
+  readonly number: number
   /** `lost`: the connection ended after it was sent. `answered`: its outcome is being completed, or waits for the copy. */
   state: 'unsent' | 'sent' | 'lost' | 'answered' | 'done'
   receipt: Receipt | undefined
@@ -48,7 +50,9 @@ export class Flights {
   readonly #onRoom: () => void
   readonly #all = new Fifo<Flight>()
   #lastAnswered: Flight | undefined
+  #count = 0
   #isSettling = false
+  #isEnded = false
 
   /** @param onRoom Called after requests have been settled. */
   constructor(queue: RequestQueue, copy: Copy, onRoom: () => void) {
@@ -82,6 +86,7 @@ export class Flights {
     if (request === undefined) return undefined
     const flight: Flight = {
       request,
+      number: (this.#count += 1),
       state: 'unsent',
       receipt: undefined,
       tries: 0,
@@ -96,7 +101,9 @@ export class Flights {
 
   /** Keeps later events behind this flight, until `finish` gives it its final outcome. */
   hold(flight: Flight, outcome: Outcome | Error): void {
-    if (flight.state !== 'answered') this.#lastAnswered = flight
+    // A read that was sent again is answered after later requests.
+    if (flight.state !== 'answered' && flight.number > (this.#lastAnswered?.number ?? 0))
+      this.#lastAnswered = flight
     flight.state = 'answered'
     flight.outcome = outcome
   }
@@ -106,8 +113,8 @@ export class Flights {
     this.hold(flight, outcome)
     const path = doubtfulPath(flight.request.body, outcome)
     if (path !== undefined) this.#copy.doubt(path)
-    if (flight.request.isPatient) this.#copy.whenCurrent(() => this.drop(flight))
-    else this.drop(flight)
+    if (!flight.request.isPatient) return this.drop(flight)
+    this.#copy.whenCurrent(() => (this.#isEnded ? settle(flight) : this.drop(flight)))
   }
 
   /** Lets the flight leave in its turn. */
@@ -133,16 +140,29 @@ export class Flights {
     else (this.#lastAnswered.events ??= []).push(deliver)
   }
 
-  /** Settles all requests whose outcomes are known. They stay in the queue, which the session's end empties. */
+  /**
+   * Settles the requests whose outcomes are known. The others stay in the queue, which the session's end empties.
+   *
+   * A patient request may still wait for the copy. If it resolved now, its caller would read an old state. So a sync or
+   * read counts as unanswered, and a write that resumes waits until the next session has read the copy.
+   */
   end(): void {
     const all = this.all
+    const resuming = new Set<PendingRequest>()
     this.#all.clear()
     this.#lastAnswered = undefined
+    this.#isEnded = true
     for (const flight of all) {
+      const { request } = flight
+      const isEarly = request.isPatient && flight.state === 'answered'
+      if (!isEarly) settle(flight)
+      else if (request.body.kind === 'sync') flight.outcome = undefined
+      else if (request.resumes) resuming.add(request)
+      else settle(flight)
       flight.state = 'done'
-      settle(flight)
       for (const event of flight.events ?? []) event()
     }
+    this.#queue.removeSent(resuming)
   }
 }
 

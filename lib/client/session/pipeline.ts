@@ -6,6 +6,8 @@
  * - A patient write has a receipt (receipts.ts). It gets its result if it took effect, and is sent again otherwise.
  * - A read or sync is sent again. A plain read rejects instead if it could then see a later write of its session.
  * - A server closes the connection at a request above its limit. So a large one is not sent again for ever.
+ *
+ * If a server throttles a patient request, that request is sent again after a pause. A plain one rejects with `OVERLOADED`.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
@@ -15,7 +17,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { argumentError } from '../../app/api/arguments.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
-import type { Clock } from '../../app/session/port.js'
+import type { Clock, TimerHandle } from '../../app/session/port.js'
 import type { RequestQueue } from '../../app/session/request-queue.js'
 import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
@@ -30,11 +32,13 @@ import {
   appliedOutcome,
   failureOf,
   INTERRUPTED,
+  isThrottled,
   multiResults,
   operationsOf,
   refusedOutcome,
   requestOf,
   resultsOf,
+  serverError,
   singleResult,
   statIn,
   statOf,
@@ -46,6 +50,8 @@ import type { Stamp } from './wire.js'
 const SMALL_BYTES = 4096
 /** A request counts as too large after this many broken connections, if no server has answered one of its size. */
 const BREAKS_MAX = 10
+/** The pause after a server has throttled a request. */
+const THROTTLED_MS = 50
 
 export interface PipelineParts {
   readonly link: Link
@@ -76,6 +82,7 @@ export class Pipeline {
   #takenBytes: number = SMALL_BYTES
   #isReady = false
   #isSending = false
+  #pause: TimerHandle
   #lastCreated: { readonly path: string; readonly stat: Stat } | undefined
 
   constructor(parts: PipelineParts) {
@@ -88,7 +95,7 @@ export class Pipeline {
 
   /** Sends what may be sent now. */
   send(): void {
-    if (this.#isSending) return
+    if (this.#isSending || this.#pause !== undefined) return
     this.#isSending = true
     const { flights } = this
     while (this.#isReady && !this.#isRewinding && this.#link.isConnected) {
@@ -154,6 +161,7 @@ export class Pipeline {
   end(why: string): void {
     this.#losses += 1
     this.#isReady = false
+    if (this.#pause !== undefined) this.#parts.clock.clearTimer(this.#pause)
     const doubtful = this.flights.all.filter(
       (flight) => isWrite(flight) && (flight.state === 'sent' || flight.state === 'lost'),
     )
@@ -216,13 +224,40 @@ export class Pipeline {
         if (flight.state !== 'sent' || flight.tries !== tries) return
         if (reply === undefined) return void (flight.state = 'lost')
         this.#takenBytes = Math.max(this.#takenBytes, flight.bytes)
+        const wasThrottled = isThrottled(this.#link, request, reply.err)
+        if (wasThrottled) this.#pauseSending()
         if (added > 0) this.#onReceipt(flight, reply, added)
-        else this.#onAnswer(flight, reply)
+        else if (!wasThrottled || !this.#repeatThrottled(flight)) this.#onAnswer(flight, reply)
       })
       return true
     } catch (error) {
       return this.#refuse(flight, reasonOf(error))
     }
+  }
+
+  #pauseSending(): void {
+    this.#pause ??= this.#parts.clock.setTimer(THROTTLED_MS, () => {
+      this.#pause = undefined
+      this.send()
+    })
+  }
+
+  /**
+   * Sends a request without a receipt again, as after a lost connection.
+   *
+   * @returns false if it is plain, or if it is a write that a later one may have overtaken.
+   */
+  #repeatThrottled(flight: Flight): boolean {
+    const later = this.flights.all.filter((one) => one.number > flight.number && one.tries > 0)
+    const lastWrite = later.findLastIndex((one) => isWrite(one) && one.state !== 'unsent')
+    if (!flight.request.isPatient || (isWrite(flight) && lastWrite >= 0)) return false
+    for (const { request } of later.slice(0, Math.max(lastWrite, 0))) {
+      if ('read' in request.body && !request.isPatient)
+        request.fail(serverError('an earlier read', WIRE_ERROR.THROTTLED_OP))
+    }
+    this.#sendAgain(flight)
+    this.flights.cursor = 0
+    return true
   }
 
   #refuse(flight: Flight, why: string): true {
@@ -303,9 +338,9 @@ export class Pipeline {
     this.send()
   }
 
-  /** The reads behind the write must see it, so they are sent again too. */
-  #sendAgain(write: Flight): void {
-    write.state = 'unsent'
+  /** The reads behind the request must not see an older state than it does, so they are sent again too. */
+  #sendAgain(first: Flight): void {
+    first.state = 'unsent'
     for (const flight of this.flights.all)
       if (flight.state === 'sent' && !isWrite(flight)) flight.state = 'unsent'
   }

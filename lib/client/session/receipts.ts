@@ -17,7 +17,7 @@ import { hexOfLong } from '../../shell/jute/long.js'
 import { CREATE_FLAGS, errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { WriteOperation } from '../../shell/jute/operations.js'
 import type { Link } from '../link/link.js'
-import { ask, failureOf, INTERRUPTED, statIn } from './wire.js'
+import { ask, failureOf, INTERRUPTED, sendUntilTaken, statIn } from './wire.js'
 import type { Stamp } from './wire.js'
 
 export interface Receipt {
@@ -104,8 +104,7 @@ export class Receipts {
 
   discard({ path }: Receipt): void {
     this.#count -= 1
-    if (this.#link.isConnected)
-      this.#link.send({ kind: 'delete', path, version: -1 }, () => undefined)
+    sendUntilTaken(this.#link, { kind: 'delete', path, version: -1 }, () => undefined)
   }
 
   /**
@@ -116,17 +115,13 @@ export class Receipts {
   async fence(receipt: Receipt): Promise<Verdict> {
     const { path, version } = receipt
     const operations = [setAt(receipt, version), setAt(receipt, version + 1)]
-    const [fenced, read] = await Promise.all([
-      ask(this.#link, { kind: 'multi', operations }),
-      ask(this.#link, { kind: 'exists', path, watch: false }),
-    ])
-    const err = failureOf(fenced)?.err
+    const err = failureOf(await ask(this.#link, { kind: 'multi', operations }))?.err
     if (err === undefined) return 'void'
-    const stat = statIn(read)
+    const stat = statIn(await ask(this.#link, { kind: 'exists', path, watch: false }))
     if (stat?.version === version + 1) return stat
     if (stat?.version === version + 2) return 'void'
-    const isDecided = err === WIRE_ERROR.BAD_VERSION && read.err !== WIRE_ERROR.THROTTLED_OP
-    if (isDecided || err === WIRE_ERROR.NO_NODE || err === WIRE_ERROR.NO_AUTH) return 'unknown'
+    const { BAD_VERSION, NO_NODE, NO_AUTH } = WIRE_ERROR
+    if (err === BAD_VERSION || err === NO_NODE || err === NO_AUTH) return 'unknown'
     throw INTERRUPTED
   }
 
@@ -155,16 +150,16 @@ export class Receipts {
       return { kind, path, data: undefined, acl: OPEN_ACL, flags: CREATE_FLAGS.ephemeral }
     })
     wanted.isAsked = true
-    this.#link.send({ kind: 'multi', operations }, (reply) => {
+    sendUntilTaken(this.#link, { kind: 'multi', operations }, (reply) => {
       wanted.isAsked = false
       if (reply === undefined) return
       const err = failureOf(reply)?.err ?? 0
       if (err === WIRE_ERROR.SESSION_EXPIRED) return this.#link.move()
-      if (err !== WIRE_ERROR.THROTTLED_OP) this.#wanted = undefined
+      this.#wanted = undefined
       if (err === 0 || err === WIRE_ERROR.NODE_EXISTS) {
         this.#count += paths.length
         this.#free.push(...paths.map((path) => ({ path, version: 0 })))
-      } else if (err !== WIRE_ERROR.THROTTLED_OP) {
+      } else {
         if (this.#refusals.size === 0) this.#refusedMono = this.#clock.mono()
         this.#refusals.set(folder, err)
       }

@@ -14,13 +14,15 @@ import type {
 import { CONTAINER, KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
 import type { Stat } from '../../core/protocol/stat.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { encodeCheckedPath } from '../../shell/jute/extensions.js'
 import { JuteError } from '../../shell/jute/jute-error.js'
 import type { Long } from '../../shell/jute/long.js'
-import { CREATE_FLAGS, errorName } from '../../shell/jute/opcodes.js'
+import { CREATE_FLAGS, errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { WriteOperation } from '../../shell/jute/operations.js'
 import type { WireStat } from '../../shell/jute/records.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { OperationResult as WireResult } from '../../shell/jute/results.js'
+import type { Receiver } from '../link/connection.js'
 import type { Askable, Link } from '../link/link.js'
 
 /** The zxid and the time of a txn. */
@@ -33,11 +35,6 @@ const SYNC: Askable = { kind: 'multi', operations: [{ kind: 'check', path: '/', 
 const DECIDED: ReadonlySet<string> = new Set(
   TXN_ERROR_CODES.filter((code) => code !== 'RUNTIME_INCONSISTENCY'),
 )
-
-/** A gateway's session id is a zxid. Apache's ids begin with the id of a server and a time, and are far greater. */
-export function isGateway({ sessionId, lastZxid }: Link): boolean {
-  return sessionId > 0 && sessionId <= lastZxid
-}
 
 /** Returns the operations of a write; `undefined` if a multi cannot contain it. */
 export function operationsOf(body: RequestBody): readonly Operation[] | undefined {
@@ -64,12 +61,14 @@ export function requestOf(body: RequestBody, link: Link): Askable {
 }
 
 export function wireOperation(operation: Operation, link: Link): WriteOperation {
+  if (operation.kind === 'check' && operation.zxid !== undefined && link.server.checksZxids)
+    return { ...operation, path: encodeCheckedPath(operation.path, operation.zxid) }
   if (operation.kind !== 'create') return operation
   const { path, data, acl = OPEN_ACL, ephemeral, sequential, retention = KEPT } = operation
   if (retention === KEPT)
     return { kind: 'create2', path, data, acl, flags: (ephemeral ? 1 : 0) + (sequential ? 2 : 0) }
   // Apache ZooKeeper would keep a scaffold for 34 years, or refuse it.
-  if (retention === CONTAINER || (retention === SCAFFOLD && !sequential && !isGateway(link)))
+  if (retention === CONTAINER || (retention === SCAFFOLD && !sequential && !link.server.isGateway))
     return { kind: 'createContainer', path, data, acl, flags: CREATE_FLAGS.container }
   const flags = sequential ? CREATE_FLAGS.persistentSequentialTTL : CREATE_FLAGS.persistentTTL
   return { kind: 'createTTL', path, data, acl, flags, ttl: retention }
@@ -195,9 +194,26 @@ export const INTERRUPTED: Error = new Error('the connection has ended')
 /** Sends a request past the session's queue. */
 export function ask(link: Link, request: Askable): Promise<Reply> {
   return new Promise((resolve, reject) => {
-    if (!link.isConnected) return reject(INTERRUPTED)
-    link.send(request, (reply) => (reply === undefined ? reject(INTERRUPTED) : resolve(reply)))
+    sendUntilTaken(link, request, (reply) => (reply ? resolve(reply) : reject(INTERRUPTED)))
   })
+}
+
+/** Like `link.send`, but repeats a request that the server throttles. Later requests can then overtake it. */
+export function sendUntilTaken(link: Link, request: Askable, receiver: Receiver): void {
+  if (!link.isConnected) return receiver(undefined)
+  link.send(request, (reply) => {
+    if (isThrottled(link, request, reply?.err)) sendUntilTaken(link, request, receiver)
+    else receiver(reply)
+  })
+}
+
+/**
+ * True if the server has dropped the request because of its load, as Apache ZooKeeper may do with any request. A gateway
+ * has that error only for a session with too many watches.
+ */
+export function isThrottled(link: Link, request: Askable, err: number | undefined): boolean {
+  const setsWatch = 'watch' in request && request.watch
+  return err === WIRE_ERROR.THROTTLED_OP && !(setsWatch && link.server.isGateway)
 }
 
 export function statIn(reply: Reply | undefined): Stat | undefined {
