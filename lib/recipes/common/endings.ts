@@ -21,7 +21,9 @@ const DRAINED = { code: 'SESSION_CLOSED', message: 'the session is closed by dra
 /** @throws TypeError (`BAD_ARGUMENTS`) if the value is not a session. */
 export function checkSession(session: unknown): void {
   if (isCoordinator(session)) return
-  throw badArguments(`the first argument of a recipe must be a session, not ${describe(session)}`)
+  const isPromise = typeof (session as Partial<Promise<unknown>> | undefined)?.then === 'function'
+  const found = isPromise ? 'a promise: await join() or connect() first' : describe(session)
+  throw badArguments(`the first argument of a recipe must be a session, not ${found}`)
 }
 
 /**

@@ -9,14 +9,14 @@
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { UNKNOWN_NUMBER } from '../../app/api/names.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import { createContender, createFromClient } from './new-queues.js'
 import { withParent } from './parents.js'
 import type { Stat } from './persistent-watch.js'
-import { abortable, isThere } from './requests.js'
+import { abortable, isThere, replaceData } from './requests.js'
 import { isLostWithSession } from './session-life.js'
 import { parseContender } from './contenders.js'
 import type { Contender } from './contenders.js'
@@ -29,8 +29,6 @@ const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
 const LAST_NUMBER = /^(2147483647|-\d+)$/
 
 const deletes = new SharedWrites()
-/** The number of contenders that each session of a client has created. */
-const calls = new WeakMap<object, number>()
 
 export interface Entry extends Contender {
   /** The czxid of the znode. It differs from that of any later znode with the same name. */
@@ -79,7 +77,9 @@ async function create(
   const { session, path, data, queueData, isOnce } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
-  const label = `${session.id}-${session.hasWholeTree ? '' : callOf(session)}${options.label}`
+  // A client adds a number, so that `leaveUnknown` can find the znode.
+  const owner = session.hasWholeTree ? session.id : session.uniqueId().join('-')
+  const label = `${owner}-${options.label}`
   const stem = joinPath(path, label)
   try {
     const request = (): Promise<Created<Coordinator['id']>> =>
@@ -89,7 +89,7 @@ async function create(
       withParent(session, path, request, { signal, container: { data: queueData } })
     const made = await (session.hasWholeTree
       ? createContender(session, path, shared, alone)
-      : createFromClient(session, { path, data: queueData }, op.create(stem, data, FLAGS), alone))
+      : createFromClient(session, { path, data: queueData }, op.create(stem, data, FLAGS)))
     // The answer was lost, and somebody has deleted the znode since.
     if (made.path.endsWith(UNKNOWN_NUMBER)) {
       if (isOnce === true) throw outcomeUnknown(`somebody has deleted the new znode in ${path}`)
@@ -116,13 +116,6 @@ async function create(
     signal?.throwIfAborted()
     return create(options, signal, isRepeat)
   }
-}
-
-/** Makes the name unique among the contenders of a client's session, so that `leaveUnknown` can find it. */
-function callOf({ scope }: Coordinator): string {
-  const number = (calls.get(scope.target) ?? 0) + 1
-  calls.set(scope.target, number)
-  return `${number}-`
 }
 
 /** True if a client's write has lost its answer, although the session goes on. */
@@ -163,7 +156,7 @@ export async function initQueueData(
   try {
     const stat = known ?? session.local.existsSync(path)
     if (stat === null || stat.dataLength > 0) return
-    await session.patient.setData(path, data, stat.version)
+    await replaceData(session, path, data, stat)
   } catch {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
     // `TurnRules.check` (turn-rules.ts) validates the znode's data later.
@@ -173,23 +166,29 @@ export async function initQueueData(
 /**
  * Deletes the contender's znode. Resolves when it is gone, also if the end of its session has deleted it.
  *
+ * @param czxid Spares a later znode at that path, which another session may own.
  * @throws ZooKeeperError `NO_AUTH` if the ACL forbids the delete.
  */
-export async function leave(session: Coordinator, path: string): Promise<void> {
+export async function leave(session: Coordinator, path: string, czxid?: number): Promise<void> {
+  const isUnique = isOwnName(session, path)
   try {
-    await session.patient.delete(path)
+    if (czxid === undefined || isUnique) await session.patient.delete(path)
+    else await session.patient.multi([checkSameZnode(path, czxid), op.delete(path)])
   } catch (error) {
     if (isLostWithSession(session, error)) return
-    // No other znode gets the name of a contender, so its delete can be repeated.
-    const isUnique = nameOf(path).startsWith(`${session.id}-`)
     if (isUnique && isWithoutReceipt(session, error)) return leave(session, path)
     if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error
   }
 }
 
+/** True if no znode of another session gets that name. Its delete then needs no check, and can be repeated. */
+function isOwnName({ id }: Coordinator, path: string): boolean {
+  return nameOf(path).startsWith(`${id}-`)
+}
+
 /** Like `leave`, but the calls of one turn share a write. Later requests of the session may overtake it. */
 export function leaveTogether(session: Coordinator, path: string, czxid: number): Promise<void> {
-  if (!session.hasWholeTree) return leave(session, path)
+  if (!session.hasWholeTree || !isOwnName(session, path)) return leave(session, path, czxid)
   return new Promise((resolve) => {
     deletes.add(session, [op.delete(path)], (result) => {
       // If the write failed because the znode was deleted by hand, a new contender may have its name by now.

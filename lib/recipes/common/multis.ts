@@ -1,14 +1,22 @@
 /** Divides operations into multis that a server accepts. */
+import { isError } from '../../core/base/kind.js'
 import { DATA_BYTES_MAX, MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
-/** The data and paths of one request of a client. The rest of 1 MiB is for an ACL and the receipt. */
-export const CLIENT_BYTES_MAX: number = DATA_BYTES_MAX - 32 * 1024
+/** A client leaves so much of a request for an ACL and its receipt, or a quarter if that is less. */
+const SPARE_BYTES = 32 * 1024
 /** A client adds up to this many operations for its receipt. */
 const RECEIPT_OPERATIONS = 2
 /** More than the bytes of an operation without its path and data. */
 const OPERATION_BYTES = 64
+
+/** The bytes of data and paths that surely fit into one request, and into one znode. */
+export function roomBytesOf(session: Coordinator): number {
+  if (session.hasWholeTree) return DATA_BYTES_MAX
+  const bytes = Math.min(session.origin.requestBytesMax, DATA_BYTES_MAX)
+  return Math.floor(bytes - Math.min(SPARE_BYTES, bytes / 4))
+}
 
 /** @param start The operations with which each multi begins. */
 export function multisOf(session: Coordinator, start: readonly Op[], ops: readonly Op[]): Op[][] {
@@ -20,11 +28,12 @@ export function multisOf(session: Coordinator, start: readonly Op[], ops: readon
     return OPERATION_BYTES + Buffer.byteLength(scope.prefix + op.path) + Buffer.byteLength(data)
   }
   const startBytes = start.reduce((sum, op) => sum + bytesOf(op), 0)
+  const roomBytes = roomBytesOf(session)
   const multis: Op[][] = []
   let bytes = Infinity
   for (const op of ops) {
     const own = bytesOf(op)
-    if (bytes + own > CLIENT_BYTES_MAX || multis.at(-1)?.length === countMax) {
+    if (bytes + own > roomBytes || multis.at(-1)?.length === countMax) {
       multis.push([...start])
       bytes = startBytes
     }
@@ -32,4 +41,10 @@ export function multisOf(session: Coordinator, start: readonly Op[], ops: readon
     bytes += own
   }
   return multis
+}
+
+/** Returns the operation for which a multi was refused. */
+export function failedOp(ops: readonly Op[], error: unknown): Op | undefined {
+  const index = isError(error) && 'index' in error ? error.index : undefined
+  return typeof index === 'number' ? ops[index] : undefined
 }

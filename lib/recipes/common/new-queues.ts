@@ -52,23 +52,28 @@ export function createContender(
 /**
  * Like `createContender`, for a client. It learns only from a rejection that the queue is missing. So later calls for
  * the queue wait for the answer to this one, whose znode then keeps the queue from being deleted.
+ *
+ * One multi creates the queue and its first contender, because no server deletes a container that has never had a child.
  */
 export function createFromClient(
   session: Coordinator,
   queue: { readonly path: string; readonly data: Data | undefined },
   contender: Op,
-  alone: () => Promise<Made>,
 ): Promise<Made> {
+  const withQueue = [op.create(queue.path, queue.data, CONTAINER), contender]
+  const alone = async (): Promise<Made> => {
+    let made = (await attempt(session, [contender])) ?? (await attempt(session, withQueue))
+    while (made === undefined) {
+      await Promise.all(createScaffolds(session, parentOf(queue.path)))
+      made = (await attempt(session, withQueue)) ?? (await attempt(session, [contender]))
+    }
+    return made
+  }
   const lead = async (): Promise<Made> => {
     const waiting: (() => void)[] = []
     const forget = followers.set(session, queue.path, waiting)
     try {
-      const withQueue = [op.create(queue.path, queue.data, CONTAINER), contender]
-      return (
-        (await attempt(session, [contender])) ??
-        (await attempt(session, withQueue)) ??
-        (await alone())
-      )
+      return await alone()
     } finally {
       forget()
       for (const follow of waiting) follow()

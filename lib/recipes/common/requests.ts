@@ -1,10 +1,13 @@
 /** Steps that several recipes use for their requests. */
+import { checkUnchanged, op } from '../../app/api/op.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
 import { codeOf } from '../../core/base/kind.js'
 import { isError } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import type { Stat } from './persistent-watch.js'
 
 /**
  * Makes a promise abortable. On an abort, the result rejects at once. If the request succeeds later, `undo` is called
@@ -51,16 +54,49 @@ export async function createParents(
 }
 
 /**
+ * Replaces the data of a znode, unless it was written or deleted since it had the stat `read`.
+ *
+ * @returns The new stat; `undefined` if another write came first.
+ * @throws ZooKeeperError `OUTCOME_UNKNOWN` if a server that compares only versions has written to a later znode.
+ */
+export async function replaceData(
+  session: Coordinator,
+  path: string,
+  data: Data,
+  read: Stat,
+  signal?: AbortSignal,
+): Promise<Stat | undefined> {
+  const ops = [checkUnchanged(path, read), op.setData(path, data)]
+  const results = await session.patient.multi(ops, { signal }).catch((error: unknown) => {
+    if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
+    return []
+  })
+  if (results[1]?.kind !== 'setData') return undefined
+  const { stat } = results[1]
+  // After a lost answer, the czxid of a znode that is gone is 0.
+  if (stat.czxid === read.czxid || stat.czxid === 0) return stat
+  throw outcomeUnknown(
+    `${path} was deleted and created again while a write was on its way, and that write has replaced the new data`,
+  )
+}
+
+/**
  * Encodes a value as JSON for a znode.
  *
- * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt or a cycle.
+ * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt, a cycle, or
+ *   thousands of levels of nesting.
  */
 export function toJson(value: unknown): string {
   let json: unknown
   try {
     json = JSON.stringify(value)
   } catch (error) {
-    if (!isError(error) || error.name !== 'TypeError') throw error
+    if (!isError(error)) throw error
+    if (error.name === 'RangeError' && /call stack/i.test(error.message))
+      throw badArguments(
+        'the value to store must be serializable as JSON, but it is nested too deeply',
+      )
+    if (error.name !== 'TypeError') throw error
     throw badArguments(`the value to store must be serializable as JSON: ${error.message}`)
   }
   if (typeof json === 'string') return json

@@ -13,7 +13,7 @@ import { mirrored } from '../common/mirrors.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
-import { quiet, writing } from '../common/endings.js'
+import { checkSession, quiet, writing } from '../common/endings.js'
 
 export interface BarrierCloseOptions extends RequestOptions {
   /** Open the barrier when this session ends. Has no effect if the barrier was already closed without this option. */
@@ -33,6 +33,7 @@ export class Barrier {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
+    checkSession(session)
     checkPath(path)
     this.path = path
     this.#session = session

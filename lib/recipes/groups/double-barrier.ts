@@ -28,7 +28,7 @@ import { abortable } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import { enter, leave } from '../common/entry.js'
 import type { Entry } from '../common/entry.js'
-import { quiet } from '../common/endings.js'
+import { checkSession, quiet } from '../common/endings.js'
 import { inSessions, isLostWithSession } from '../common/session-life.js'
 import { mirrored } from '../common/mirrors.js'
 import { observe } from '../common/persistent-watch.js'
@@ -88,6 +88,7 @@ export class DoubleBarrier {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
   constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
+    checkSession(session)
     checkPath(path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)

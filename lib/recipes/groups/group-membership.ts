@@ -11,7 +11,7 @@ import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
-import { quiet } from '../common/endings.js'
+import { checkSession, quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { withParent } from '../common/parents.js'
 import { abortable, createParents, toJson } from '../common/requests.js'
@@ -102,6 +102,7 @@ export class GroupMembership<S extends Coordinator = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S, path: string, options?: GroupOptions) {
+    checkSession(session)
     checkPath(path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
@@ -162,7 +163,8 @@ export class GroupMembership<S extends Coordinator = DefaultSession> {
     const kind = name === undefined ? 'member' : `member ${name}`
     const place = { ...this.#place, kind, text: name ?? data }
     return inSessions(this.#session, { signal }, async (session) => {
-      const undo = ({ path }: OwnZnode): void => void leave(session, path).catch(() => undefined)
+      const undo = ({ path, czxid }: OwnZnode): void =>
+        void leave(session, path, czxid).catch(() => undefined)
       const own = await abortable(this.#enter(session, place, name, data), signal, undo)
       return this.#keepMember(place, name, data).adopt(session, own) as Membership<S>
     })

@@ -1,4 +1,5 @@
 /** This process's own membership of a group. */
+import { checkSameZnode, op } from '../../app/api/op.js'
 import { nameOf } from '../../core/protocol/path.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
@@ -67,7 +68,8 @@ export class Membership<S extends Coordinator = DefaultSession> {
     const data = toJson(metadata)
     // Do not write after a loss, because the path may belong to another member by now.
     if (!this.held) throw this.#ownership.whyNotHeld()
-    await this.session.patient.setData(this.path, data, -1, options)
+    const ops = [checkSameZnode(this.path, this.token), op.setData(this.path, data)]
+    await this.session.patient.multi(ops, options)
     this.#persistent.data = data
   }
 

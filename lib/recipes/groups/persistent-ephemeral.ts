@@ -3,6 +3,7 @@
  *
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
+import { checkSameZnode, op } from '../../app/api/op.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -141,12 +142,14 @@ export class PersistentEphemeral<S extends Coordinator = DefaultSession> {
   async update(data: Data): Promise<void> {
     this.#data = copyData(data)
     const session = this.#session
-    if (session !== undefined && this.#czxid !== undefined) await this.#write(session)
+    if (session !== undefined) await this.#write(session)
   }
 
   async #write(session: S): Promise<void> {
+    const { path } = this
+    if (this.#czxid === undefined) return
     try {
-      await session.patient.setData(this.path, this.#data)
+      await session.patient.multi([checkSameZnode(path, this.#czxid), op.setData(path, this.#data)])
     } catch (error) {
       // After NO_NODE or the end of the session, the znode is created again with the new data.
       if (codeOf(error) !== 'NO_NODE' && session.endReason === undefined) throw error

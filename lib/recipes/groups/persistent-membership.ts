@@ -108,7 +108,7 @@ export class PersistentMembership {
         if (session !== lost) await session.patient.sync('/', { signal })
         await whenAlive(session, signal)
         const own = await this.#options.create(session, this.data, before, signal)
-        if (signal.aborted) return leave(session, own.path)
+        if (signal.aborted) return leave(session, own.path, own.czxid)
         const membership = this.adopt(session, own)
         // If the new membership is lost already, `#onLost` has handled that loss, so this call has nothing to do.
         if (this.#ownership?.held !== true) return

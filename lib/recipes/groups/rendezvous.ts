@@ -12,7 +12,8 @@ import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { mirrored } from '../common/mirrors.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
-import { quiet, writing } from '../common/endings.js'
+import { checkSession, quiet, writing } from '../common/endings.js'
+import { replaceData } from '../common/requests.js'
 
 /** The accepted offer. It is the same for all processes. */
 export interface Meeting {
@@ -48,6 +49,7 @@ export class Rendezvous {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
+    checkSession(session)
     checkPath(path)
     this.path = path
     this.#session = session
@@ -108,12 +110,7 @@ export class Rendezvous {
     }
     const there = session.local.existsSync(this.path)
     if (there === null || there.dataLength > 0) return undefined
-    try {
-      return (await session.patient.setData(this.path, data, there.version, { signal })).mzxid
-    } catch (error) {
-      if (codeOf(error) === 'BAD_VERSION' || codeOf(error) === 'NO_NODE') return undefined
-      throw error
-    }
+    return (await replaceData(session, this.path, data, there, signal))?.mzxid
   }
 
   #accepted(): Meeting | undefined {

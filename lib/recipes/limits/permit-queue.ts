@@ -6,6 +6,7 @@ import { quiet } from '../common/endings.js'
 import { LeaderTiming } from '../common/leader-timing.js'
 import { inSessions, onAliveChange } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
+import { PermitPriority } from './permit-priority.js'
 import { PermitStock } from './permit-stock.js'
 import type { Look } from './permit-stock.js'
 import type { Found, Rate } from './permit-znodes.js'
@@ -30,6 +31,7 @@ export class PermitQueue {
   onIdle: (() => void) | undefined
   readonly #rate: Rate
   readonly #stock: PermitStock
+  readonly #priority: PermitPriority
   readonly #given: Coordinator
   /** The session of the latest attempt. It does not resume. */
   #session: Coordinator
@@ -54,6 +56,7 @@ export class PermitQueue {
     this.#session = session
     this.#rate = rate
     this.#stock = new PermitStock(session, rate)
+    this.#priority = new PermitPriority(rate)
   }
 
   acquire(signal: AbortSignal | undefined): Promise<void> {
@@ -118,6 +121,7 @@ export class PermitQueue {
       else break
     }
     this.#isServing = false
+    this.#priority.end()
     if (stock.unused > 0) return this.#hold()
     this.#holding?.end()
     this.onIdle?.()
@@ -160,9 +164,12 @@ export class PermitQueue {
     const look = session.hasWholeTree ? this.#look(session) : await this.#fetchLook(session)
     if (look === undefined) return pause(session, REPAIR_MS).ended
     if (this.#stock.unused === 0) {
+      this.#priority.want(session, look.stored)
       if (this.#isFull(look)) return this.#awaitRoom(session, look)
       const restMs = this.#pausedUntil - session.clock.mono()
       if (restMs > 0) return pause(session, restMs).ended
+      if (this.#tries.size === 0 && this.#priority.mustYield(session, look.stored))
+        return pause(session, PAUSE_MS).ended
     }
     const turns = WriteTurns.of(session)
     const waiting = turns.begin()
@@ -184,7 +191,9 @@ export class PermitQueue {
     // The stock learns the time of the new batch, and remembers it if the leader deletes the log.
     this.#look(session, session.hasWholeTree ? undefined : written)
     this.#losses = 0
-    if (stock.hasPermit) this.#pause(session)
+    if (!stock.hasPermit) return
+    this.#priority.end()
+    this.#pause(session)
   }
 
   async #fetchLook(session: Coordinator): Promise<Look | undefined> {

@@ -3,11 +3,14 @@
  * process hands out its permits only for that long, counted from before the write was sent. So the other processes know
  * the latest moment at which a caller can have got them. The next write gives back the unused permits.
  */
+import { handled } from '../../app/api/deferred.js'
+import { warn } from '../../app/api/warning.js'
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Clock } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderTiming } from '../common/leader-timing.js'
+import { failedOp } from '../common/multis.js'
 import { createScaffolds } from '../common/parents.js'
 import { sweepFor } from './permit-sweep.js'
 import { PermitWindow } from './permit-window.js'
@@ -31,6 +34,10 @@ const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 
 
 /** The origins that have refused a time to live. */
 const withoutTtl = new WeakSet<object>()
+/** When each session was last refused a log, by the monotonic clock. */
+const logRefusedAt = new WeakMap<object, number>()
+/** After this time a session tries the log again, because an operator may have corrected the ACL. */
+const LOG_RETRY_MS = 60_000
 
 /** The state of the limiter at one moment. */
 export interface Look extends Counted {
@@ -144,15 +151,17 @@ export class PermitStock {
     const earlier = look.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
     const sentAt = this.#clock.mono()
     const hasTtl = session.hasWholeTree || !withoutTtl.has(session.origin.identity)
-    const taking = { earlier, holdMs, count, unused: this.unused, hasTtl }
+    const hasLog = sentAt - (logRefusedAt.get(session.jobs) ?? -Infinity) > LOG_RETRY_MS
+    const taking = { earlier, holdMs, count, unused: this.unused, hasTtl, hasLog }
     const written = await this.#write(session, look.stored, taking)
-    const stat = written?.log?.stat
+    const stat = (hasLog ? written?.log : written?.own)?.stat
     if (stat === undefined) return undefined
     this.#timing.onAnswer(stat, sentAt)
-    if (!hasTtl) sweepFor(session, ttlOf(this.#rate, look.stored, taking))
+    if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, look.stored, taking))
     if (calls === 0) this.#streak = (this.#held?.count ?? 0) - this.unused
     // The write may have hit a log that was deleted and created again. It has not counted the permits of that log.
-    const isSameLog = stat.version === 0 || stat.czxid === look.stored.log?.stat.czxid
+    const read = hasLog ? look.stored.log?.stat : look.stored.stat
+    const isSameLog = stat.version === 0 || stat.czxid === read?.czxid
     const held = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
     this.#held = isSameLog ? held : undefined
     return written
@@ -162,9 +171,16 @@ export class PermitStock {
   async #write(session: Coordinator, stored: Stored, taking: Taking): Promise<Found | undefined> {
     const ops = opsToTake(this.#rate, this.#paths, stored, taking, this.#clock.wall())
     const whole = session.whole
+    const onRefusal = (error: unknown): void => {
+      if (codeOf(error) !== 'NO_AUTH') throw error
+      if (!logRefusedAt.has(session.jobs)) warn(noLogWarning(this.#rate.path))
+      logRefusedAt.set(session.jobs, this.#clock.mono())
+    }
     const createParents = (): Promise<void>[] => [
       ...(stored.stat ? [] : createScaffolds(session, parentOf(this.#rate.path))),
-      ...createScaffolds(whole, LOGS),
+      ...(taking.hasLog ? createScaffolds(whole, LOGS) : []).map((made) =>
+        handled(made.catch(onRefusal)),
+      ),
     ]
     let parents = session.hasWholeTree ? createParents() : []
     try {
@@ -174,6 +190,8 @@ export class PermitStock {
       // The write may have given back the unused permits. A second one would give back permits that were used.
       if (code === 'OUTCOME_UNKNOWN') this.abandon()
       if (code === 'UNIMPLEMENTED' && taking.hasTtl) withoutTtl.add(session.origin.identity)
+      else if (code === 'NO_AUTH' && failedOp(ops, error)?.path === this.#paths.log)
+        onRefusal(error)
       else if (!CONFLICTS.includes(code)) throw error
       if (code === 'NO_NODE' && !session.hasWholeTree) parents = createParents()
     }
@@ -200,4 +218,11 @@ export class PermitStock {
     const held = this.#held
     return held !== undefined && firstZxid <= held.zxid && held.zxid <= zxid
   }
+}
+
+function noLogWarning(path: string): string {
+  return (
+    `an ACL keeps the rate limiter ${path} from writing below ${LOGS}. So it counts in fixed intervals, ` +
+    `and can allow twice its limit around the end of one. Let this process create and delete znodes in ${LOGS}`
+  )
 }

@@ -7,6 +7,7 @@
  *
  * The log lists the batches of permits that still count. It is not a child or a sibling of the own znode, because
  * programs list their limiters, and reset one by deleting or emptying its znode. A reset voids the batches of the log.
+ * A session that may not write the log uses only the own znode, and so counts in fixed intervals.
  */
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { Stat } from '../common/persistent-watch.js'
@@ -101,6 +102,8 @@ export interface Taking {
   readonly unused: number
   /** False if the server refuses znodes with a time to live. */
   readonly hasTtl: boolean
+  /** False if an ACL forbids the write of the log. */
+  readonly hasLog: boolean
 }
 
 export function pathsOf({ scope }: Coordinator, { path }: Rate): Paths {
@@ -149,7 +152,7 @@ export function parsePermits(rate: Rate, paths: Paths, { own, log: found }: Foun
   }
 }
 
-/** Returns the operations that take a batch, if the znodes are still as they were read. The last one writes the log. */
+/** Returns the operations that take a batch, if the znodes are still as they were read. */
 export function opsToTake(
   rate: Rate,
   paths: Paths,
@@ -177,6 +180,7 @@ export function opsToTake(
   const createOwn = op.create(paths.own, text, hasTtl ? { ttl: ttl + 1 } : {})
   const createLog = op.create(paths.log, data, hasTtl ? { ttl } : {})
   const own = stat === undefined ? createOwn : op.setData(paths.own, text, stat.version)
+  if (!taking.hasLog) return [own]
   if (log === undefined) return [own, createLog]
   if (kept !== undefined) return [own, op.setData(paths.log, data, log.stat.version)]
   const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0

@@ -8,7 +8,7 @@ import {
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
-import { quiet, untilDrain } from '../common/endings.js'
+import { checkSession, quiet, untilDrain } from '../common/endings.js'
 import type { Entry } from '../common/entry.js'
 import { notReady } from '../common/mirrors.js'
 import { abortable } from '../common/requests.js'
@@ -100,6 +100,7 @@ export class LeaderElection<S extends Coordinator = DefaultSession> {
 
   /** Sends no request. */
   constructor(session: S, path: string) {
+    checkSession(session)
     checkPlace(session, path)
     this.path = path
     this.#session = session

@@ -9,7 +9,7 @@ import { decodeName, encodeName } from '../../app/api/names.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { contendersOf } from '../common/contenders.js'
-import { isExpected, quiet } from '../common/endings.js'
+import { checkSession, isExpected, quiet } from '../common/endings.js'
 import { mirrored } from '../common/mirrors.js'
 import { checkPlace } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
@@ -51,6 +51,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
 
   /** Sends no request. */
   constructor(session: S, path: string) {
+    checkSession(session)
     checkPlace(session, path)
     this.path = path
     this.#session = session

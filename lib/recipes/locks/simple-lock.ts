@@ -79,7 +79,7 @@ async function tryTake<T>(
     // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
     if (!isThere(session, path, made.czxid)) continue
     if (session.alive) return { value: take(made) }
-    await abortable(leave(session, path), signal, () => undefined)
+    await abortable(leave(session, path, made.czxid), signal, () => undefined)
   }
 }
 
@@ -93,7 +93,7 @@ async function tryCreate(
   signal: AbortSignal,
 ): Promise<Own | undefined> {
   return abortable(createOwn(session, path), signal, (made) => {
-    if (made !== undefined) leave(session, path).catch(() => undefined)
+    if (made !== undefined) leave(session, path, made.czxid).catch(() => undefined)
   })
 }
 

@@ -8,7 +8,7 @@
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { SortedSet } from '../../core/base/sorted-set.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
@@ -157,9 +157,11 @@ class Delays {
       this.delete(first.item.name)
       return undefined
     }
-    const stat = await this.#session.patient.setData(first.path, data).catch(unlessGone)
-    if (stat !== undefined) this.#offsetMs = stat.mtime - this.#session.clock.mono()
-    return stat?.mtime
+    const ops = [checkSameZnode(first.path, first.czxid), op.setData(first.path, data)]
+    const result = (await this.#session.patient.multi(ops).catch(unlessGone))?.[1]
+    if (result?.kind !== 'setData') return undefined
+    this.#offsetMs = result.stat.mtime - this.#session.clock.mono()
+    return result.stat.mtime
   }
 
   /**
@@ -194,7 +196,11 @@ class Delays {
     try {
       const data = this.#session.hasWholeTree ? this.#read(delayed) : await this.#fetch(delayed)
       if (data !== undefined) {
-        const ops = [op.delete(path), itemCreation(this.#queue, item, data, czxid)]
+        const ops = [
+          checkSameZnode(path, czxid),
+          op.delete(path),
+          itemCreation(this.#queue, item, data, czxid),
+        ]
         await this.#session.patient.multi(ops).catch(unlessGone)
       }
       this.delete(item.name)

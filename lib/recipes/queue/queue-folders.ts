@@ -5,13 +5,14 @@
  * `items` would begin its sequence numbers again if it were deleted, so it stays. The name of a temporary item contains
  * a zxid instead. So the folders that are created for such items can go away when they are empty.
  */
-import { codeOf, isError } from '../../core/base/kind.js'
+import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import type { OperationResult } from '../../core/protocol/request.js'
 import { handled } from '../../app/api/deferred.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import { failedOp } from '../common/multis.js'
 import { createScaffolds } from '../common/parents.js'
 import { PerQueue } from './per-queue.js'
 import { ITEMS, folderOf, itemLabel } from '../common/znode-names.js'
@@ -85,10 +86,4 @@ function createLasting(session: Coordinator, path: string): Promise<unknown>[] {
 function foldersOf(ops: readonly Op[]): string[] {
   const paths = ops.filter(({ kind }) => kind === 'create').map(({ path }) => path)
   return paths.map((path) => parentOf(path)).filter((parent) => !paths.includes(parent))
-}
-
-/** Returns the operation for which a multi was refused. */
-export function failedOp(ops: readonly Op[], error: unknown): Op | undefined {
-  const index = isError(error) && 'index' in error ? error.index : undefined
-  return typeof index === 'number' ? ops[index] : undefined
 }

@@ -1,7 +1,7 @@
 /** A queue item that is locked for this process. It stays in the queue until `done`. */
 import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { deadLetterOps } from './dead-letter.js'
@@ -176,7 +176,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const endJob = session.jobs.begin({ name: `the item ${item.path}` })
     try {
       const results = await mark.removeWith((unmarking) => {
-        const ops = [op.delete(item.path), op.delete(lock), ...unmarking, ...creations]
+        const ops = [
+          checkSameZnode(lock, this.token),
+          op.delete(item.path),
+          op.delete(lock),
+          ...unmarking,
+          ...creations,
+        ]
         const answer = multiInFolders(session, ops, item.isTemporary)
         this.#ownership.surrender()
         return answer
@@ -184,7 +190,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       const last = results.at(-1)
       return last?.kind === 'create' ? last.path : undefined
     } catch (error) {
-      leave(session, lock).catch(() => undefined)
+      leave(session, lock, this.token).catch(() => undefined)
       throw error
     } finally {
       endJob()

@@ -56,9 +56,8 @@ function isUsedUp(session: Coordinator, folder: string): boolean {
 }
 
 function noteSequence(session: Coordinator, folder: string, path: string): void {
-  // Only Apache ZooKeeper has such ids.
-  if (typeof session.id !== 'bigint') return
-  if ((parseItemName(nameOf(path))?.sequence ?? 0) <= SEQUENCE_MAX) return
+  if (session.hasWholeTree || (parseItemName(nameOf(path))?.sequence ?? 0) <= SEQUENCE_MAX) return
+  if (!session.origin.isZooKeeper()) return
   const { identity } = session.origin
   const folders = usedUp.get(identity) ?? new Set<string>()
   usedUp.set(identity, folders.add(session.scope.toTreePath(folder)))

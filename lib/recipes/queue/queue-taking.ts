@@ -1,10 +1,11 @@
 /** The two ways to take a claimed item: to delete it, and to lock it. Both end the claim when it is not needed any more. */
 import { codeOf } from '../../core/base/kind.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { failedOp } from '../common/multis.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import { leave } from '../common/entry.js'
-import { failedOp, multiInFolders, pathIn } from './queue-folders.js'
+import { multiInFolders, pathIn } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import { QueueItem } from './queue-item.js'
 import { Mark } from './queue-mark.js'
@@ -29,12 +30,14 @@ interface Locked {
 export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buffer | undefined> {
   const { session, item } = claim
   try {
-    const data = session.hasWholeTree
-      ? read(claim)
-      : (await fetchZnode(session, item.path, signal))?.data
-    if (data !== undefined) await claim.session.patient.delete(claim.item.path)
-    claim.report(data !== undefined)
-    return data
+    const found = session.hasWholeTree ? read(claim) : await fetchZnode(session, item.path, signal)
+    if (found !== undefined)
+      await session.patient.multi([
+        checkSameZnode(item.path, found.stat.czxid),
+        op.delete(item.path),
+      ])
+    claim.report(found !== undefined)
+    return found?.data
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE') throw error
     claim.report(false)
@@ -59,8 +62,8 @@ export async function lockItem(
   let isTaken = false
   try {
     signal?.throwIfAborted()
-    const data = session.hasWholeTree ? read(claim) : null
-    if (data === undefined) return undefined
+    const found = session.hasWholeTree ? read(claim) : null
+    if (found === undefined) return undefined
     const lock = pathIn(queue, LOCKS, item.name)
     const mark = new Mark(session, queue, item.name)
     // `close` is an orderly end, also while the lock is on its way.
@@ -70,10 +73,13 @@ export async function lockItem(
     })
     const undo = (made: Locked | undefined): void => {
       mark.remove()
-      if (made !== undefined) leave(session, lock).catch(() => undefined)
+      if (made !== undefined) leave(session, lock, made.stat.czxid).catch(() => undefined)
       endJob()
     }
-    const locking = (data === null ? lockAndFetch : createLock)(claim, lock, mark, marking)
+    const locking =
+      found === null
+        ? lockAndFetch(claim, lock, mark, marking)
+        : createLock(claim, lock, mark, marking, found.stat.czxid)
     locking.catch(endJob)
     const made = await abortable(locking, signal, undo)
     claim.report(made !== undefined)
@@ -87,7 +93,7 @@ export async function lockItem(
       ? historyIn(fetched.stat, stat.ctime)
       : historyOf(session, item.path, stat.ctime)
     const place = { claim, lock, token: stat.czxid, mark, ...history, stored: fetched?.data }
-    return new QueueItem(data ?? Buffer.from(fetched!.data), place, endJob)
+    return new QueueItem(found?.data ?? Buffer.from(fetched!.data), place, endJob)
   } finally {
     if (!isTaken) claim.giveBack()
   }
@@ -105,24 +111,31 @@ async function lockAndFetch(
   if (locked === undefined) return undefined
   let fetched: Znode | undefined
   try {
-    fetched = await fetchZnode(session, item.path)
+    const found = await fetchZnode(session, item.path)
+    // An item that is newer than the lock belongs to a queue that was deleted and made anew.
+    fetched = found !== undefined && found.stat.czxid < locked.stat.czxid ? found : undefined
     return fetched && { ...locked, fetched }
   } finally {
     if (fetched === undefined) {
       mark.remove()
-      leave(session, lock).catch(() => undefined)
+      leave(session, lock, locked.stat.czxid).catch(() => undefined)
     }
   }
 }
 
-/** @returns `undefined` if the item was taken or locked by another process. */
+/**
+ * @param czxid That of the item, if its data was read before.
+ * @returns `undefined` if the item was taken or locked by another process.
+ */
 async function createLock(
   { session, item }: Claim,
   lock: string,
   mark: Mark,
   marking: { readonly isAlone: boolean } | undefined,
+  czxid?: number,
 ): Promise<Locked | undefined> {
-  const locking = [op.check(item.path), op.create(lock, '', { ephemeral: true })]
+  const check = czxid === undefined ? op.check(item.path) : checkSameZnode(item.path, czxid)
+  const locking = [check, op.create(lock, '', { ephemeral: true })]
   const ops = marking === undefined ? locking : [...locking, mark.set(marking.isAlone)]
   try {
     const [, made] = await multiInFolders(session, ops, item.isTemporary)
@@ -136,9 +149,9 @@ async function createLock(
 }
 
 /** @returns `undefined` if another process has taken the item. */
-function read({ session, item }: Claim): Buffer | undefined {
+function read({ session, item }: Claim): Znode | undefined {
   try {
-    return session.local.getDataSync(item.path).data
+    return session.local.getDataSync(item.path)
   } catch (error) {
     if (codeOf(error) === 'NO_NODE') return undefined
     throw session.endReason ?? error

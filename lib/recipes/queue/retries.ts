@@ -13,7 +13,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../app/api/arguments.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
@@ -120,7 +120,7 @@ export class Retries {
     const step = this.#step(place, deaths, isDeadly)
     if (step === 'run' || (step === 'runAlone' && isAlone)) {
       if (mark.isSet) return true
-      const ops = [op.check(place.lock), mark.set(isAlone)]
+      const ops = [checkSameZnode(place.lock, place.token), mark.set(isAlone)]
       await this.#orRequeue(item, multiInFolders(this.#session, ops, claim.item.isTemporary))
       return true
     }
@@ -172,7 +172,11 @@ export class Retries {
     const { lock, mark } = item.place
     const data = item.storedData()
     await mark.removeWith((unmarking) =>
-      this.#session.patient.multi([op.check(lock), op.setData(item.path, data), ...unmarking]),
+      this.#session.patient.multi([
+        checkSameZnode(lock, item.token),
+        op.setData(item.path, data),
+        ...unmarking,
+      ]),
     )
     this.#keep(item, this.#restMs({ failures: item.attempt, idleMs: 0 }))
   }
@@ -201,13 +205,13 @@ export class Retries {
     this.#kept.delete(lock)
     if (!this.#session.hasWholeTree) void this.#unlockAsClient(lock)
     else if (isThere(this.#session, lock.path, lock.czxid))
-      leave(this.#session, lock.path).catch(() => undefined)
+      leave(this.#session, lock.path, lock.czxid).catch(() => undefined)
   }
 
   /** Never rejects. */
   async #unlockAsClient({ path, czxid }: Lock): Promise<void> {
     const stat = await this.#session.patient.exists(path).catch(() => ({ czxid }))
-    if (stat?.czxid === czxid) await leave(this.#session, path).catch(() => undefined)
+    if (stat?.czxid === czxid) await leave(this.#session, path, czxid).catch(() => undefined)
   }
 }
 

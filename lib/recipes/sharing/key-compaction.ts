@@ -2,10 +2,14 @@
  * Replaces the batches of one set of keys by a checkpoint. An ephemeral lets one session do that at a time, and a
  * session that has lost it can write no more. The keys are the same after each step, so a process may die at any point.
  */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { assert } from '../../core/base/assert.js'
 import { joinPath } from '../../core/protocol/path.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
+import { leave } from '../common/entry.js'
 import { notReady } from '../common/mirrors.js'
+import { isThere } from '../common/requests.js'
 import type { KeyCopy } from './key-copy.js'
 import type { Row } from './key-table.js'
 import {
@@ -19,7 +23,7 @@ import {
   useReserve,
 } from './key-znodes.js'
 import type { KeysPlace, RowFields } from './key-znodes.js'
-import { multisOf } from './multis.js'
+import { multisOf, roomBytesOf } from '../common/multis.js'
 
 /** A part has at most this many UTF-16 units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
@@ -38,12 +42,17 @@ export async function compact(
   const lock = lockPath(place)
   if (place.folder?.isKnown === false) await place.folder.learn()
   // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
-  await send(place, [op.create(lock, '', { ephemeral: true }), createBatch(place, [], done)])
+  const [made] = await send(place, [
+    op.create(lock, '', { ephemeral: true }),
+    createBatch(place, [], done),
+  ])
+  assert(made?.kind === 'create', 'the first result must be that of the create')
+  const { czxid } = made.stat
   try {
     if (place.folder !== undefined) await catchUp(place, copy)
-    await replaceBatches(place, copy)
+    await replaceBatches(place, copy, czxid)
   } catch (error) {
-    if (session.local.existsSync(lock)?.ephemeralOwner === session.id) await session.delete(lock)
+    if (isThere(session, lock, czxid)) await leave(session, lock, czxid)
     throw error
   }
 }
@@ -68,7 +77,8 @@ async function catchUp({ folder }: KeysPlace, copy: KeyCopy): Promise<void> {
   } while (folder?.isKnown === false && folder.stat !== undefined)
 }
 
-async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
+/** @param czxid That of the lock. If the path is deleted, another session can create the lock again. */
+async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): Promise<void> {
   const { path, folder } = place
   // The table and the list of znodes must show the same moment.
   if (folder?.isExact === false) throw notReady(path)
@@ -81,7 +91,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
   // Commands go on while the checkpoint is written.
   const items = [...Array.from(rows.values(), fieldsOf), ...answers]
   const lock = lockPath(place)
-  const start = [op.check(lock), ...useReserve(place)]
+  const start = [checkSameZnode(lock, czxid), ...useReserve(place)]
   const write = async (ops: readonly Op[]): Promise<void> => {
     for (const multi of multisOf(place.session, start, ops)) await send(place, multi)
   }
@@ -92,12 +102,14 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
     if (role !== 'lock') (isNeeded ? needed : leftovers).push(op.delete(joinPath(path, name)))
   }
   await write(leftovers)
+  // A unit takes at most three bytes.
+  const unitsMax = Math.min(PART_UNITS_MAX, roomBytesOf(place.session) / 3)
   let parts = 0
   let texts: string[] = []
   let units = 0
   for (const item of items) {
     const text = JSON.stringify(item)
-    if (units + text.length > PART_UNITS_MAX && texts.length > 0) {
+    if (units + text.length > unitsMax && texts.length > 0) {
       await write([createPart(place, checkpointPath(place, position, parts++), texts)])
       ;[texts, units] = [[], 0]
     }
@@ -115,7 +127,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy): Promise<void> {
 }
 
 /** The calls that wait for a compaction must go on waiting. */
-function send({ session }: KeysPlace, ops: readonly Op[]): Promise<unknown> {
+function send({ session }: KeysPlace, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
   return session.scope.core.held.overtake(() => session.multi(ops))
 }
 

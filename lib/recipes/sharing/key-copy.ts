@@ -4,6 +4,7 @@
  *
  * A client collects its events, and applies them when its znodes show one moment (key-folder.ts).
  */
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
@@ -57,12 +58,16 @@ export class KeyCopy {
   #isRefreshDue = false
   /** The events that a client has not applied yet. */
   #steps: Step[] = []
+  /** The session in which a client has got its latest event. */
+  #eventSession: Coordinator['id']
+  readonly #expected = new Map<Batch['seen'], Answer[]>()
   /** The leader's wall clock is ahead of this process's by this time. */
   #aheadMs = 0
 
   constructor(place: KeysPlace) {
     this.#place = place
     this.#clock = place.session.clock
+    this.#eventSession = place.session.current.id
     this.isLoaded = place.folder === undefined
     this.#hasShown = this.isLoaded
   }
@@ -100,11 +105,21 @@ export class KeyCopy {
     this.tryRead()
   }
 
-  /** Returns the answer to the batch that was created with this name and zxid. */
-  answerTo(name: string, zxid: number): Answer | undefined {
-    const position = parseKeysName(name)?.position
-    if (position !== undefined) return this.answers.get(position)
-    return [...this.answers.values()].find((answer) => answer.zxid === zxid)
+  /**
+   * Keeps the answer to a batch of this process from the moment when it is applied. Otherwise a deletion of the path
+   * could remove it before its writer has looked.
+   *
+   * @returns The function that ends this, and returns the answer to the batch with that czxid.
+   */
+  expect(batchId: string): (zxid: number | undefined) => Answer | undefined {
+    const applied: Answer[] = []
+    this.#expected.set(batchId, applied)
+    return (zxid) => {
+      const isOwn = (answer: Answer): boolean => answer.zxid === zxid
+      this.#expected.delete(batchId)
+      // If this process has skipped the batch, a checkpoint has the answer.
+      return applied.find(isOwn) ?? [...this.answers.values()].find(isOwn)
+    }
   }
 
   /** A watch is silent about znodes that its session may not read. So the copy is read again if that may have changed. */
@@ -139,6 +154,11 @@ export class KeyCopy {
   onEvent({ type, path, zxid }: WatchEvent): void {
     const { session, path: folder, kind } = this.#place
     const isCopied = this.#place.folder !== undefined
+    if (isCopied && session.id !== this.#eventSession) {
+      // The new session may be that of a restored ensemble. Its positions then mean other batches.
+      this.#eventSession = session.id
+      this.#tree = undefined
+    }
     if (path === folder) {
       this.checkAccess()
       return isCopied ? this.refreshSoon() : void this.tryRead()
@@ -223,12 +243,13 @@ export class KeyCopy {
     const path = joinPath(this.#place.path, name)
     readKeysZnode<Batch>(this.#place.session, path, (batch, { ctime, czxid: zxid }, bytes) => {
       const { session, seen, done = -1, timeoutMs = 0, commands } = batch
-      const version = [position, seen.toString(36)].join('-')
+      const version = [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
       const results = this.table.apply(splitRuns(commands), ctime, version)
       const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
       if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
-      if (results.length > 0)
-        this.answers.set(position, { position, zxid, until, session, results })
+      const answer = { position, zxid, until, session, results }
+      if (results.length > 0) this.answers.set(position, answer)
+      this.#expected.get(seen)?.push(answer)
       this.position = position
       this.logBytes += bytes + ZNODE_BYTES
     })

@@ -3,18 +3,26 @@
  * replica reads all that from its tree.
  *
  * The children describe the keys only while the copy shows one moment. Otherwise it could lack a batch that a compaction
- * has deleted, and lack the checkpoint too.
+ * has deleted, and lack the checkpoint too. If compactions follow each other within a round trip, no such moment comes.
+ * The client then takes the lock of compactions until it has caught up. No writer waits for that.
  */
+import type { Created } from '../../app/api/outcome.js'
+import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { Deferred } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
+import { leave } from '../common/entry.js'
 import { createScaffolds } from '../common/parents.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { maskError, nextNumberOf, readAcl, unlessLost } from './inherited-acl.js'
 
 /** From about here on, a stat's 32 bits cannot tell the next sequence number. */
 const POSITION_MAX = 2 ** 31 - 2 ** 24
+/** Without compactions, the copy shows one moment after so many waits for it to catch up. */
+const WAITS_MAX = 3
+/** A client leaves compactions to others for this long after they were too quick for it. */
+const OUTRUN_MS = 2000
 
 export class KeyFolder {
   acl: readonly Acl[] | undefined
@@ -22,6 +30,7 @@ export class KeyFolder {
   nextPosition: number = Infinity
   readonly #session: Coordinator
   readonly #path: string
+  readonly #lock: string
   readonly #mirror: Mirror
   /** The stat that the copy had when the ACL was asked for. */
   #asked: Stat | undefined
@@ -30,11 +39,17 @@ export class KeyFolder {
   #learning: Promise<void> | undefined
   #change: Deferred<void> | undefined
   #isReleased = false
+  #isSearching = false
+  #heldAt = -Infinity
 
-  constructor(session: Coordinator, path: string) {
+  /** @param lock The path of the ephemeral that a compaction holds. */
+  constructor(session: Coordinator, path: string, lock: string) {
     this.#session = session
     this.#path = path
-    this.#mirror = session.mirror(path, 'atomicSubtree', { onState: () => this.#wake() })
+    this.#lock = lock
+    this.#mirror = session.mirror(path, 'atomicSubtree', {
+      onState: () => (this.#mirror.isExact ? this.#wake() : undefined),
+    })
   }
 
   /** True if the copy shows one moment, and all its events have fired. */
@@ -58,13 +73,28 @@ export class KeyFolder {
     return stat.czxid === this.#asked?.czxid && stat.aversion === this.#asked.aversion
   }
 
+  /** True if other processes have just been compacting faster than this client can read. */
+  get isOutrun(): boolean {
+    return this.#session.clock.mono() - this.#heldAt < OUTRUN_MS
+  }
+
   get aclError(): Error | undefined {
     return this.acl && maskError(this.#path, this.acl)
   }
 
   /** Resolves when `isExact` is true, or after `release`. */
   async whenExact(): Promise<void> {
-    while (!this.isExact && !this.#isReleased) await (this.#change ??= new Deferred()).promise
+    while (!this.isExact && !this.#isReleased) {
+      this.seekMoment()
+      await this.#change?.promise
+    }
+  }
+
+  /** Makes sure that the copy will show one moment, if it does not now. */
+  seekMoment(): void {
+    if (this.isExact || this.#isReleased) return
+    this.#change ??= new Deferred()
+    if (!this.#isSearching) void this.#search()
   }
 
   /** The copy's `cversion` can be too low. So only the server can confirm that an import has lost the sequence number. */
@@ -107,6 +137,41 @@ export class KeyFolder {
     const next = nextNumberOf(found.stat)
     if (next <= doubt.position) this.nextPosition = next
     this.#doubt = undefined
+  }
+
+  /** Never rejects. */
+  async #search(): Promise<void> {
+    this.#isSearching = true
+    try {
+      while (await this.#isStillInexact()) await this.#holdCompactions()
+    } catch {
+      // The session has ended, or may not take the lock. The moment then comes when the compactions pause.
+    }
+    this.#isSearching = false
+  }
+
+  async #holdCompactions(): Promise<void> {
+    const { patient, scope, clock } = this.#session.current
+    this.#heldAt = clock.mono()
+    const create = (): Promise<Created<Coordinator['id']>> =>
+      patient.create(this.#lock, '', { ephemeral: true, stat: true })
+    const made = await scope.core.held.overtake(create).catch((error: unknown) => {
+      if (codeOf(error) !== 'NODE_EXISTS') throw error
+    })
+    if (made === undefined) return
+    try {
+      for (let waits = 0; waits < WAITS_MAX && (await this.#isStillInexact());) waits += 1
+    } finally {
+      this.#heldAt = clock.mono()
+      await scope.core.held.overtake(() => leave(patient, this.#lock, made.stat.czxid))
+    }
+  }
+
+  /** Lets the copy catch up once, unless it has shown a moment already. */
+  async #isStillInexact(): Promise<boolean> {
+    const { patient, scope } = this.#session
+    if (this.#change !== undefined) await scope.core.held.overtake(() => patient.exists(this.#path))
+    return this.#change !== undefined
   }
 
   #wake(): void {

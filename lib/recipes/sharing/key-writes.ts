@@ -4,22 +4,21 @@
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
-import { DATA_BYTES_MAX, STATE_RESERVE_BYTES } from '../../core/base/limits.js'
-import { nameOf } from '../../core/protocol/path.js'
+import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
+import { roomBytesOf } from '../common/multis.js'
 import type { KeyCopy } from './key-copy.js'
 import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import { growthOf } from './key-table.js'
 import type { Command, Result } from './key-table.js'
-import { createBatch, useReserve } from './key-znodes.js'
-import type { KeysPlace } from './key-znodes.js'
-import { CLIENT_BYTES_MAX } from './multis.js'
+import { batchIdOf, createBatch, useReserve } from './key-znodes.js'
+import type { Answer, KeysPlace } from './key-znodes.js'
 import { createScaffolds } from '../common/parents.js'
 
 const COMMANDS_MAX = 1000
@@ -27,8 +26,6 @@ const COMMANDS_MAX = 1000
 const COMMAND_BYTES = 256
 /** One set of keys may take this share of the state. During a compaction the state has it three times, as JSON. */
 const STATE_SHARE = 1 / 5
-/** The limit on the state is read again after this time. */
-const LIMIT_MS = 1000
 
 /** Stands for a sync among the calls. It is never written. */
 export const SYNC: Command = ['refund', '', 0]
@@ -51,9 +48,8 @@ export class KeyWrites {
   readonly #waiting = new Fifo<Call>()
   /** For each key of a rate limiter, the number of unsettled calls that give points back. */
   readonly #refunds = new Map<string, number>()
-  #limit = { at: -Infinity, bytes: Infinity }
   #isBusy = false
-  #last: number | undefined
+  #last: Pick<Answer, 'position' | 'zxid'> | undefined
   /** Resolves when the calls that `#sendAll` has sent are settled. */
   #early: Promise<unknown> | undefined
   /** The bytes by which those calls may grow the keys. */
@@ -77,8 +73,9 @@ export class KeyWrites {
 
   /** The position of this process's last batch, while the others keep its results. */
   get done(): number | undefined {
-    if (!this.#copy.answers.has(this.#last ?? -1)) this.#last = undefined
-    return this.#last
+    const kept = this.#copy.answers.get(this.#last?.position ?? -1)
+    if (kept?.zxid !== this.#last?.zxid) this.#last = undefined
+    return this.#last?.position
   }
 
   /** False while a client must read before it can write. */
@@ -176,7 +173,7 @@ export class KeyWrites {
   async #catchUp(): Promise<void> {
     const { session, folder } = this.#place
     await this.#copy.catchUp()
-    if (!this.#copy.isLoaded) session.scope.checkOpen()
+    if (folder?.isExact === false || !this.#copy.isLoaded) session.scope.checkOpen()
     await folder?.learn().catch(() => undefined)
   }
 
@@ -208,7 +205,7 @@ export class KeyWrites {
   #takeCalls(): Call[] {
     const calls: Call[] = []
     const fullError = this.#fullError()
-    const bytesMax = this.#place.folder === undefined ? DATA_BYTES_MAX : CLIENT_BYTES_MAX
+    const bytesMax = roomBytesOf(this.#place.session)
     let bytes = 0
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
       // The batch before may have used up the key's points.
@@ -231,11 +228,7 @@ export class KeyWrites {
     const bytes = this.#copy.table.bytes + this.#earlyBytes
     const { session, path } = this.#place
     if (bytes < STATE_RESERVE_BYTES * STATE_SHARE) return undefined
-    const now = session.clock.mono()
-    // A status costs as much as many commands.
-    if (now - this.#limit.at > LIMIT_MS)
-      this.#limit = { at: now, bytes: session.origin.stateLimitBytes() }
-    const bytesLimit = this.#limit.bytes
+    const bytesLimit = session.origin.stateLimitBytes()
     if (bytes < bytesLimit * STATE_SHARE) return undefined
     const message = `the keys of ${path} take ${bytes} bytes; their limit is a fifth of the limit on the state, which is ${bytesLimit}`
     return refusalError({ code: 'QUOTA_EXCEEDED', message })
@@ -267,17 +260,22 @@ export class KeyWrites {
       throw refusalError({ code: 'BAD_DATA', message })
     }
     const commands = calls.map(({ command }) => command)
-    const batch = createBatch(this.#place, commands, this.done)
+    const batchId = batchIdOf(session)
+    const batch = createBatch(this.#place, commands, this.done, batchId)
     const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]
     const sentAt = session.clock.wall()
-    const [created] = await this.#commit(ops)
+    const answerTo = this.#copy.expect(batchId)
+    const [created] = await this.#commit(ops).catch((error: unknown) => {
+      answerTo(undefined)
+      throw error
+    })
     if (created?.kind !== 'create') throw new TypeError('the first result must be a create')
     this.#copy.onOwnWrite(created.stat.ctime, sentAt)
-    if (calls.length === 0) return []
-    if (this.#place.folder !== undefined) await this.#copy.catchUp()
+    if (calls.length > 0 && this.#place.folder !== undefined) await this.#copy.catchUp()
     this.#copy.tryRead()
-    const answer = this.#copy.answerTo(nameOf(created.path), created.stat.czxid)
-    this.#last = answer?.position
+    const answer = answerTo(created.stat.czxid)
+    if (calls.length === 0) return []
+    this.#last = answer && { position: answer.position, zxid: answer.zxid }
     if (answer?.results.length === calls.length) return answer.results
     throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
   }

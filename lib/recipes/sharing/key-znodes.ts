@@ -37,8 +37,8 @@ export type StoredId = number | string
 
 export interface Batch {
   readonly session: StoredId
-  /** The last zxid that the writer had seen. It makes versions unique, also if the positions begin anew. */
-  readonly seen: number
+  /** No other batch has this text. So versions are unique, also if the positions begin anew. 0.2.0 writes a zxid. */
+  readonly seen: number | string
   /** The writer has got the results of its batches up to this position. */
   readonly done?: number | undefined
   /** The writer's session timeout. */
@@ -49,8 +49,8 @@ export interface Batch {
 /** The results of a batch. Checkpoints keep them for a writer that catches up by a snapshot. */
 export interface Answer {
   readonly position: number
-  /** The batch's czxid. After a lost answer, a client may know only that. */
-  readonly zxid?: number | undefined
+  /** The batch's czxid. Unlike the position, it never repeats. */
+  readonly zxid: number
   /** A client cannot see which sessions live. It drops the results after this time of the table. */
   readonly until?: number | undefined
   readonly session: StoredId
@@ -122,17 +122,23 @@ export function checkpointPath({ path, kind }: KeysPlace, position: number, part
   return joinPath(path, `${kind}-keys-${position}${part === undefined ? '' : `-${part}`}`)
 }
 
-export function storedIdOf({ id }: Coordinator): StoredId {
+export function storedIdOf({ current: { id } }: Coordinator): StoredId {
   return typeof id === 'number' ? id : String(id)
+}
+
+/** Returns a value for the field `seen` of a new batch. */
+export function batchIdOf(session: Coordinator): string {
+  const [id, number] = session.uniqueId()
+  return `${id.toString(36)}_${number.toString(36)}`
 }
 
 export function createBatch(
   place: KeysPlace,
   commands: readonly Command[],
   done: number | undefined,
+  seen: string = batchIdOf(place.session),
 ): Op {
-  const { session, path, kind, folder } = place
-  const seen = folder?.stat?.pzxid ?? session.scope.core.localState.tree.lastZxid
+  const { session, path, kind } = place
   const [id, timeoutMs] = [storedIdOf(session), session.timeout]
   const batch: Batch = { session: id, seen, done, timeoutMs, commands: joinRuns(commands) }
   const data = JSON.stringify({ format: FORMAT, ...batch })

@@ -16,7 +16,7 @@ import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KeyReaders } from './key-readers.js'
 import { KeyWrites } from './key-writes.js'
-import { listKeysZnodes, storedIdOf } from './key-znodes.js'
+import { listKeysZnodes, lockPath, storedIdOf } from './key-znodes.js'
 import type { KeysKind, KeysPlace } from './key-znodes.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchCallbacks } from '../common/persistent-watch.js'
@@ -91,8 +91,9 @@ export class SharedKeys {
   static of(session: Coordinator, path: string, kind: KeysKind): SharedKeys {
     const known = open.get(session, path, kind)
     if (known !== undefined) return known
-    const folder = session.hasWholeTree ? undefined : new KeyFolder(session, path)
-    return new SharedKeys({ session, path, kind, folder })
+    const place = { session, path, kind }
+    if (session.hasWholeTree) return new SharedKeys(place)
+    return new SharedKeys({ ...place, folder: new KeyFolder(session, path, lockPath(place)) })
   }
 
   get #isWanted(): boolean {
@@ -102,6 +103,8 @@ export class SharedKeys {
   readonly #onTimer = (): void => {
     const { session } = this.#place
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
+    // Otherwise the reads and events of a distant client could stand still.
+    if (this.#isWanted) this.#place.folder?.seekMoment()
     try {
       this.copy.checkAccess()
       this.copy.read()
@@ -183,7 +186,7 @@ export class SharedKeys {
     if (this.copy.isMisplaced) return this.#adoptImport()
     const { logBytes, table, isCompacting } = this.copy
     const bytesMax = Math.max(LOG_BYTES_MIN, table.bytes)
-    if (logBytes < bytesMax) return undefined
+    if (logBytes < bytesMax || this.#place.folder?.isOutrun === true) return undefined
     const isFree = !isCompacting && this.#place.session.clock.mono() >= this.#retryAt
     const compaction = this.#compaction ?? (isFree ? this.#compact() : undefined)
     // Otherwise processes that end right after their write would never finish a compaction.

@@ -31,7 +31,7 @@ export class Audience {
   private constructor(session: Coordinator, path: string) {
     this.#session = session
     this.#path = path
-    this.hasTtl = session.origin.hasTtl()
+    this.hasTtl = !session.origin.isZooKeeper()
     const callbacks = { onEvent: (): void => undefined, onEnd: (): void => this.#close() }
     this.#stops = [
       observe(session, subscribersPath(path), 'persistent', callbacks),
@@ -120,19 +120,11 @@ export async function createMessages(session: Coordinator, path: string): Promis
   const found = await readAcl(session, parent)
   if (found === undefined)
     return void (await Promise.all(createScaffolds(session, parent)).catch(unlessLost))
-  const retention = session.origin.hasTtl() ? { ttl: IDLE_MS } : { container: true }
-  await createLike(session, path, found.acl, retention)
-}
-
-/** Creates an empty znode with the ACL of its parent. Another process may create it first, or delete the parent. */
-export async function createLike(
-  session: Coordinator,
-  path: string,
-  acl: readonly Acl[],
-  retention: { readonly ttl?: number; readonly container?: boolean },
-): Promise<void> {
-  const error = maskError(parentOf(path), acl)
+  const retention = session.origin.isZooKeeper() ? { container: true } : { ttl: IDLE_MS }
+  const { acl } = found
+  const error = maskError(parent, acl)
   if (error !== undefined) throw error
+  // Another process may create the znode first, or delete its parent.
   await session.patient.create(path, '', { ...retention, acl }).catch((refusal: unknown) => {
     if (codeOf(refusal) !== 'NODE_EXISTS' && codeOf(refusal) !== 'NO_NODE') unlessLost(refusal)
   })

@@ -1,4 +1,9 @@
-/** Reads the writes to a topic from a client's copy, whenever that shows one moment. */
+/**
+ * Reads the writes to a topic from a client's copy, whenever that shows one moment.
+ *
+ * A kept write that has come and gone is not in the copy, so only the server can tell of it. The feed asks the server
+ * after each change of its session's state, and when a stat suggests such a write. It reports nothing meanwhile.
+ */
 import { codeOf } from '../../core/base/kind.js'
 import { nameOf, parentOf } from '../../core/protocol/path.js'
 import { Deferred } from '../../app/api/deferred.js'
@@ -6,12 +11,13 @@ import { microtask } from '../../app/api/microtask.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import type { TimerHandle } from '../../app/session/port.js'
+import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { nextNumberOf } from './inherited-acl.js'
 import { Audience } from './topic-audience.js'
 import { TopicEntry } from './topic-entry.js'
-import { keptNumber } from './topic-messages.js'
+import { keptNumber, keptPath } from './topic-messages.js'
 import { reportWrites } from './topic-writes.js'
 import type { FeedCallbacks, Position, Reader } from './topic-writes.js'
 
@@ -29,13 +35,14 @@ export class CopiedFeed {
   readonly #mirror: Mirror
   readonly #entry: TopicEntry
   readonly #stopWatching: () => void
-  /** The last moment that was reported. `undefined` before the start, and after the znode was deleted. */
+  /** The last moment that was reported. `undefined` before the start. */
   #last: Position | undefined
-  /** The least number of children that the znode with this czxid has ever had. The stat in a copy can lag. */
-  #created = { czxid: 0, count: 0 }
+  /** The stat in the server's latest answer. The one in the copy can lag. */
+  #asked: Stat | undefined
+  /** The number of children by that answer, or by a later reading. */
+  #counted: Position | undefined
   /** The kept writes that the copy has got since the last reading, and still has. */
   readonly #newNumbers = new Set<number>()
-  #hasBegun = false
   #isReadingDue = false
   #isCheckDue = false
   #checking: Promise<void> | undefined
@@ -87,7 +94,8 @@ export class CopiedFeed {
     microtask(() => {
       this.#isReadingDue = false
       try {
-        if (this.#hasBegun && !this.#isStopped && this.#mirror.isExact) this.#read()
+        const isPaused = this.#checking !== undefined || this.#isStopped
+        if (!isPaused && this.#mirror.isExact) this.#read()
       } catch (error) {
         this.#reader.callbacks.onEnd(error as Error)
       }
@@ -95,24 +103,32 @@ export class CopiedFeed {
   }
 
   #read(): void {
-    const before = this.#last
+    const [before, asked, counted] = [this.#last, this.#asked, this.#counted]
+    if (before === undefined || asked === undefined || counted === undefined) return
     const stat = this.#session.local.existsSync(this.#reader.path)
-    if (stat !== null) for (const number of this.#newNumbers) this.#count(stat, number + 1)
-    if (stat !== null) this.#count(stat, 0)
-    this.#newNumbers.clear()
-    this.#last = stat === null ? undefined : { stat, created: this.#created.count }
     // The entry keeps the znode. So somebody has deleted it, or this session has expired.
-    const isGap = stat?.czxid !== before?.stat.czxid
-    reportWrites(this.#reader, before, this.#last, CAUSE, isGap)
-    if (this.#checking !== undefined) return
-    // A write that has come and gone between two readings shows only in the stat.
-    const hasUnseen = stat !== null && nextNumberOf(stat) > this.#created.count
-    if (this.#isCheckDue || hasUnseen || !this.#entry.exists) this.#check()
+    if (stat === null || !isSameZnode(stat, asked)) return this.#check()
+    const now = this.#positionOf(stat, counted)
+    const hasUnseen = nextNumberOf(stat) > now.created
+    // A write that has overwritten the znode may have come after the unseen ones.
+    if (hasUnseen && !isSameData(stat, before.stat) && !isSameData(stat, asked))
+      return this.#check()
+    this.#newNumbers.clear()
+    this.#last = now
+    this.#counted = now
+    reportWrites(this.#reader, before, now, CAUSE, !isSameZnode(stat, before.stat))
+    if (hasUnseen || !this.#entry.exists) this.#check()
   }
 
-  #count({ czxid }: Stat, count: number): void {
-    const known = czxid === this.#created.czxid ? this.#created.count : 0
-    if (czxid >= this.#created.czxid) this.#created = { czxid, count: Math.max(known, count) }
+  /** Counts the children by the server's answer and by the kept writes that have come since. */
+  #positionOf(stat: Stat, counted: Position): Position {
+    let { created, countedZxid } = counted
+    for (const number of this.#newNumbers) {
+      if (number < created) continue
+      created = number + 1
+      countedZxid = this.#session.local.existsSync(keptPath(this.#reader.path, number))!.czxid
+    }
+    return { stat, created, countedZxid }
   }
 
   /** Creates the entry if it is missing, and asks for writes that have come and gone unseen. */
@@ -122,7 +138,10 @@ export class CopiedFeed {
       .catch((error: unknown) => this.#reader.callbacks.onEnd(error as Error))
       .then(() => {
         this.#checking = undefined
-        return this.#readSoon()
+        // The session's state may have changed after the last answer.
+        return this.#isCheckDue && this.#last !== undefined && !this.#isStopped
+          ? this.#check()
+          : this.#readSoon()
       })
   }
 
@@ -131,10 +150,9 @@ export class CopiedFeed {
       this.#isCheckDue = false
       await this.#session.sync()
       while (!this.#isStopped && !this.#entry.exists) await this.#entry.create()
-      const stat = await (this.#hasBegun ? this.#ask() : this.#askUntilKept())
+      const stat = await (this.#last === undefined ? this.#askUntilKept() : this.#ask())
       if (stat === null) this.#isCheckDue = true
-      else if (this.#hasBegun) this.#count(stat, nextNumberOf(stat))
-      else this.#begin(stat)
+      else this.#onAnswer(stat)
     }
   }
 
@@ -153,10 +171,10 @@ export class CopiedFeed {
     return stat
   }
 
-  #begin(stat: Stat): void {
-    this.#count(stat, nextNumberOf(stat))
-    this.#last = { stat, created: this.#created.count }
-    this.#hasBegun = true
+  #onAnswer(stat: Stat): void {
+    this.#asked = stat
+    this.#counted = { stat, created: nextNumberOf(stat), countedZxid: stat.pzxid }
+    this.#last ??= this.#counted
     this.#start.resolve()
   }
 

@@ -8,9 +8,9 @@ import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { childrenOf } from '../common/requests.js'
-import { readAcl } from './inherited-acl.js'
-import { multisOf } from './multis.js'
-import { createLike, createMessages } from './topic-audience.js'
+import { maskError, readAcl } from './inherited-acl.js'
+import { multisOf } from '../common/multis.js'
+import { createMessages } from './topic-audience.js'
 import { keptNumber, subscribersPath } from './topic-messages.js'
 
 /** A subscriber can be without a connection for this long, and miss nothing. */
@@ -18,9 +18,6 @@ const KEEP_MS = 10_000
 const KEPT_BYTES_MAX = 32 * 1024 * 1024
 /** The bytes that a znode takes in the state besides its data. */
 const ZNODE_BYTES = 640
-
-/** Counts the entries of this thread. A name without a sequence number is also known after a lost answer. */
-let entries = 0
 
 export class TopicEntry {
   readonly #session: Coordinator
@@ -46,13 +43,17 @@ export class TopicEntry {
     const folder = subscribersPath(this.#path)
     const found = await readAcl(session, this.#path)
     if (found === undefined) return createMessages(session, this.#path)
-    if (session.local.existsSync(folder) === null)
-      await createLike(session, folder, found.acl, { container: true })
     await this.#delete()
-    const own = joinPath(folder, `${session.id}-${(entries += 1)}`)
-    this.#own = own
-    await session.create(own, '', { ephemeral: true }).catch((error: unknown) => {
-      // Between two sessions, all clients have the id 0.
+    // A name without a sequence number is also known after a lost answer.
+    this.#own = joinPath(folder, session.uniqueId().join('-'))
+    const ops = [op.create(this.#own, '', { ephemeral: true })]
+    if (session.local.existsSync(folder) === null) {
+      const error = maskError(this.#path, found.acl)
+      if (error !== undefined) throw error
+      // No server deletes a container that has never had a child. So one multi creates both.
+      ops.unshift(op.create(folder, '', { container: true, acl: found.acl }))
+    }
+    await session.multi(ops).catch((error: unknown) => {
       if (codeOf(error) === 'NODE_EXISTS') this.#own = undefined
       else if (!RACES.includes(codeOf(error))) throw error
     })

@@ -21,7 +21,7 @@ export function feed(session: Coordinator, path: string, callbacks: FeedCallback
   let { tree } = localState
   const position = (): Position | undefined => {
     const znode = tree.get(at)
-    return znode && { stat: znode.stat, created: znode.created }
+    return znode && { stat: znode.stat, created: znode.created, countedZxid: znode.stat.pzxid }
   }
   let last = position()
 

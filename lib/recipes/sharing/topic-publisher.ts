@@ -8,12 +8,13 @@ import { parentOf } from '../../core/protocol/path.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
+import { roomBytesOf } from '../common/multis.js'
 import { createScaffolds } from '../common/parents.js'
 import { PerPath } from '../common/per-path.js'
 import { Audience } from './topic-audience.js'
 import { IDLE_MS, keptPath, subscribersPath } from './topic-messages.js'
 
-/** UTF-16 code units of the lines that share a write. As UTF-8 they fit in a znode. */
+/** UTF-16 code units of the lines that share a write. */
 const BATCH_UNITS_MAX = 64 * 1024
 
 interface Batch {
@@ -38,6 +39,7 @@ export function publish(
 class Publisher {
   readonly #session: Coordinator
   readonly #path: string
+  readonly #unitsMax: number
   readonly #stops: readonly (() => void)[]
   /** The batch that still takes messages. */
   #open: Batch | undefined
@@ -52,6 +54,8 @@ class Publisher {
   constructor(session: Coordinator, path: string) {
     this.#session = session.patient
     this.#path = path
+    // A unit takes at most three bytes.
+    this.#unitsMax = Math.min(BATCH_UNITS_MAX, roomBytesOf(session) / 3)
     this.#audience = session.hasWholeTree ? undefined : Audience.of(this.#session, path)
     this.#stops = [
       ...(this.#audience === undefined ? [] : [this.#audience.use()]),
@@ -64,7 +68,7 @@ class Publisher {
     const open = this.#open
     // A signal withdraws a whole write, so only calls with the same signal share one.
     const fits =
-      open !== undefined && open.signal === signal && open.units + line.length < BATCH_UNITS_MAX
+      open !== undefined && open.signal === signal && open.units + line.length < this.#unitsMax
     const batch = fits ? open : this.#begin(signal)
     const answer = new Deferred<void>()
     batch.lines.push(line)

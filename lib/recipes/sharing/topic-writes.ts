@@ -1,6 +1,7 @@
 /** Finds the writes to a topic between two moments of the local state, and finds out whether one was missed. */
 import { codeOf } from '../../core/base/kind.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { keptPath, subscribersPath } from './topic-messages.js'
 
@@ -24,7 +25,11 @@ export interface Position {
   readonly stat: Stat
   /** The number of children that it has ever had. */
   readonly created: number
+  /** `created` counts the children up to this zxid. */
+  readonly countedZxid: number
 }
+
+const RESTORED = 'the ensemble has gone back to an earlier state'
 
 interface Write {
   readonly path: string
@@ -46,10 +51,11 @@ export function reportWrites(
 ): void {
   const { callbacks, path } = reader
   if (now === undefined) return isGap ? callbacks.onGap(cause) : undefined
-  const since = before?.stat.czxid === now.stat.czxid ? before : undefined
+  const since = before !== undefined && isSameZnode(before.stat, now.stat) ? before : undefined
   // Versions wrap around at 32 bits.
   const sets = (now.stat.version - (since?.stat.version ?? 0)) | 0
   try {
+    if (before !== undefined && !isLater(reader, before, now)) return callbacks.onGap(RESTORED)
     const { kept, isComplete } = keptSince(reader, since, now)
     const set = sets > 0 ? [{ path, zxid: now.stat.mzxid }] : []
     const writes = [...kept, ...set].sort((left, right) => left.zxid - right.zxid)
@@ -58,11 +64,22 @@ export function reportWrites(
       sets > 1 ? now.stat.mzxid : 0,
       isComplete ? 0 : (kept[0]?.zxid ?? Infinity),
     )
-    if (isGap || sets > 1 || sets < 0 || !isComplete) callbacks.onGap(cause)
+    if (isGap || sets > 1 || !isComplete) callbacks.onGap(cause)
     for (const write of writes) if (write.zxid >= firstZxid) report(reader, write)
   } catch (error) {
     callbacks.onEnd(error as Error)
   }
+}
+
+/** False if `now` cannot have come from `before`. Versions and numbers then stand for other writes than they did. */
+function isLater({ session, path }: Reader, before: Position, now: Position): boolean {
+  if (!isSameZnode(before.stat, now.stat)) return now.stat.czxid > before.stat.czxid
+  const sets = (now.stat.version - before.stat.version) | 0
+  if (sets < 0 || (sets === 0 && !isSameData(before.stat, now.stat))) return false
+  if (now.created < before.created) return false
+  const last =
+    before.created > 0 ? session.local.existsSync(keptPath(path, before.created - 1)) : null
+  return last === null || last.czxid <= before.countedZxid
 }
 
 function keptSince(
@@ -73,18 +90,20 @@ function keptSince(
   const kept: Write[] = []
   const first = since?.created ?? 0
   if (now.created <= first) return { kept, isComplete: true }
-  // The folder of the subscribers takes a number too.
-  const isFolderNew =
-    now.created === first + 1 &&
-    (local.existsSync(subscribersPath(path))?.czxid ?? 0) > (since?.stat.pzxid ?? 0)
+  // A new folder of the subscribers has taken one of the numbers.
+  const folderZxid = local.existsSync(subscribersPath(path))?.czxid ?? 0
+  let hasFolder = folderZxid > (since?.countedZxid ?? 0) && folderZxid <= now.countedZxid
+  const zxidOf = (at: number): number =>
+    at < 0 ? 0 : (local.existsSync(keptPath(path, at))?.czxid ?? 0)
   let number = now.created - 1
   for (; number >= first; number--) {
     const child = keptPath(path, number)
     const stat = local.existsSync(child)
-    if (stat === null) break
-    kept.push({ path: child, zxid: stat.czxid })
+    if (stat !== null) kept.push({ path: child, zxid: stat.czxid })
+    else if (hasFolder && zxidOf(number - 1) < folderZxid) hasFolder = false
+    else break
   }
-  return { kept: kept.reverse(), isComplete: number < first || isFolderNew }
+  return { kept: kept.reverse(), isComplete: number < first }
 }
 
 function report({ session, callbacks }: Reader, { path }: Write): void {

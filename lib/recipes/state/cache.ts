@@ -19,8 +19,9 @@ import type { Decoded, Encoding } from '../../app/api/data.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { Backlog } from './backlog.js'
-import { quiet } from '../common/endings.js'
+import { checkSession, quiet } from '../common/endings.js'
 import { notReady } from '../common/mirrors.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
@@ -98,6 +99,7 @@ export class Cache<
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S | Coordinator, path: string, options?: CacheOptions<E>, kind = 'cache') {
+    checkSession(session)
     checkOptions(options, ['encoding'])
     checkEncoding(options?.encoding)
     this.path = path
@@ -327,8 +329,8 @@ export class Cache<
     const stat = this.#statOf(path)
     const before = this.#entries.get(path)
     if (before?.stat === stat) return
-    if (before !== undefined && stat?.czxid === before.stat.czxid) {
-      const isSame = stat.mzxid === before.stat.mzxid
+    if (before !== undefined && stat !== undefined && isSameZnode(stat, before.stat)) {
+      const isSame = isSameData(stat, before.stat)
       const after = isSame ? Object.freeze({ ...before, stat }) : this.#read(path, stat)
       this.#entries.set(path, after)
       if (!isSame) this.#pendingChanges.push({ kind: 'changed', path, before, after })

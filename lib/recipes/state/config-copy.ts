@@ -4,6 +4,8 @@ import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
+import { isSameData } from '../../core/protocol/stat.js'
+import type { Stat } from '../common/persistent-watch.js'
 import { Backlog } from './backlog.js'
 
 /** The values by name. */
@@ -20,8 +22,7 @@ export interface Layout {
 
 interface Entry {
   readonly value: unknown
-  /** An equal mzxid means an equal value. */
-  readonly mzxid: number
+  readonly stat: Stat
 }
 
 export function namesOf(session: Coordinator, { path, reserved }: Layout): string[] {
@@ -100,18 +101,18 @@ export class ConfigCopy {
   /** Returns the known entry if it is still right. */
   #read(session: Coordinator, name: string): Entry | undefined {
     const path = joinPath(this.#layout.path, name)
-    const mzxid = session.local.existsSync(path)?.mzxid
-    if (mzxid === undefined) return undefined
+    const stat = session.local.existsSync(path)
+    if (stat === null) return undefined
     const known = this.#entries?.get(name)
-    if (known?.mzxid === mzxid) return known
+    if (known !== undefined && isSameData(known.stat, stat)) return known
     try {
-      return { value: session.local.getDataSync(path, { encoding: 'json' }).data, mzxid }
+      return { value: session.local.getDataSync(path, { encoding: 'json' }).data, stat }
     } catch (error) {
       if (codeOf(error) !== 'BAD_DATA') throw error
       if (!this.#hasWarned)
         warn(`the value at ${path} is not JSON, so the ConfigSet shows undefined`)
       this.#hasWarned = true
-      return { value: undefined, mzxid }
+      return { value: undefined, stat }
     }
   }
 }

@@ -8,7 +8,9 @@
  * option `{ ready: true }` is for changes that are too large for a multi, and for readers and writers that do not use
  * multi.
  */
+import { assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import { joinPath } from '../../core/protocol/path.js'
 import {
   badArguments,
@@ -18,7 +20,7 @@ import {
   checkPath,
 } from '../../app/api/arguments.js'
 import { Listeners } from '../../app/api/listeners.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -26,6 +28,7 @@ import type { Coordinator, DefaultSession } from '../../app/session/coordinator.
 import { WHOLE_TREE } from '../../app/session/mirror.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { warn } from '../../app/api/warning.js'
+import type { OperationResult } from '../../core/protocol/request.js'
 import { abortable, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import type { WatchedPath } from '../common/await-state.js'
@@ -35,7 +38,7 @@ import { leave } from '../common/entry.js'
 import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/mirrors.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
-import { quiet, writing } from '../common/endings.js'
+import { checkSession, quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -48,6 +51,13 @@ const READY = 'ready'
 const WRITING = 'writing'
 const IN_FLIGHT_MAX = 500
 const EXTENT = 'atomicSubtree'
+/** The operations of a `change` besides those for its values: its own checks, and a client's receipt. */
+const OTHER_OPERATIONS_MAX = 6
+/** The errors with which a server may refuse the check that a value is absent. */
+const REFUSALS: readonly unknown[] = ['NO_AUTH', 'QUOTA_EXCEEDED', 'DATA_TOO_LARGE']
+
+/** The path of a value, and its JSON text or `undefined` to remove it. */
+type Change = readonly [path: string, data: string | undefined]
 
 export interface ConfigSetOptions {
   /** If true, readers see new values only while `<path>/ready` exists, and `replace` is allowed. Default: false. */
@@ -97,6 +107,7 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S, path: string, options?: ConfigSetOptions) {
+    checkSession(session)
     checkPath(path)
     checkOptions(options, ['ready', 'resume'])
     checkBoolean('ready', options?.ready)
@@ -196,15 +207,35 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     // The sync is needed because another process may have written values that this change removes or replaces, and this
     // process may not know them yet.
     await this.#session.patient.sync(this.path, options)
-    await this.#attempt(this.#session, mirror, options?.signal, () => {
-      const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
-      if (!this.#hasReady) return ops
-      // The txn creates and deletes the znode `writing` only as a check: the create fails if another process is in the
-      // middle of a `replace`.
-      const writing = this.#at(WRITING)
-      const begin = op.create(writing, '', { ephemeral: true })
-      return [begin, ...this.#completenessChecks(), ...ops, op.delete(writing)]
-    })
+    const attempt = (checksAbsent: boolean): Promise<unknown> =>
+      this.#attempt(this.#session, mirror, options?.signal, () => this.#plan(changes, checksAbsent))
+    const removals = changes.flatMap(([path, data]) => (data === undefined ? path : []))
+    if (changes.length + removals.length <= MULTI_OPERATIONS_MAX - OTHER_OPERATIONS_MAX) {
+      try {
+        return void (await attempt(true))
+      } catch (error) {
+        if (removals.length === 0 || !REFUSALS.includes(codeOf(error))) throw error
+      }
+    }
+    // The checks do not fit or are refused. So another process can add a value unnoticed, and the change is repeated then.
+    do await attempt(false)
+    while (removals.some((path) => this.#isThere(path)))
+  }
+
+  /**
+   * Returns the operations of a `change`. Each fails if its znode has come or gone since.
+   *
+   * @param checksAbsent A value that is to be removed and does not exist is checked too.
+   */
+  #plan(changes: readonly Change[], checksAbsent: boolean): Op[] {
+    const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
+    // A change without a write takes effect at the moment of this plan.
+    if (checksAbsent && ops.length > 0) {
+      for (const [path, data] of changes)
+        if (data === undefined && !this.#isThere(path)) ops.push(...checkAbsent(path))
+    }
+    if (!this.#hasReady) return ops
+    return [...checkAbsent(this.#at(WRITING)), ...this.#completenessChecks(), ...ops]
   }
 
   /**
@@ -249,15 +280,18 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
       void session.patient.multi(wasReady ? end : end.slice(0, 1)).catch(() => undefined)
     // The multi is sent without the signal: after an abort, its answer is needed to decide whether `undo` must run.
     const beginning = this.#attempt(session, mirror, undefined, plan, signal)
-    await abortable(beginning, signal, undo)
+    const [, made] = await abortable(beginning, signal, undo)
+    assert(made?.kind === 'create', 'the second operation of a replace must create `writing`')
+    // If the set is deleted, another process may create `writing` and own it.
+    const isOwn = checkSameZnode(this.#at(WRITING), made.stat.czxid)
     try {
       for (const name of this.#names()) {
         if (!changes.has(this.#at(name))) changes.set(this.#at(name), undefined)
       }
-      await this.#write(session, [...changes], signal)
-      await session.patient.multi(end)
+      await this.#write(session, [...changes], isOwn, signal)
+      await session.patient.multi([isOwn, ...end])
     } catch (error) {
-      leave(session, this.#at(WRITING)).catch(() => undefined)
+      leave(session, this.#at(WRITING), made.stat.czxid).catch(() => undefined)
       throw error
     }
   }
@@ -305,7 +339,7 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     signal: AbortSignal | undefined,
     plan: () => readonly Op[],
     waitSignal: AbortSignal | undefined = signal,
-  ): Promise<void> {
+  ): Promise<readonly OperationResult<Coordinator['id']>[]> {
     const isFree = (): true | undefined => !this.#isThere(this.#at(WRITING)) || undefined
     for (;;) {
       waitSignal?.throwIfAborted()
@@ -314,10 +348,9 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
       while (!mirror.isExact)
         await awaitState(this.#placeIn(session), () => mirror.isExact || undefined, waitSignal)
       const ops = plan()
-      if (ops.length === 0) return
+      if (ops.length === 0) return []
       try {
-        await session.patient.multi(ops, { signal })
-        return
+        return await session.patient.multi(ops, { signal })
       } catch (error) {
         // These codes mean that another process wrote first. Its txn is applied locally by now, so the next plan sees
         // it. NO_NODE can also mean that `this.path` does not exist yet.
@@ -361,20 +394,24 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
       })
     }
     // The version check fails if a `replace` has started since this process found no values.
-    return [op.check(this.path, stat?.version ?? 0), op.create(ready)]
+    return [
+      stat === null ? op.check(this.path, 0) : checkUnchanged(this.path, stat),
+      op.create(ready),
+    ]
   }
 
   /** Sends the writes in order, `IN_FLIGHT_MAX` at a time. */
   async #write(
     session: Coordinator,
-    changes: readonly (readonly [path: string, data: string | undefined])[],
+    changes: readonly Change[],
+    check: Op,
     signal: AbortSignal | undefined,
   ): Promise<void> {
     for (let begin = 0; begin < changes.length; begin += IN_FLIGHT_MAX) {
       signal?.throwIfAborted()
       const writes = changes.slice(begin, begin + IN_FLIGHT_MAX).flatMap(([path, data]) => {
         const operation = this.#operation(path, data)
-        return operation === undefined ? [] : [session.patient.multi([operation])]
+        return operation === undefined ? [] : [session.patient.multi([check, operation])]
       })
       await abortable(Promise.all(writes), signal, () => undefined)
     }
@@ -386,7 +423,7 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     return isThere ? op.setData(path, data) : op.create(path, data)
   }
 
-  #encode(values: ConfigValues): (readonly [path: string, data: string | undefined])[] {
+  #encode(values: ConfigValues): Change[] {
     return Object.entries(values).map(([name, value]) => {
       const path = this.#at(name)
       checkPath(path)
@@ -465,4 +502,9 @@ export class ConfigSet<S extends Coordinator = DefaultSession> {
     this.#listeners.emit('resume', session.current as S)
     this.#notify()
   }
+}
+
+/** These operations change nothing, but fail with `NODE_EXISTS` if the znode exists. An ephemeral also fits into a full state. */
+function checkAbsent(path: string): Op[] {
+  return [op.create(path, '', { ephemeral: true }), op.delete(path)]
 }

@@ -4,6 +4,7 @@
  *
  * @see org.apache.curator.framework.recipes.shared.SharedValue
  */
+import { escaped } from '../../core/base/brief.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import {
@@ -18,14 +19,15 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
-import { createParents, toJson } from '../common/requests.js'
+import { isSameData } from '../../core/protocol/stat.js'
+import { createParents, replaceData, toJson } from '../common/requests.js'
 import { awaitState } from '../common/await-state.js'
 import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/mirrors.js'
 import { inTurn } from '../common/per-path.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { isLostWithSession } from '../common/session-life.js'
-import { quiet, writing } from '../common/endings.js'
+import { checkSession, quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 
 /** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
@@ -107,6 +109,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S | Coordinator, path: string, options: ConfigOptions<T>) {
+    checkSession(session)
     checkPath(path)
     checkOptions(options, ['validate', 'initial', 'resume'])
     checkBoolean('resume', options?.resume)
@@ -183,7 +186,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
     const hasNoValue = this.#hasNoValue(there)
     if (hasNoValue && this.#initial !== undefined) {
       try {
-        await this.#write(toJson(this.#initial.value), there?.version ?? -1, options?.signal)
+        await this.#write(toJson(this.#initial.value), there, options?.signal)
       } catch (error) {
         if (options?.signal?.aborted === true || !isLostWithSession(session, error)) throw error
         return this.#ready(options)
@@ -291,24 +294,18 @@ export class Config<T, S extends Coordinator = DefaultSession> {
     signal: AbortSignal | undefined,
   ): Promise<{ readonly value: T } | undefined> {
     signal?.throwIfAborted()
-    const { value, version } = this.#current()
+    const { value, stat } = this.#current()
     const next = this.#validate(await change(value))
-    return (await this.#write(toJson(next), version, signal)) ? { value: next } : undefined
+    return (await this.#write(toJson(next), stat, signal)) ? { value: next } : undefined
   }
 
   /**
-   * @param version The version that the znode must have; −1 if it must not exist.
+   * @param read The stat that the znode must still have; `null` if it must not exist.
    * @returns false if another write came first.
    */
-  async #write(data: string, version: number, signal: AbortSignal | undefined): Promise<boolean> {
-    if (version === -1) return this.#create(data, signal)
-    try {
-      await this.#session.patient.setData(this.path, data, version, { signal })
-      return true
-    } catch (error) {
-      if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
-      return false
-    }
+  async #write(data: string, read: Stat | null, signal: AbortSignal | undefined): Promise<boolean> {
+    if (read === null) return this.#create(data, signal)
+    return (await replaceData(this.#session, this.path, data, read, signal)) !== undefined
   }
 
   /** `change` and `invalid` fire before the next txn is applied. If a listener throws, the others are not affected. */
@@ -344,14 +341,14 @@ export class Config<T, S extends Coordinator = DefaultSession> {
     this.close()
   }
 
-  /** Returns the stored value and its znode version, for a compare-and-set. */
-  #current(): Shown<T> {
+  /** Returns the stored value and its stat, for a compare-and-set. */
+  #current(): { readonly value: T; readonly stat: Stat | null } {
     const there = this.#session.local.existsSync(this.path)
     if (this.#initial !== undefined && this.#hasNoValue(there))
-      return { value: this.#initial.value, version: there?.version ?? -1 }
+      return { value: this.#initial.value, stat: there }
     if (there === null) throw noNode(this.path)
     const { data, stat } = this.#session.local.getDataSync(this.path, { encoding: 'json' })
-    return { value: this.#validate(data), version: stat.version }
+    return { value: this.#validate(data), stat }
   }
 
   /** An empty znode has no value yet, unless `validate` makes one of it. */
@@ -408,7 +405,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
       if (stat === before) return
       this.#seen = stat
       // The data is the same: only the ACL or the list of children has changed.
-      if (stat !== null && stat.mzxid === before?.mzxid) return
+      if (stat && before && isSameData(stat, before)) return
       this.#loadValue(stat)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
@@ -480,7 +477,7 @@ export class Config<T, S extends Coordinator = DefaultSession> {
 }
 
 function invalid(path: string, fault: unknown): Error {
-  const reason = explain(fault)
+  const reason = escaped(explain(fault))
   const message = `the value at ${path} is invalid: ${reason}`
   return refusalError({ code: 'BAD_DATA', message, cause: fault })
 }

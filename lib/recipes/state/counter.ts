@@ -10,15 +10,17 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
+import { PERMS } from '../../core/protocol/acl.js'
+import type { Acl } from '../../core/protocol/acl.js'
 import { mirrored, notReady } from '../common/mirrors.js'
-import { fetchTexts } from '../common/server-reads.js'
+import { fetchTexts, unlessGone } from '../common/server-reads.js'
 import type { Znode } from '../common/server-reads.js'
-import { createParents } from '../common/requests.js'
-import { quiet } from '../common/endings.js'
+import { createParents, replaceData } from '../common/requests.js'
+import { checkSession, quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { callCounter } from './counter-calls.js'
 import type { Addition, Attempt, CounterZnode } from './counter-calls.js'
-import { addThroughQueue, fetchIsShared, isShared } from './shared-number.js'
+import { addThroughQueue, fetchIsShared, inOwnTurn, isShared } from './shared-number.js'
 import type { Count } from './shared-number.js'
 
 /** An empty string counts as 0, because another program may create the znode without data. */
@@ -28,8 +30,8 @@ const DECIMAL = /^(-?\d+)?$/
 const dropped = new FinalizationRegistry<Mirror>((mirror) => mirror.release())
 
 /**
- * Guarantees: each `add` counts exactly once, also under contention and after crashes. It is a compare-and-set by
- * version, and each write has one known outcome. So a caller need not guess whether the addition was counted, as with
+ * Guarantees: each `add` counts exactly once, also under contention and after crashes. It is a compare-and-set,
+ * and each write has one known outcome. So a caller need not guess whether the addition was counted, as with
  * Curator's `succeeded()`. The outcome is unknown (`OUTCOME_UNKNOWN`) only if `signal` was aborted, or the session or
  * the replica has ended.
  *
@@ -47,9 +49,12 @@ export class Counter {
   #mirror: Mirror | undefined
   /** On a client: the czxid at the latest read. It names the queue of additions. */
   #czxid: number | undefined
+  /** On a client: the stat with which the znode was last known to be writable for everybody. */
+  #open: Stat | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
+    checkSession(session)
     checkPath(path)
     this.path = path
     this.#session = session
@@ -151,40 +156,49 @@ export class Counter {
   ): Promise<Attempt> {
     const session = this.#session
     const fetched = session.hasWholeTree ? undefined : await this.#fetch(first)
-    const { value, stat } = fetched ?? this.#read()
-    const { amount, signal } = choose(value)
-    const sum = value + amount
-    if (!Number.isSafeInteger(sum)) {
-      throw badArguments(
-        `cannot add ${amount} to the counter's value ${value}: the sum is not a safe integer`,
-      )
-    }
-    if (stat === null) return (await this.#create(sum, signal)) ? sum : undefined
+    const count = fetched ?? this.#read()
+    const { stat } = count
+    if (stat === null) return this.#addAlone(count, choose)
     const { czxid } = stat
     if (last !== 'overtaken' && !(fetched?.isShared ?? isShared({ session, czxid })))
-      return (await this.#replace(stat, sum, signal)) ? sum : 'overtaken'
+      return this.#addAlone(count, choose)
+    if (!(await this.#isOpen(stat, first))) {
+      const add = async (): Promise<Attempt> =>
+        this.#addAlone(session.hasWholeTree ? this.#read() : await this.#fetch(first), choose)
+      return inOwnTurn({ session, czxid }, first, add)
+    }
+    const { amount, signal } = checked(count.value, choose)
     const tally = {
       session,
       path: this.path,
       czxid,
+      aversion: stat.aversion,
       read: () => this.#read(),
       parse: (found: Znode<string> | undefined) => this.#parse(found),
     }
     return addThroughQueue(tally, amount, signal)
   }
 
-  async #replace(
-    { version }: Stat,
-    value: number,
-    signal: AbortSignal | undefined,
-  ): Promise<boolean> {
-    try {
-      await this.#session.patient.setData(this.path, String(value), version, { signal })
-      return true
-    } catch (error) {
-      if (codeOf(error) === 'BAD_VERSION' || codeOf(error) === 'NO_NODE') return false
-      throw error
-    }
+  async #addAlone({ value, stat }: Count, choose: (value: number) => Addition): Promise<Attempt> {
+    const { amount, signal } = checked(value, choose)
+    const sum = value + amount
+    if (stat === null) return (await this.#create(sum, signal)) ? sum : undefined
+    const written = await replaceData(this.#session, this.path, String(sum), stat, signal)
+    return written === undefined ? 'overtaken' : sum
+  }
+
+  /** True if everybody may write the znode while it has that stat. Only then may one process add for another. */
+  async #isOpen({ czxid, aversion }: Stat, signal: AbortSignal | undefined): Promise<boolean> {
+    const { scope, hasWholeTree } = this.#session
+    if (hasWholeTree)
+      return letsAllWrite(scope.core.localState.tree.get(scope.toTreePath(this.path))?.acl ?? [])
+    if (this.#open?.czxid === czxid && this.#open.aversion === aversion) return true
+    const found = await this.#session.patient.getACL(this.path, { signal }).catch(unlessGone)
+    signal?.throwIfAborted()
+    if (found?.stat.czxid !== czxid || found.stat.aversion !== aversion) return false
+    const isOpen = letsAllWrite(found.acl)
+    if (isOpen) this.#open = found.stat
+    return isOpen
   }
 
   async #create(value: number, signal: AbortSignal | undefined): Promise<boolean> {
@@ -231,6 +245,19 @@ export class Counter {
       message: `the data of the counter ${this.path} is not a safe integer`,
     })
   }
+}
+
+function letsAllWrite(acl: readonly Acl[]): boolean {
+  return acl.some(({ scheme, perms }) => scheme === 'world' && (perms & PERMS.WRITE) !== 0)
+}
+
+/** Chooses what to add to the value. */
+function checked(value: number, choose: (value: number) => Addition): Addition {
+  const addition = choose(value)
+  if (Number.isSafeInteger(value + addition.amount)) return addition
+  throw badArguments(
+    `cannot add ${addition.amount} to the counter's value ${value}: the sum is not a safe integer`,
+  )
 }
 
 function checkCount(what: string, value: unknown): void {

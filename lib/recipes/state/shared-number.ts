@@ -5,15 +5,18 @@
  * never. So each process writes its addition into a queue. The first process in the queue applies all queued additions:
  * one transaction sets the number and writes each sum into the queue.
  *
+ * Everybody may write to the queue. So if an ACL protects the number, no process adds for another. They only take turns.
+ *
  * A replica watches the whole queue. A client watches only its own addition and the one before it, because a thousand
  * clients would otherwise each read every addition.
  */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import { op } from '../../app/api/op.js'
+import { checkUnchanged, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock } from '../../app/session/port.js'
+import { roomBytesOf } from '../common/multis.js'
 import { abortable } from '../common/requests.js'
 import { contendersAmong, contendersOf } from '../common/contenders.js'
 import { enter, leave } from '../common/entry.js'
@@ -23,6 +26,7 @@ import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { fetchChildren, fetchTexts } from '../common/server-reads.js'
 import type { Znode } from '../common/server-reads.js'
 import { LABEL } from '../common/znode-names.js'
+import { Lock } from '../locks/lock.js'
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
 const PATIENCE_ROUNDS = 3
@@ -32,6 +36,10 @@ const CLIENT_PATIENCE = 3
 const ROUND_TRIP_MS_MAX = 50
 /** The greatest number of additions in one transaction. */
 const ADDITIONS_MAX = 500
+/** More than the bytes that one addition takes in that transaction, without a chroot. */
+const ADDITION_BYTES = 128
+/** A process waits this long for its turn at a protected number, because the process before it may be blocked. */
+const TURN_MS = 1000
 /**
  * Each queued addition is a znode that holds the amount. The process that applies the addition overwrites the amount
  * with `=` and the sum. If the sum is not a safe integer, it writes `!` and the current value instead.
@@ -54,6 +62,8 @@ export interface SharedNumber {
   readonly path: string
   /** The czxid of the counter's znode. It distinguishes the counter from a later one at the same path. */
   readonly czxid: number
+  /** The version of the ACL by which everybody may write that znode. */
+  readonly aversion: number
   /** Only for a replica. */
   readonly read: () => Count
   readonly parse: (found: Znode<string> | undefined) => Count
@@ -88,8 +98,31 @@ function hasOthers({ id }: Coordinator, names: readonly string[]): boolean {
   return names.some((name) => !name.startsWith(`${id}-`))
 }
 
+/** Runs `add` when no other process does, or after a while. */
+export async function inOwnTurn<T>(
+  { session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>,
+  signal: AbortSignal | undefined,
+  add: () => Promise<T>,
+): Promise<T> {
+  const waiting = new AbortController()
+  const timer = session.clock.setTimer(TURN_MS, () => waiting.abort())
+  const stop = signal && onAbort(signal, () => waiting.abort())
+  // The turn is only a matter of fairness. So after any error the write decides.
+  const turn = await new Lock(session, queueOf(czxid))
+    .acquire({ signal: waiting.signal })
+    .catch(() => undefined)
+  session.clock.clearTimer(timer)
+  stop?.()
+  try {
+    signal?.throwIfAborted()
+    return await add()
+  } finally {
+    turn?.release().catch(() => undefined)
+  }
+}
+
 /**
- * @returns The sum; `undefined` if nothing was added, because the number's znode is gone, the sum was not a safe
+ * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or has another ACL, the sum was not a safe
  *   integer, or the session may not write to the queue.
  * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session is closed or its end is learned from a
  *   snapshot, or the addition's znode is deleted. Another process may have applied the addition.
@@ -189,11 +222,14 @@ async function awaitSum(
       const answer = answerTo(session, own)
       if (isAnswer(answer)) return sumIn(answer)
       const { value, stat } = read()
-      if (stat === null) return undefined
+      if (!isStillOpen(tally, stat)) {
+        if (await withdraw(session, own)) return undefined
+        continue
+      }
       const before = additionsIn(session, queueOf(czxid)).findIndex(({ path }) => path === own)
       const restMs = before * patienceMs - (session.clock.mono() - startMs)
       if (restMs > 0) await alarm.wait(Math.ceil(restMs))
-      else await addAll(tally, additionsIn(session, queueOf(czxid)), value, stat.version)
+      else await addAll(tally, additionsIn(session, queueOf(czxid)), value, stat)
     } catch (error) {
       // CONNECTION_LOSS: the replica has diverged. The sync waits for its repair.
       if (codeOf(error) !== 'CONNECTION_LOSS') throw error
@@ -222,13 +258,14 @@ async function awaitSumAsClient(
       const answer = answerTo(session, own)
       if (isAnswer(answer)) return sumIn(answer)
       if (!hasTurn) continue
-      const near = queued.slice(Math.max(before - ADDITIONS_MAX / 2, 0)).slice(0, ADDITIONS_MAX)
+      const count = additionsMaxOf(session)
+      const near = queued.slice(Math.max(before - (count >> 1), 0)).slice(0, count)
       const [found, ...texts] = await fetchTexts(session, [tally.path, ...near])
       const additions = near.flatMap((path, index) => unanswered(path, texts[index]?.data))
       if (!additions.some(({ path }) => path === own)) continue
       const { value, stat } = tally.parse(found)
-      if (stat === null) return undefined
-      await addAll(tally, additions, value, stat.version)
+      if (isStillOpen(tally, stat)) await addAll(tally, additions, value, stat)
+      else if (await withdraw(session, own)) return undefined
       const outcome = answerTo(session, own)
       if (isAnswer(outcome)) return sumIn(outcome)
     }
@@ -267,6 +304,27 @@ async function awaitTurn(
   } finally {
     stop()
   }
+}
+
+/** False if the number's znode is gone, or has another ACL by now. */
+function isStillOpen({ czxid, aversion }: SharedNumber, stat: Stat | null): stat is Stat {
+  return stat?.czxid === czxid && stat.aversion === aversion
+}
+
+/** Takes the addition out of the queue. Returns false if another process has answered or deleted it first. */
+async function withdraw(session: Coordinator, own: string): Promise<boolean> {
+  try {
+    await session.patient.delete(own, 0)
+    return true
+  } catch (error) {
+    if (codeOf(error) === 'BAD_VERSION' || codeOf(error) === 'NO_NODE') return false
+    throw error
+  }
+}
+
+function additionsMaxOf(session: Coordinator): number {
+  const bytes = ADDITION_BYTES + Buffer.byteLength(session.scope.prefix)
+  return Math.max(Math.min(Math.floor(roomBytesOf(session) / bytes), ADDITIONS_MAX), 1)
 }
 
 /** Returns the paths of all additions in their order, also of those with an answer. */
@@ -362,7 +420,7 @@ async function addAll(
   { session, path }: SharedNumber,
   queued: readonly Queued[],
   before: number,
-  version: number,
+  stat: Stat,
 ): Promise<void> {
   let value = before
   const additions = queued.slice(0, ADDITIONS_MAX)
@@ -372,7 +430,11 @@ async function addAll(
     return op.setData(addition, `${isSafe ? SUM : REFUSED}${value}`, 0)
   })
   try {
-    await session.patient.multi([op.setData(path, String(value), version), ...answers])
+    await session.patient.multi([
+      checkUnchanged(path, stat),
+      op.setData(path, String(value)),
+      ...answers,
+    ])
   } catch (error) {
     if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
   }

@@ -24,6 +24,8 @@ type User = frame.User<Coordinator>
 const NO_CHECKS = { violation: () => undefined, leftover: () => undefined }
 /** A client drops the copy of an unused store within this time. */
 const REST_MS = 45_000
+/** A write whose call has failed takes effect within this time, or never. */
+const LATE_MS_MAX = 5000
 
 /** Repeats a step. `isLegal` tells which errors the step may have. */
 async function repeat(
@@ -52,6 +54,8 @@ function startOwnResult(trial: Trial): Subject {
   let users = 0
   return {
     ...NO_CHECKS,
+    // A distant client must read before its first write, and the deletions can come faster.
+    isUnfair: true,
     onBackup: () => () => undefined,
     use: (user) => {
       const own = 1000 * (users += 1) + 999
@@ -203,11 +207,17 @@ function startFresh(trial: Trial): Subject {
 /** The additions that a number may contain. A deletion removes all that had ended before it began. */
 class Additions {
   #begun = 0
-  #ended = 0
   #removed = 0
+  /** The additions that can no longer take effect after `at`. */
+  readonly #ends: { readonly n: number; readonly at: number }[] = []
+  readonly #now: () => number
+
+  constructor(now: () => number) {
+    this.#now = now
+  }
 
   onDelete(): () => void {
-    const ended = this.#ended
+    const ended = this.#ends.reduce((sum, { n, at }) => sum + (at <= this.#now() ? n : 0), 0)
     return () => void (this.#removed = Math.max(this.#removed, ended))
   }
 
@@ -215,8 +225,11 @@ class Additions {
   async count(n: number, add: () => Promise<number>): Promise<string | undefined> {
     this.#begun += n
     const removed = this.#removed
-    const sum = await add()
-    this.#ended += n
+    const sum = await add().catch((error: unknown) => {
+      this.#ends.push({ n, at: this.#now() + LATE_MS_MAX })
+      throw error
+    })
+    this.#ends.push({ n, at: this.#now() })
     const most = this.#begun - removed
     return sum > most
       ? `the sum is ${sum}, but only ${most} were added since the deletion`
@@ -226,7 +239,7 @@ class Additions {
 
 /** A late write never brings back what a deletion has removed, and never hits a new znode of the same name. */
 function startMadeAnew(trial: Trial): Subject {
-  const additions = new Map(['/counter', '/config'].map((path) => [path, new Additions()]))
+  const additions = new Map(['/counter', '/config'].map((path) => [path, new Additions(trial.now)]))
   const taken = new Set<string>()
   let items = 0
   return {
@@ -240,7 +253,7 @@ function startMadeAnew(trial: Trial): Subject {
       const config = new Config(session, '/config', { validate: Number, initial: 0 })
       const queue = new Queue(session, '/queue')
       const count = async (path: string, add: (n: number) => Promise<number>): Promise<void> => {
-        const n = dice.chance(0.1) ? 1000 : 1
+        const n = dice.chance(0.2) ? 1000 + dice.integer(100_000) : 1
         const violation = await additions.get(path)!.count(n, () => add(n))
         if (violation !== undefined) trial.fail(`${path}: ${violation}`)
       }

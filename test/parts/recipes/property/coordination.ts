@@ -367,6 +367,7 @@ const persistentEphemeral: Property<Coordinator> = {
             if (user.dice.integer(8) === 0) await user.session.delete(own).catch(() => undefined)
             if (user.dice.integer(80) === 0) await close(user)
           }
+          if (!user.isStopping && !user.isOver) return
           // All faults have ended by now, and no user deletes the znode any more.
           const isMissing = ({ one, isAlone }: Watched): boolean =>
             isAlone && one.token === undefined

@@ -376,6 +376,8 @@ const config: Property<Coordinator> = {
       throw new Error('no number')
     }
     return {
+      // The process next to the leader can win every update.
+      isUnfair: true,
       use: async (user) => {
         const shown = new Config(user.session, '/number', { validate, initial: 0 })
         let last = -1

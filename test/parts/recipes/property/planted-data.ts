@@ -65,13 +65,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'blind-update',
     recipe: 'config',
     bug: 'an update overwrites a concurrent change',
-    file: 'state/config.js',
-    edits: [
-      [
-        'setData(this.path, data, version, { signal });\n            return true;',
-        'setData(this.path, data, -1, { signal });\n            return true;',
-      ],
-    ],
+    file: 'common/requests.js',
+    edits: [['[checkUnchanged(path, read), ', '[op.check(path), ']],
   },
   {
     name: 'offer-over-offer',
@@ -115,15 +110,15 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'blind-count',
     recipe: 'counter',
     bug: 'a sum overwrites a concurrent change',
-    file: 'state/counter.js',
-    edits: [['String(value), version, { signal }', 'String(value), -1, { signal }']],
+    file: 'common/requests.js',
+    edits: [['[checkUnchanged(path, read), ', '[op.check(path), ']],
   },
   {
     name: 'tally-blind',
     recipe: 'counter',
     bug: 'a batch of additions overwrites a concurrent change',
     file: 'state/shared-number.js',
-    edits: [['op.setData(path, String(value), version)', 'op.setData(path, String(value))']],
+    edits: [['checkUnchanged(path, stat)', 'op.check(path)']],
   },
   {
     name: 'one-sum-for-all',
@@ -139,8 +134,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'queue/queue-taking.js',
     edits: [
       [
-        'await claim.session.patient.delete(claim.item.path);',
-        'claim.session.patient.delete(claim.item.path).catch(() => undefined);',
+        'await session.patient.multi([',
+        'await ((ops) => void session.patient.multi(ops).catch(() => undefined))([',
       ],
     ],
   },
@@ -187,8 +182,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'queue/queue-taking.js',
     edits: [
       [
-        'await claim.session.patient.delete(claim.item.path);',
-        "await session.delete(item.path).catch((error) => { if (session.hasWholeTree || codeOf(error) === 'NO_NODE') throw error });",
+        'await session.patient.multi([',
+        "await ((ops) => session.multi(ops).catch((error) => { if (session.hasWholeTree || codeOf(error) === 'NO_NODE') throw error }))([",
       ],
     ],
   },

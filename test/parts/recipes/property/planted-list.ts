@@ -159,7 +159,7 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'simple-lock',
     bug: 'the znode of an aborted create is not deleted',
     file: 'locks/simple-lock.js',
-    edits: [['leave(session, path).catch(() => undefined);', ';']],
+    edits: [['leave(session, path, made.czxid).catch(() => undefined);', ';']],
   },
   {
     name: 'simple-watch-left',

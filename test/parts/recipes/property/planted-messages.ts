@@ -21,7 +21,7 @@ export const MESSAGES_PLANTED: readonly PlantedBug[] = [
     recipe: 'topic',
     bug: 'a subscriber is not told of kept writes that were deleted before it read them',
     file: 'sharing/topic-writes.js',
-    edits: [['number < first || isFolderNew', 'true']],
+    edits: [['isComplete: number < first', 'isComplete: true']],
   },
   {
     name: 'skipped-checkpoint',

@@ -107,7 +107,7 @@ test("near the end of Apache's sequence numbers, a client puts temporary items",
   await other.createPath('/jobs/items')
   const { patient } = client
   const create = patient.create.bind(patient)
-  Object.defineProperty(patient, 'id', { value: 2n ** 56n })
+  Object.defineProperty(patient, 'origin', { value: { ...client.origin, isZooKeeper: () => true } })
   patient.create = (async (path: string, data: string, options: object) =>
     (await create(path, data, options)).replace(/\d{10}$/, '2100000000')) as typeof create
   const queue = new Queue(client, '/jobs')
