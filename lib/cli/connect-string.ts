@@ -1,19 +1,27 @@
 /** The flag `--connect`, and paths below its chroot. */
-import { parseServer, splitChroot } from '../client/link/connect-string.js'
+import { parseConnectString } from '../client/link/connect-string.js'
 import type { ConnectString } from '../client/link/connect-string.js'
+import { reasonOf } from '../core/base/kind.js'
+import { textOf } from './command.js'
+import type { Given } from './command.js'
 import { usageFailure } from './failure.js'
 
 export const CONNECT_DEFAULT = '127.0.0.1:2181'
 
-/** @throws Failure if a server is not given as `host` or `host:port`. */
-export function parseConnectString(text: string): ConnectString {
-  const { hosts, chroot } = splitChroot(text)
-  const servers = hosts.split(',').map((part) => {
-    const server = parseServer(part)
-    if (server !== undefined) return server
-    throw usageFailure(`'${part.trim()}' in --connect ${text}: expected HOST:PORT`)
-  })
-  return { servers, chroot }
+/** @throws Failure (usage) that names the wrong part. */
+export function connectStringOf(given: Given): ConnectString {
+  try {
+    return parseConnectString(textOf(given, 'connect') ?? CONNECT_DEFAULT)
+  } catch (error) {
+    throw usageFailure(`--connect: ${reasonOf(error)}`)
+  }
+}
+
+/** Returns the options without the chroot, for a command that needs znodes outside of it. */
+export function forWholeTree(given: Given): Given {
+  if (given['connect'] === undefined) return given
+  const names = connectStringOf(given).servers.map(({ name }) => name)
+  return { ...given, connect: names.join() }
 }
 
 /** Converts a path below the chroot to the server's path. */

@@ -13,6 +13,7 @@ import { inspect } from '../../app/tools/read-state.js'
 import { openLiveState } from '../../app/tools/live-state.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
+import { forWholeTree } from '../connect-string.js'
 import { joinDirectory } from '../source/directory-session.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -75,7 +76,7 @@ async function votersAfter(
 }
 
 async function list(given: Given, output: Output): Promise<readonly ListedVoter[]> {
-  const reader = await openReader(given, output)
+  const reader = await openReader(forWholeTree(given), output)
   try {
     const voters = votersIn(await reader.data(CONFIG_PATH))
     const dir = textOf(given, 'dir')

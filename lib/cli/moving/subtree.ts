@@ -1,9 +1,8 @@
 /** The subtree that `export` and `import` work on. Its quotas are outside of it, and outside of a chroot. */
 import type { WireStat } from '../../shell/jute/records.js'
 import { checkPath } from '../../app/api/arguments.js'
-import { textOf } from '../command.js'
 import type { Given } from '../command.js'
-import { parseConnectString, underChroot } from '../connect-string.js'
+import { connectStringOf, forWholeTree, underChroot } from '../connect-string.js'
 import { usageFailure } from '../failure.js'
 
 export interface Subtree {
@@ -16,12 +15,11 @@ export interface Subtree {
 
 /** @throws Failure (usage) or TypeError if `path` is invalid. */
 export function subtreeOf(given: Given, path: string): Subtree {
-  const connect = textOf(given, 'connect')
   if (!path.startsWith('/')) throw usageFailure(`${path}: invalid znode path; a path starts with /`)
-  const chroot = connect === undefined ? '' : parseConnectString(connect).chroot
+  const { chroot } = connectStringOf(given)
   const root = underChroot(chroot, path)
   checkPath(root)
-  return { given: { ...given, connect: connect?.split('/', 1)[0] }, chroot, root }
+  return { given: forWholeTree(given), chroot, root }
 }
 
 /** The number that the next sequential child of a znode gets. */

@@ -9,7 +9,7 @@ import { trustAnchors } from '../../shell/tls/authorities.js'
 import { checkPair, pemText } from '../../shell/tls/credentials.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
-import { CONNECT_DEFAULT, parseConnectString } from '../connect-string.js'
+import { connectStringOf } from '../connect-string.js'
 import { usageFailure } from '../failure.js'
 
 const CERTIFICATE = /-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]*-----END [^-]*-----/g
@@ -27,8 +27,7 @@ export interface Targets extends ConnectString {
 
 /** @throws Failure for a wrong connect string, or for TLS files that are missing or cannot be used. */
 export function targetsOf(given: Given): Targets {
-  const { servers, chroot } = parseConnectString(textOf(given, 'connect') ?? CONNECT_DEFAULT)
-  return { servers, chroot, tls: tlsOf(given) }
+  return { ...connectStringOf(given), tls: tlsOf(given) }
 }
 
 /** @param onOpen Called when data may be sent. With TLS, that is when the server has shown a valid certificate. */

@@ -162,6 +162,26 @@ test('a chroot is the root of every path', async (t) => {
   t.is(await said('get', '/tenant/own'), 'x\n')
 })
 
+test('every command reads a connect string as `connect` does', async (t) => {
+  await said('create', '/typed')
+  await said('create', '/typed/own', 'x')
+  const at = ['--connect', ` ${server.address},/typed/ \r`]
+  t.is((await vivarium(['get', ...at, '/own'])).stdout, 'x\n')
+  t.regex((await vivarium(['export', ...at, '/own'])).stdout, /^\{"path":"\/","data":"x"\}$/m)
+  const repeated = ['--connect', `${server.address}/typed,${server.address}/typed`]
+  for (const words of [['ls'], ['status'], ['export', '/'], ['lock', '/a', '--', 'true']]) {
+    const [command = '', ...rest] = words
+    const { code, stderr } = await vivarium([command, '--timeout', '45000', ...repeated, ...rest])
+    t.is(code, 2, command)
+    t.regex(stderr, /USAGE: --connect: .* the chroot must come once/)
+  }
+})
+
+test('`member list` ignores a chroot, as `member add` does', async (t) => {
+  const { code, stdout } = await vivarium(['member', 'list', '--connect', `${server.address}/any`])
+  t.deepEqual([code, stdout], [0, await said('member', 'list')])
+})
+
 test('the first serving server of a list is used', async (t) => {
   const dead = await freePorts(1)
   const { code, stdout } = await vivarium([

@@ -13,6 +13,9 @@ test('a connect string is read as people type it', (t) => {
   t.is(read('a'), 'a 2181')
   t.is(read('\uFEFF a:1 , B : 2,/app/x/\r\n'), 'a 1,B 2/app/x')
   t.is(read('[::1],[FE80::1%eth0]:3/'), '::1 2181,FE80::1%eth0 3')
+  t.is(read('a\u200b,b。c'), 'a\u200b 2181,b。c 2181')
+  for (const chroot of ['/a,b', '/a,b/c', '/tenant:1,eu', '/a b', '/a '])
+    t.is(read(`h${chroot}/`), `h 2181${chroot}`)
 })
 
 test('a wrong connect string is refused with its wrong part', (t) => {
@@ -26,7 +29,11 @@ test('a wrong connect string is refused with its wrong part', (t) => {
     ['a;b', /commas/],
     ['a:1 b:1', /commas/],
     ['a:1/app,b:1/app', /once, after the last server/],
+    ['a/app,b/app', /once, after the last server/],
+    ['a/app/, b/app/, c/app/', /once, after the last server/],
+    ['a/app,b:1,c', /once, after the last server/],
     ['a/x//y', /chroot/],
+    ['a//', /chroot.*empty component/],
   ]
   for (const [text, message] of wrong)
     t.throws(() => parseConnectString(text), { code: 'BAD_ARGUMENTS', message })
