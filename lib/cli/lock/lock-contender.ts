@@ -4,13 +4,18 @@
  */
 import { CREATE_FLAGS, WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import {
+  contendersAmong,
+  LAST_NUMBER,
+  LOCK_LABELS,
+  usedUp,
+} from '../../recipes/common/contenders.js'
 import { LABEL } from '../../recipes/common/znode-names.js'
 import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
 import { ClientError } from '../../client/link/client-error.js'
 import type { ServerSession } from '../source/server-session.js'
 import { failureOf } from '../failure.js'
 
-const CONTENDER = new RegExp(`${LABEL.lock}(\\d{10,})$`)
 const EPHEMERAL_SEQUENTIAL = CREATE_FLAGS.ephemeral | CREATE_FLAGS.persistentSequential
 const OPEN = parseAcl(OPEN_ACL_TEXT)
 
@@ -48,24 +53,33 @@ export class LockContender {
     }
     const before = this.#isFirst ? [] : await this.#watchPrevious(client, nameOf(path))
     const czxid = await watched(client, path)
-    if (czxid === undefined) throw new ClientError(WIRE_ERROR.NO_NODE, `${path} was deleted`, path)
+    if (czxid === undefined) throw deleted(path)
     this.#isFirst = before.length === 0
     return { token: czxid, before }
   }
 
   async #watchPrevious(client: ServerSession, own: string): Promise<readonly string[]> {
     for (;;) {
-      const before = (await this.#names(client))
-        .filter((name) => numberOf(name) < numberOf(own))
-        .sort((a, b) => numberOf(a) - numberOf(b))
+      const all = contendersAmong(this.#path, await this.#names(client), LOCK_LABELS)
+      const place = all.findIndex(({ name }) => name === own)
+      if (place < 0) throw deleted(joinPath(this.#path, own))
+      const before = all.slice(0, place).map(({ name }) => name)
       const previous = before.at(-1)
       if (previous === undefined) return before
       if ((await watched(client, joinPath(this.#path, previous))) !== undefined) return before
     }
   }
 
-  async #enter(client: ServerSession): Promise<string> {
+  async #enter(client: ServerSession, isRepeat: boolean = false): Promise<string> {
     const label = `${client.id}-${LABEL.lock}`
+    const path = await this.#create(client, label)
+    if (!LAST_NUMBER.test(nameOf(path).slice(label.length))) return path
+    await client.request({ kind: 'delete', path, version: -1 })
+    if (isRepeat) throw usedUp(this.#path)
+    return this.#enter(client, true)
+  }
+
+  async #create(client: ServerSession, label: string): Promise<string> {
     if (this.#hasAsked) {
       await client.request({ kind: 'sync', path: this.#path })
       const found = (await this.#names(client)).find((name) => name.startsWith(label))
@@ -90,9 +104,8 @@ export class LockContender {
   }
 }
 
-/** The sequence number of a contender; NaN for any other znode. */
-function numberOf(name: string): number {
-  return Number(CONTENDER.exec(name)?.[1])
+function deleted(path: string): ClientError {
+  return new ClientError(WIRE_ERROR.NO_NODE, `${path} was deleted`, path)
 }
 
 /** Watches a znode, and returns its czxid; `undefined` if it does not exist. */

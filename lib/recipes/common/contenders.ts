@@ -4,10 +4,18 @@
  * deletes the znodes.
  */
 import { joinPath } from '../../core/protocol/path.js'
+import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { KAZOO_LABEL, LABEL } from './znode-names.js'
 
 /** A sequential create appends at least 10 digits, and more in a parent that had many children. */
 const NUMBERED = /^(.*?)(\d{10,})$/
+
+/** Apache ZooKeeper counts in 32 bits. Then it repeats its greatest number, or gives negative ones. */
+export const LAST_NUMBER: RegExp = /^(2147483647|-\d+)$/
+
+/** The contenders that the recipe `Lock` and the command `vivarium lock` wait for. */
+export const LOCK_LABELS: readonly string[] = [LABEL.lock, KAZOO_LABEL.lock]
 
 export interface Contender {
   readonly path: string
@@ -59,4 +67,10 @@ export function contendersAmong(
     if (contender !== undefined && isLabelled(contender, labels)) contenders.push(contender)
   }
   return contenders.sort((left, right) => left.sequence - right.sequence)
+}
+
+/** The error of a contender that got a `LAST_NUMBER` twice, and so has no place in the order. */
+export function usedUp(path: string): Error {
+  const message = `the server has no more sequence numbers for ${path}: they begin again when it has deleted the empty znode`
+  return refusalError({ code: 'OVERLOADED', message })
 }

@@ -2,6 +2,8 @@
 import { execFileSync } from 'node:child_process'
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
+import { LockContender } from '../../../lib/cli/lock/lock-contender.js'
+import type { ServerSession } from '../../../lib/cli/source/server-session.js'
 import { LockLease, later, msUntil } from '../../../lib/cli/lock/lock-lease.js'
 import { serve } from '../../../lib/gateway/index.js'
 import type { Gateway } from '../../../lib/gateway/index.js'
@@ -62,6 +64,55 @@ test('the command waits for the recipe Lock, gets a greater token, and gives its
   t.is(code, 7)
   const next = await new Lock(zk, '/jobs/a').tryAcquire()
   t.true(first.token < Number(stdout) && Number(stdout) < (next?.token ?? 0), stdout)
+})
+
+test('the command waits for the same znodes as the recipe Lock', async (t) => {
+  const { zk, at } = await service(t)
+  const labels = {
+    '_c_9f-lock-': true,
+    '0123abcd__lock__': true,
+    '-72057594037927935-1-lock-': true,
+    '0123abcd__rlock__': false,
+    '7-latch-': false,
+  }
+  for (const [label, isContender] of Object.entries(labels)) {
+    const path = `/${label}`
+    await zk.create(path)
+    await zk.create(`${path}/${label}`, '', { ephemeral: true, sequential: true })
+    const { code } = await vivarium(['lock', ...at, '-n', '-E', '9', path, '--', 'true'])
+    const handle = await new Lock(zk, path).tryAcquire()
+    t.deepEqual([code, handle === undefined], [isContender ? 9 : 0, isContender], label)
+  }
+})
+
+/** A server at which another session holds `/a`. It gives these sequence numbers to new znodes. */
+function serverWith(numbers: string[], names: Set<string>): ServerSession {
+  const bodyOf = ({ kind, path }: { readonly kind: string; readonly path: string }): object => {
+    const made = kind === 'create2' ? path + (numbers.shift() ?? '') : path
+    if (kind === 'create2') names.add(made.slice('/a/'.length))
+    if (kind === 'delete') names.delete(path.slice('/a/'.length))
+    return { path: made, children: [...names], results: [], stat: { czxid: 1 } }
+  }
+  const request = async (asked: { kind: string; path: string }): Promise<object> => {
+    return { body: bodyOf(asked) }
+  }
+  return { id: 7, request } as unknown as ServerSession
+}
+
+test('the command does not take the lock if the server has used up its sequence numbers', async (t) => {
+  const holder = '1-lock-2147483647'
+  for (const last of ['2147483647', '-2147483648']) {
+    const names = new Set([holder])
+    const looking = new LockContender('/a').look(serverWith([last, last], names))
+    await t.throwsAsync(looking, {
+      code: 'OVERLOADED',
+      message: /no more sequence numbers for \/a/,
+    })
+    t.deepEqual([...names], [holder])
+  }
+  const earlier = '1-lock-2147483646'
+  const counting = serverWith(['2147483647', '2147483648'], new Set([earlier]))
+  t.deepEqual((await new LockContender('/a').look(counting)).before, [earlier])
 })
 
 test('a lock that is taken, a missing program and wrong arguments have their exit codes', async (t) => {
