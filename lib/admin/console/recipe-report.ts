@@ -32,8 +32,8 @@ import type {
 } from './recipe-details.js'
 import { RecipeGroup } from './recipe-group.js'
 import type { Contention } from './recipe-group.js'
-import { placeOf } from './recipe-znodes.js'
-import type { Contender, RecipeKind } from './recipe-znodes.js'
+import { placeOf, placesOfKazooLock } from './recipe-znodes.js'
+import type { Contender, RecipeKind, RecipeZnode } from './recipe-znodes.js'
 import { compareText } from './znode-report.js'
 
 export const RECIPE_PARAMETERS: readonly string[] = [
@@ -158,16 +158,24 @@ async function groupsOf(
   wanted: { readonly isWanted: (path: string) => boolean; readonly kind: string | undefined },
 ): Promise<Iterable<RecipeGroup>> {
   const groups = new Map<string, RecipeGroup>()
-  await inSlices(znodes, ([path, znode]) => {
-    const place = placeOf(path, znode)
-    if (place === undefined || !wanted.isWanted(place.path)) return
-    if (wanted.kind !== undefined && place.kind !== wanted.kind) return
+  const add = (place: RecipeZnode): void => {
     const key = `${place.kind} ${place.path}`
     const group = groups.get(key) ?? new RecipeGroup(place, shown)
     groups.set(key, group)
     if (place.contender !== undefined) group.add(place.contender)
+  }
+  const kazooLocks: RecipeZnode[] = []
+  await inSlices(znodes, ([path, znode]) => {
+    const place = placeOf(path, znode)
+    if (place === undefined || !wanted.isWanted(place.path)) return
+    if (place.isKazooLock === true) kazooLocks.push(place)
+    else add(place)
   })
-  return groups.values()
+  await inSlices(kazooLocks, (lock) => {
+    const isThere = (kind: RecipeKind): boolean => groups.has(`${kind} ${lock.path}`)
+    for (const place of placesOfKazooLock(lock, isThere)) add(place)
+  })
+  return [...groups.values()].filter(({ kind }) => kind === (wanted.kind ?? kind))
 }
 
 function mostWanted(left: Found, right: Found): number {

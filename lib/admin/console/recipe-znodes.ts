@@ -5,6 +5,7 @@ import { LOGS } from '../../recipes/limits/permit-znodes.js'
 import {
   DEAD_LETTERS,
   ITEM_START,
+  KAZOO_LABEL,
   LABEL,
   LOCKS,
   MESSAGES,
@@ -49,13 +50,15 @@ export interface RecipeZnode {
   readonly path: string
   /** Missing if the znode only shows that the recipe exists. */
   readonly contender?: Contender
+  /** kazoo has one label for its locks, writers and candidates. `placesOfKazooLock` tells where the znode counts. */
+  readonly isKazooLock?: boolean
 }
 
 /**
  * Matches the label (the znode's name without its sequence number) of a double barrier's member. The session id at the
- * start distinguishes it from the label of a member of a `GroupMembership`. A temporary barrier adds a second number.
+ * start distinguishes it from the label of a member of a `GroupMembership`. A client and a temporary barrier each add a number.
  */
-const MEMBER_OF_BARRIER = new RegExp(`^\\d+-(?:\\d+-)?${LABEL.member}$`)
+const MEMBER_OF_BARRIER = new RegExp(`^(?:\\d+-){1,3}${LABEL.member}$`)
 
 /** Delayed items are listed behind all others, in the order in which they are due. */
 const DELAYED_PRIORITY = 10_000
@@ -75,6 +78,7 @@ const KINDS: readonly (readonly [end: string, kind: RecipeKind, role?: 'reader' 
   [LABEL.permit, 'semaphore'],
   [LABEL.reader, 'readWriteLock', 'reader'],
   [LABEL.writer, 'readWriteLock', 'writer'],
+  [KAZOO_LABEL.reader, 'readWriteLock', 'reader'],
 ]
 
 /** @returns `undefined` if the znode does not belong to a recipe that this file knows. */
@@ -107,6 +111,24 @@ export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefine
       ? single(parent, znode, contender)
       : lineOf(parent, numbered.label, contender))
   )
+}
+
+/**
+ * Locks, elections and read-write locks all wait for a lock of kazoo. So it counts in each of them that its path has.
+ * Without any, it is a lock.
+ */
+export function placesOfKazooLock(
+  place: RecipeZnode,
+  isThere: (kind: RecipeKind) => boolean,
+): readonly RecipeZnode[] {
+  const writer = place.contender && { contender: { ...place.contender, role: 'writer' as const } }
+  const places: readonly RecipeZnode[] = [
+    place,
+    { ...place, kind: 'election' },
+    { ...place, kind: 'readWriteLock', ...writer },
+  ]
+  const found = places.filter(({ kind }) => isThere(kind))
+  return found.length === 0 ? [place] : found
 }
 
 /** @returns The path of the queue; `undefined` if the path is not that of a dead letter. */
@@ -143,6 +165,7 @@ function lineOf(path: string, label: string, contender: Contender): RecipeZnode 
   if (MEMBER_OF_BARRIER.test(label)) return { kind: 'doubleBarrier', path, contender }
   // An addition to a counter exists only for a moment.
   if (label.endsWith(`-${LABEL.addition}`)) return undefined
+  if (label.endsWith(KAZOO_LABEL.lock)) return { kind: 'lock', path, contender, isKazooLock: true }
   const [, kind = 'group', role] = KINDS.find(([end]) => label.endsWith(end)) ?? []
   return { kind, path, contender: { ...contender, role } }
 }

@@ -63,6 +63,40 @@ function wait(...waiting: readonly Promise<unknown>[]): void {
   for (const promise of waiting) promise.catch(() => undefined)
 }
 
+test('a holder of kazoo is the holder of each recipe that waits for it', async (t) => {
+  const { one, two, recipes, advance } = await scene(t)
+  const labels = { alone: '__lock__', lock: '__lock__', read: '__lock__', write: '__rlock__' }
+  for (const [name, label] of Object.entries({ ...labels, vote: '__lock__' })) {
+    await two.create(`/${name}`)
+    await two.create(`/${name}/ab12${label}`, '', { ephemeral: true, sequential: true })
+  }
+  wait(
+    new Lock(one, '/lock').acquire(),
+    new ReadWriteLock(one, '/read').read.acquire(),
+    new ReadWriteLock(one, '/write').write.acquire(),
+    new LeaderElection(one, '/vote').campaign(),
+  )
+  await advance(1000)
+  const rows = (await recipes()).recipes.map(({ path, kind, holders, waiting }) => {
+    return [path, kind, holders.map(({ session }) => session), waiting]
+  })
+  t.deepEqual(rows, [
+    ['/lock', 'lock', [two.id], 1],
+    ['/read', 'readWriteLock', [two.id], 1],
+    ['/vote', 'election', [two.id], 1],
+    ['/write', 'readWriteLock', [two.id], 1],
+    ['/alone', 'lock', [two.id], 0],
+  ])
+  t.is((await recipes('?kind=lock')).total, 2)
+})
+
+test('a client’s member of a temporary double barrier is not taken for the member of a group', async (t) => {
+  const { one, recipes } = await scene(t)
+  await one.create('/meeting')
+  await one.create(`/meeting/${one.id}-1-1-member-`, '', { ephemeral: true, sequential: true })
+  t.like((await recipes()).recipes, [{ kind: 'doubleBarrier', waiting: 1 }])
+})
+
 test('for a lock, the report has the holder with its token, and the waiting contenders in their order', async (t) => {
   const { one, two, withWaiters } = await scene(t)
   const handle = await new Lock(two, '/locks/report').acquire()
