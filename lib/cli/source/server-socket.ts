@@ -2,24 +2,23 @@
 import { readFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import type { Socket } from 'node:net'
+import type { SecureContextOptions } from 'node:tls'
 import type { ConnectString } from '../../client/link/connect-string.js'
-import { openSecureSocket } from '../../client/link/secure-network.js'
+import { credentialsOf, openSecureSocket } from '../../client/link/secure-network.js'
 import { reasonOf } from '../../core/base/kind.js'
-import { trustAnchors } from '../../shell/tls/authorities.js'
-import { checkPair, pemText } from '../../shell/tls/credentials.js'
+import { pemText } from '../../shell/tls/credentials.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
 import { connectStringOf } from '../connect-string.js'
 import { usageFailure } from '../failure.js'
 
-const CERTIFICATE = /-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]*-----END [^-]*-----/g
-
-/** The certificates and keys as PEM texts. */
-export interface ClientTls {
-  readonly ca: string
-  readonly cert: string | undefined
-  readonly key: string | undefined
+/** One file may serve for several flags. So these flags take only their own blocks from it. */
+const OWN_BLOCKS: Readonly<Record<string, RegExp>> = {
+  'tls-ca': /-----BEGIN [A-Z\d ]*CERTIFICATE-----[^-]*-----END [^-]*-----/g,
+  'tls-key': /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*-----END [^-]*-----/g,
 }
+
+export type ClientTls = SecureContextOptions
 
 export interface Targets extends ConnectString {
   readonly tls: ClientTls | undefined
@@ -49,11 +48,19 @@ function tlsOf(given: Given): ClientTls | undefined {
   if ((cert === undefined) !== (key === undefined)) {
     throw usageFailure('--tls-cert and --tls-key must be given together')
   }
-  if (ca !== undefined) return checked({ ca, cert, key })
-  if (cert === undefined) return undefined
-  throw usageFailure('--tls-cert needs --tls-ca, the authority of the server’s certificate')
+  if (ca === undefined) {
+    if (cert === undefined) return undefined
+    throw usageFailure('--tls-cert needs --tls-ca, the authority of the server’s certificate')
+  }
+  try {
+    return credentialsOf({ ca, cert, key }).context
+  } catch (error) {
+    const reason = reasonOf(error).replace(/^option 'tls\.(\w+)'/, '--tls-$1')
+    throw usageFailure(reason.replace(/^the certificate and key/, '--tls-cert and --tls-key'))
+  }
 }
 
+/** The library gets the text and not the path, because it reads a path twice, and the path may be a pipe. */
 function readPem(name: string, path: string): string {
   let text: string
   try {
@@ -61,24 +68,7 @@ function readPem(name: string, path: string): string {
   } catch (error) {
     throw usageFailure(`--${name} cannot be read: ${reasonOf(error)}`)
   }
-  const start = text.indexOf('-----BEGIN ')
-  if (start < 0) throw usageFailure(`--${name}: ${path} is not a PEM file`)
-  // The bytes before `-----BEGIN` are removed, because OpenSSL does not accept a byte order mark there.
-  return text.slice(start)
-}
-
-function checked(tls: ClientTls): ClientTls {
-  let ca: string
-  try {
-    // This check is needed because Node.js ignores a `ca` value that is not a certificate.
-    ca = trustAnchors(tls.ca.match(CERTIFICATE) ?? [tls.ca]).join('\n')
-  } catch (error) {
-    throw usageFailure(`--tls-ca contains no certificate: ${reasonOf(error)}`)
-  }
-  try {
-    checkPair(tls)
-  } catch (error) {
-    throw usageFailure(`--tls-cert and --tls-key cannot be used: ${reasonOf(error)}`)
-  }
-  return { ...tls, ca }
+  if (!text.includes('-----BEGIN ')) throw usageFailure(`--${name}: ${path} is not a PEM file`)
+  const own = OWN_BLOCKS[name]
+  return (own && text.match(own)?.join('\n')) ?? text
 }

@@ -62,6 +62,17 @@ test('incomplete options for TLS are wrong usage', async (t) => {
   t.regex(missing.stderr, /--tls-ca cannot be read: ENOENT/)
 })
 
+test('one file may hold the key and all certificates, each with a byte order mark', async (t) => {
+  const dir = temporaryDirectory(t)
+  const { address } = await serve(t, ['--dir', dir, ...flags(server)])
+  const { cert, key } = authority.issue('bundled', 'DNS:client')
+  const all = join(dir, 'all.pem')
+  const texts = [cert, key, authority.ca].map((path) => `\ufeff${authority.text(path)}`)
+  writeFileSync(all, texts.join(''))
+  const files = ['--tls-ca', all, '--tls-cert', all, '--tls-key', all]
+  t.like(await vivarium(['ls', '--connect', address, ...files]), { code: 0, stdout: 'zookeeper\n' })
+})
+
 test('invalid or mismatched certificate files are wrong usage', async (t) => {
   const client = authority.issue('apart', 'DNS:client')
   const refused = async (args: readonly string[], message: RegExp): Promise<void> => {
@@ -70,8 +81,11 @@ test('invalid or mismatched certificate files are wrong usage', async (t) => {
     t.regex(stderr, message)
     t.notRegex(stderr, /at .*js:/, 'no stack')
   }
-  await refused(flags({ cert: client.cert, key: server.key }), /cannot be used: .*mismatch/)
-  await refused(['--tls-ca', client.key], /--tls-ca contains no certificate/)
+  await refused(
+    flags({ cert: client.cert, key: server.key }),
+    /--tls-key cannot be used: .*mismatch/,
+  )
+  await refused(['--tls-ca', client.key], /--tls-ca contains something other than certificates/)
   await refused(['--tls-ca', `${authority.dir}/index.txt`], /index\.txt is not a PEM file/)
 })
 
