@@ -9,7 +9,7 @@ import { secureNetwork } from '../../client/link/secure-network.js'
 import { textOf, textsOf } from '../command.js'
 import type { Given } from '../command.js'
 import { underChroot, withoutChroot } from '../connect-string.js'
-import { usageFailure } from '../failure.js'
+import { Failure, failureOf, usageFailure } from '../failure.js'
 import { ServerSession } from './server-session.js'
 import type { Answer, ServerSessionOptions } from './server-session.js'
 import { targetsOf } from './server-socket.js'
@@ -47,7 +47,7 @@ export async function openRemote(
     .finally(() => clearTimeout(timer))
     .catch(async (error: unknown) => {
       await leave?.()
-      throw error
+      throw withSchemes(error, access.credentials)
     })
   const toServer = (path: string): string => {
     if (!path.startsWith('/'))
@@ -117,8 +117,18 @@ function read<Kind extends 'exists' | 'getData' | 'getChildren2'>(
   return client.request({ kind, path, watch: false })
 }
 
+/** As in ZooKeeper's shell, the text begins with its scheme. Only a server can judge that, because it may have further schemes. */
 function credentialOf(text: string): Credential {
   const colon = text.indexOf(':')
   if (colon < 1) throw usageFailure(`--auth ${text}: expected SCHEME:AUTH`)
   return { scheme: text.slice(0, colon), auth: text.slice(colon + 1) }
+}
+
+/** If the scheme was forgotten, a server takes the user's name for it, and refuses it without a reason. */
+function withSchemes(error: unknown, credentials: readonly Credential[] = []): unknown {
+  const { exitCode, code, message } = failureOf(error)
+  const others = credentials.flatMap(({ scheme }) => (scheme === 'digest' ? [] : `'${scheme}'`))
+  if (code !== 'AUTH_FAILED' || others.length === 0) return error
+  const cause = `--auth has the scheme ${others.join(' and ')}; expected one that the server knows, as in digest:user:password`
+  return new Failure(exitCode, code, `${message}: ${cause}`, error)
 }

@@ -202,6 +202,14 @@ test('a read without permission is refused, and succeeds with --auth', async (t)
   t.is(await said('get', ...auth, '/private'), 'mine\n')
 })
 
+test('--auth without a scheme is refused with its cause, and without its password', async (t) => {
+  const { code, stderr } = await run('ls', '--auth', 'ann:hidden')
+  t.is(code, 1)
+  t.regex(stderr, /AUTH_FAILED \(-115\): --auth has the scheme 'ann'; .* digest:user:password/)
+  t.notRegex(stderr, /hidden/)
+  t.like(await run('ls', '--auth', 'digest:only-a-word'), { code: 0 })
+})
+
 const REFUSALS: readonly (readonly [string, readonly string[]])[] = [
   ['NO_NODE', ['get', '/none']],
   ['create /none/child: NO_NODE .*parent is missing', ['create', '/none/child']],
