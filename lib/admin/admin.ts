@@ -79,7 +79,7 @@ export function admin(
     if (value === undefined || typeof value === 'string') continue
     throw badArguments(`option '${name}' must be a string, not ${describe(value)}`)
   }
-  if (token === '') throw badArguments(`option 'token' must not be empty`)
+  if (token?.trim() === '') throw badArguments(`option 'token' must not be empty`)
   checkBoolean('write', write)
   const { replica } = from
   const prefix = path.replace(/\/+$/, '')

@@ -86,6 +86,7 @@ function hasToken(request: IncomingMessage, token: string): boolean {
   return timingSafeEqual(hash(given), hash(token))
 }
 
-function hash(text: string): Buffer {
-  return createHash('sha256').update(text).digest()
+/** Blanks and line breaks around a token do not count. A file often has them, and a header cannot carry them. */
+function hash(token: string): Buffer {
+  return createHash('sha256').update(token.trim()).digest()
 }

@@ -163,6 +163,14 @@ test('with a token, every client that sends it gets the status', async (t) => {
   t.is((await ask('bearer  secret')).status, 200)
 })
 
+test('blanks and line breaks around the token do not count, as in the file of the command', async (t) => {
+  const options = { token: '\ufeffsecret\r\n' }
+  t.is((await answerTo('/status', options)).status, 401)
+  const headers = { authorization: 'Bearer secret' }
+  t.is((await answerTo('/status', options, { headers })).status, 200)
+  t.throws(() => admin(zk, { token: ' \n' }), { code: 'BAD_ARGUMENTS', message: /not be empty/ })
+})
+
 test('the handler refuses every method that writes', async (t) => {
   t.is((await answerTo('/status', {}, { method: 'POST' })).status, 405)
   t.deepEqual(await answerTo('/livez', {}, { method: 'HEAD' }), { status: 200, body: '' })
