@@ -61,7 +61,7 @@ export interface Supplied {
   readonly requiredAuth?: readonly string[] | undefined
   /** True if both limits of session timeouts are replaced. Then those of the file need not fit each other. */
   readonly hasTimeouts?: boolean
-  /** Default: the text of the file without its last line break. */
+  /** Default: `readFile`. */
   readonly readPassphrase?: ReadPassphrase
 }
 
@@ -129,7 +129,7 @@ export function parseZooCfg(
   if (clientPort === undefined && clientPortAddress !== undefined) {
     throw usageFailure('clientPortAddress is set but clientPort is not set')
   }
-  const { readPassphrase = (path: string) => readFile(path).replace(/\r?\n$/, '') } = supplied
+  const { readPassphrase = readFile } = supplied
   const tls = tlsKeysOf(settings, (key) => portOf(settings, key), readPassphrase)
   return {
     dataDir,

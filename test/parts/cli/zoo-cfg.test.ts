@@ -369,7 +369,7 @@ test('required authentication needs known schemes', (t) => {
 })
 
 test('stores of TLS are PEM files, each with its password', (t) => {
-  const files = { '/password': 'typed\n' }
+  const files = { '/password': 'typed' }
   const { tls } = parse(
     `${BASE}secureClientPort=2281
       ssl.keyStore.location=/client.pem
