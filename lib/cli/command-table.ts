@@ -2,7 +2,7 @@
  * The table of all commands: their usage, and the file with their code. That file is loaded only when the command runs.
  */
 import { CONNECT_DEFAULT } from './connect-string.js'
-import { JSON_OPTION } from './command.js'
+import { JSON_OPTION, SECRET_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 import { lockCommand } from './lock-usage.js'
 import { movingCommands } from './moving-usage.js'
@@ -36,7 +36,7 @@ const FILES: OptionTable = {
 
 const SESSION: OptionTable = {
   dir: { value: 'DIR', help: 'join the replicas that run in this directory, not a server' },
-  'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members, if they have one' },
+  ...SECRET_OPTION,
 }
 
 const LIVE: OptionTable = {
@@ -143,6 +143,7 @@ with permission to write /zookeeper/config, and users with access to the shared 
         value: 'DIR',
         help: 'with list and size: ask the replicas that run in this directory',
       },
+      ...SECRET_OPTION,
       ...JSON_OPTION,
     },
     words: [1, 64],

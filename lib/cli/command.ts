@@ -43,6 +43,10 @@ export const JSON_OPTION: OptionTable = {
   json: { help: 'one JSON value per line instead of text' },
 }
 
+export const SECRET_OPTION: OptionTable = {
+  'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members, if they have one' },
+}
+
 const HELP_OPTION: OptionTable = { help: { short: 'h', help: 'this help' } }
 
 export interface Parsed {

@@ -1,5 +1,5 @@
 /** The entries of `vivarium export`, `import` and `convert` in the table of commands. */
-import { JSON_OPTION } from './command.js'
+import { JSON_OPTION, SECRET_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 
 const PLAIN: OptionTable = {
@@ -44,6 +44,7 @@ names what cannot be kept. Versions and counters are raised by as many writes as
         value: 'DIR',
         help: 'write to the replicas of this directory, not to a server',
       },
+      ...SECRET_OPTION,
       ...client,
       ...JSON_OPTION,
     },

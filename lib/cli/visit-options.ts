@@ -2,7 +2,6 @@
  * The options with which a command joins a running service. The service tells its ensemble. The user gives the secret
  * and the certificates, because they open more than this directory.
  */
-import type { JoinInternals } from '../app/join/join.js'
 import type { JoinOptions } from '../app/join/join-options.js'
 import type { LiveStatus } from '../app/tools/live-state.js'
 import { textOf } from './command.js'
@@ -10,11 +9,6 @@ import type { Given } from './command.js'
 import { readSecret } from './serve/config-files.js'
 import { EXIT, Failure, usageFailure } from './failure.js'
 import { memberTls } from './serve/tls-flags.js'
-
-export interface Visit {
-  readonly options: Omit<JoinOptions, 'dir'>
-  readonly internals: JoinInternals
-}
 
 /**
  * @param size The size of a shared directory; `undefined` for that of a listed member.
@@ -26,14 +20,16 @@ export function visitOf(
   size: number | undefined,
   statuses: readonly LiveStatus[],
   given: Given,
-): Visit {
+): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
-  const { secret, formerSecret } = readSecret(textOf(given, 'secret-file'))
+  const { secret } = readSecret(textOf(given, 'secret-file'))
   if (access?.hasSecret === true && secret === undefined) {
     throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
   }
-  const internals = { isVisitor: true, formerSecret }
-  if (size !== undefined) return { options: { size, observer: true, secret }, internals }
+  if (access?.hasSecret === false && secret !== undefined) {
+    throw usageFailure(`the members in ${dir} have no secret: leave out --secret-file`)
+  }
+  if (size !== undefined) return { size, observer: true, secret }
   if (ensemble?.kind !== 'listed' || access === undefined) {
     const message = `${dir} belongs to a listed member of an earlier release: use --connect, at a gateway`
     throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
@@ -53,5 +49,5 @@ export function visitOf(
   }
   const observer = !peers.some(([peer]) => peer === id)
   const member = { id, listen, peers: Object.fromEntries(peers), observer }
-  return { options: { ...member, secret, tls, insecure: access.isInsecure }, internals }
+  return { ...member, secret, tls, insecure: access.isInsecure }
 }

@@ -54,7 +54,10 @@ export interface JoinOptions {
    * user and password has all permissions. This option is not replicated: each member has its own value, or none.
    */
   readonly superDigest?: string | undefined
-  /** A password that all members share. Both sides of every link must prove that they know it. */
+  /**
+   * A password that all members share. Both sides of every link must prove that they know it. If it is text, a byte
+   * order mark, empty lines and the blanks around a line do not count.
+   */
   readonly secret?: string | Uint8Array | undefined
   /** Encrypts links over TCP. Both sides must show certificates for their hosts. */
   readonly tls?: MemberTlsOptions | undefined

@@ -27,6 +27,7 @@ import type {
 import type { OpenReplica } from './replica-handle.js'
 import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
 import type { Session } from '../session/session.js'
+import { formsOfSecret } from './secret.js'
 import { SharedReplica } from './shared-replica.js'
 import type { Settings, Share } from './shared-replica.js'
 
@@ -50,8 +51,13 @@ export interface ReplicaMessage {
  * empty container znodes only as often as ZooKeeper does.
  */
 export type JoinInternals = Partial<
-  Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor' | 'servers' | 'formerSecret'>
->
+  Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor' | 'servers'>
+> & {
+  /** The option `secret` has the bytes of `--secret-file` (secret.ts). */
+  readonly isSecretFromFile?: boolean
+  /** Called when the replica runs, before it has a session. */
+  readonly onStart?: (replica: Pick<OpenReplica, 'reported'>) => void
+}
 
 /**
  * Attaches another thread to the replica of its process, through a port from `replica.attach()`, and opens a
@@ -164,13 +170,13 @@ async function start(
   internals: JoinInternals,
 ): Promise<Session | undefined> {
   const { ensemble, secret, insecure, tls, readOnly, superDigest } = checked
-  const { bounds = {}, timing = {} } = internals
+  const { bounds = {}, timing = {}, isSecretFromFile = false, onStart, ...others } = internals
   const areViewsWaiting = !readOnly
   const threadOptions = {
-    ...internals,
+    ...others,
     dir,
     ensemble,
-    secret,
+    ...formsOfSecret(secret, isSecretFromFile),
     insecure,
     tls,
     maxStateBytes: checked.maxStateBytes,
@@ -192,6 +198,7 @@ async function start(
   const advise: Advise = (reported) => adviceFor(reported, ensemble, dir)
   try {
     const share = shared.firstShare(replica)
+    onStart?.(replica)
     const session = await openSession(share, name, { ...checked, signal }, advise)
     if (checked.replace !== undefined) shared.named.set(checked.replace, Promise.resolve(session))
     shared.started(replica)

@@ -97,7 +97,7 @@ async function firstVoters(dir: string, given: Given): Promise<readonly ListedVo
 
 async function resize(given: Given, dir: string, size: number): Promise<readonly ListedVoter[]> {
   const { timeout, onWait } = waitOf(given, DIRECTORY_MS)
-  const session = await joinDirectory(dir, {}, given)
+  const session = await joinDirectory(dir, given)
   const timer = setTimeout(() => onWait(`${size} voters to be in sync`), NOTE_AFTER_MS)
   try {
     return await session.replica.reconfigure({ size, timeout })

@@ -40,7 +40,7 @@ export class DirectoryTarget implements Target {
    * gateway between, they outlast an election, and no limit on a frame applies.
    */
   async open(): Promise<void> {
-    const session = await joinDirectory(this.#dir, {}, this.#given)
+    const session = await joinDirectory(this.#dir, this.#given)
     this.#session = session
     const onEnd = (): void => this.#end()
     const client = { auth: [SUPERUSER], onEvent: () => undefined, onEnd }

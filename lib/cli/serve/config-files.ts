@@ -1,44 +1,45 @@
 /** Reads the small files that configure `vivarium serve`, as people save them: settings, secrets, tokens and passwords. */
 import { createPrivateKey } from 'node:crypto'
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
+import {
+  decodeLoosely,
+  decodeTypedText,
+  tidyText,
+  withoutLastBreak,
+} from '../../app/api/typed-text.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { pemText } from '../../shell/tls/credentials.js'
 import { failureOf, usageFailure } from '../failure.js'
 import { parseLoginFile } from './login-file.js'
-import { decodeTypedText } from '../typed-text.js'
 
 const FILE_MIB_MAX = 4
 
 export interface Secret {
-  readonly secret: string | undefined
-  /** The secret as the last release reads it from this file, if that differs. */
-  readonly formerSecret?: Uint8Array | undefined
+  readonly secret: Uint8Array | undefined
   readonly notes: readonly string[]
 }
 
 /** @throws Failure if the file cannot be read, is too large, or is not text. */
 export function readText(path: string): string {
-  const text = decode(readBytes(path))
+  const text = decodeLoosely(readBytes(path))
   if (!text.includes('\0')) return text
   throw usageFailure(
     `${path} is not text, or is UTF-16 without a byte order mark: save it as UTF-8`,
   )
 }
 
-/** Reads the secret of the members. Its encoding, its kind of line breaks and the blanks around its lines do not count. */
+/** Returns the bytes of the file. `join` finds their forms, if it gets the internal option `isSecretFromFile`. */
 export function readSecret(path: string | undefined): Secret {
   if (path === undefined) return { secret: undefined, notes: [] }
-  const bytes = readBytes(path)
-  const [secret, former] = [tidy(bytes), exact(bytes)]
-  if (secret === '') throw usageFailure(`the secret in ${path} is empty`)
-  const formerSecret = former === secret ? undefined : new TextEncoder().encode(former)
-  return { secret, formerSecret, notes: notesOnAccess(path) }
+  const secret = readBytes(path)
+  if (tidyText(secret) === '') throw usageFailure(`the secret in ${path} is empty`)
+  return { secret, notes: notesOnAccess(path) }
 }
 
 /** Reads the password of the key in `keyPath`. Blanks around it count only if the key needs them. */
 export function readPassphrase(path: string, keyPath: string): string {
   const bytes = readBytes(path)
-  const [plain, whole] = [tidy(bytes), exact(bytes)]
+  const [plain, whole] = [tidyText(bytes), withoutLastBreak(bytes)]
   if (plain === whole) return plain
   try {
     createPrivateKey({ key: pemText(readBytes(keyPath)), passphrase: whole })
@@ -76,21 +77,6 @@ export function readLogins(
 export function notesOnAccess(path: string): string[] {
   const isOpen = process.platform !== 'win32' && (statSync(path).mode & 0o077) !== 0
   return isOpen ? [`${path} can be read by other users`] : []
-}
-
-function tidy(bytes: Buffer): string {
-  const lines = decode(bytes).split(/[\r\n]/)
-  return lines.flatMap((line) => line.trim() || []).join('\n')
-}
-
-/** The text of the file without its last line break. */
-function exact(bytes: Buffer): string {
-  return bytes.toString('utf8').replace(/\r?\n$/, '')
-}
-
-/** Bytes that are not UTF-8 are no error: a comment may be in Latin-1, and a secret may be random bytes. */
-function decode(bytes: Buffer): string {
-  return decodeTypedText(bytes) ?? bytes.toString('utf8')
 }
 
 /** Reads no more than the limit, because a pipe or a device has no size that could be checked first. */

@@ -83,7 +83,7 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
   if (flags.dir === undefined) {
     throw usageFailure('serve needs --dir DIRECTORY, or the path of a zoo.cfg')
   }
-  const { secret, formerSecret, notes } = readSecret(flags['secret-file'])
+  const { secret, notes } = readSecret(flags['secret-file'])
   const { servers, ...members } = membersFromFlags(flags)
   const logins = readLogins(flags['login-file'], 'Server')
   const tls = clientTls(flags)
@@ -104,7 +104,11 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
       ...gatewayFlags(flags),
       ...(tls === undefined ? {} : { tls }),
     },
-    internals: { bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS }, servers, formerSecret },
+    internals: {
+      bounds: { containerIntervalMs: CONTAINER_INTERVAL_MS },
+      servers,
+      isSecretFromFile: true,
+    },
     admin: administration.admin,
     notes: [
       ...notesOnZooKeeperFiles(flags.dir),
@@ -133,7 +137,7 @@ export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
 function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   checkExclusions(config, flags)
   const own = config.servers.length <= 1 ? config.servers[0] : ownServer(config, flags.id)
-  const { secret, formerSecret, notes } = readSecret(flags['secret-file'] ?? config.secretFile)
+  const { secret, notes } = readSecret(flags['secret-file'] ?? config.secretFile)
   const { dataDir: dir } = config
   const { insecure } = flags
   const { servers, ...members } =
@@ -161,7 +165,7 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
     internals: {
       bounds: { containerIntervalMs: config.containerIntervalMs ?? CONTAINER_INTERVAL_MS },
       servers,
-      formerSecret,
+      isSecretFromFile: true,
     },
     admin: administration.admin,
     notes: [

@@ -1,12 +1,13 @@
 /** A session for one command. This process joins the replicas of a directory as an observer. */
 import { joinWith } from '../../app/join/join.js'
 import type { JoinInternals } from '../../app/join/join.js'
-import type { JoinOptions } from '../../app/join/join-options.js'
 import type { LiveState } from '../../app/tools/live-state.js'
 import type { Session } from '../../app/session/session.js'
+import { textOf } from '../command.js'
 import type { Given } from '../command.js'
-import { EXIT, Failure } from '../failure.js'
+import { EXIT, Failure, usageFailure } from '../failure.js'
 import { openLive } from '../commands/member-table.js'
+import { isSecretRefused } from './refused-secret.js'
 import { actAsServiceUser } from './service-user.js'
 import { visitOf } from '../visit-options.js'
 import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from '../wait.js'
@@ -20,49 +21,55 @@ const CHECK_MS = 100
  * @throws Failure if no replica runs there, if its replica was configured with `peers` instead of `size`, or if no
  *   leader opens the session in time.
  */
-export async function joinDirectory(
-  dir: string,
-  options: Pick<JoinOptions, 'superDigest'> = {},
-  given: Given = {},
-): Promise<Session> {
-  const wait = waitOf(given, DIRECTORY_MS)
-  const live = await openLive(dir, wait)
-  live.close()
-  const size = sizeOf(dir, live)
-  actAsServiceUser(dir, live.id)
-  const session = await joinInTime({ dir, size, observer: true, ...options }, {}, wait)
-  closeWithoutLeader(session, wait)
+export async function joinDirectory(dir: string, given: Given): Promise<Session> {
+  const session = await joinBeside(dir, given, false)
+  closeWithoutLeader(session, waitOf(given, DIRECTORY_MS))
   return session
 }
 
 /**
  * Joins as a process that never holds a vote, also beside a listed member. The session stays open without a leader.
  *
- * @throws Failure if no replica runs there, if an option is missing, or if no leader opens the session in time.
+ * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens the session in time.
  */
-export async function visitDirectory(dir: string, given: Given): Promise<Session> {
-  const wait = waitOf(given, DIRECTORY_MS)
-  const live = await openLive(dir, wait)
-  const statuses = await live.statuses().finally(() => live.close())
-  const { options, internals } = visitOf(dir, live.size(), statuses, given)
-  actAsServiceUser(dir, live.id)
-  return joinInTime({ dir, ...options }, internals, wait)
+export function visitDirectory(dir: string, given: Given): Promise<Session> {
+  return joinBeside(dir, given, true)
 }
 
-async function joinInTime(
-  options: JoinOptions,
-  internals: JoinInternals,
-  wait: Wait,
-): Promise<Session> {
-  const { dir } = options
-  const signal = AbortSignal.timeout(wait.timeout)
-  try {
-    return await joinWith({ ...options, signal }, internals)
-  } catch (error) {
-    if (error !== signal.reason) throw error
-    const message = `no leader in ${dir} has opened a session within ${wait.timeout} ms, so nothing was changed (vivarium status --dir shows what the replicas wait for)`
-    throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
+async function joinBeside(dir: string, given: Given, isVisitor: boolean): Promise<Session> {
+  const wait = waitOf(given, DIRECTORY_MS)
+  const live = await openLive(dir, wait)
+  const ended = new AbortController()
+  const onStart: JoinInternals['onStart'] = (replica) => {
+    const isLinked = (): boolean => (replica.reported?.connected.length ?? 0) > 0
+    void isSecretRefused(live, isLinked, ended.signal).then((isRefused) => {
+      if (isRefused) ended.abort(wrongSecret(dir, given))
+    })
   }
+  let timer: NodeJS.Timeout | undefined
+  try {
+    const size = isVisitor ? live.size() : sizeOf(dir, live)
+    const options = visitOf(dir, size, await live.statuses(), given)
+    actAsServiceUser(dir, live.id)
+    timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
+    const internals = { isVisitor, isSecretFromFile: true, onStart }
+    return await joinWith({ dir, ...options, signal: ended.signal }, internals)
+  } finally {
+    clearTimeout(timer)
+    ended.abort()
+    live.close()
+  }
+}
+
+function noLeader(dir: string, { timeout }: Wait): Failure {
+  const message = `no leader in ${dir} has opened a session within ${timeout} ms, so nothing was changed (vivarium status --dir shows what the replicas wait for)`
+  return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
+}
+
+function wrongSecret(dir: string, given: Given): Failure {
+  const path = textOf(given, 'secret-file')
+  const found = path === undefined ? 'a process without a secret' : `the secret in ${path}`
+  return usageFailure(`the members in ${dir} refuse ${found}: give theirs with --secret-file`)
 }
 
 /** Returns the ensemble's `size`: how many of the processes that share the directory vote. */

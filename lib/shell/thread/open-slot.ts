@@ -169,7 +169,7 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
 
 function securityOf(
   options: ThreadOptions,
-): Pick<ThreadOptions, 'secret' | 'formerSecret' | 'insecure' | 'tls'> {
-  const { secret, formerSecret, insecure, tls } = options
-  return { secret, formerSecret, insecure, tls }
+): Pick<ThreadOptions, 'secret' | 'otherSecrets' | 'insecure' | 'tls'> {
+  const { secret, otherSecrets, insecure, tls } = options
+  return { secret, otherSecrets, insecure, tls }
 }

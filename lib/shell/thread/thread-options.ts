@@ -22,8 +22,8 @@ export interface ThreadOptions {
   readonly servers?: readonly ListedServer[] | undefined
   readonly strictAddresses?: boolean | undefined
   readonly secret: Uint8Array | undefined
-  /** The secret as the last release read it from the same file, if that differs. */
-  readonly formerSecret?: Uint8Array | undefined
+  /** Further forms of `secret` (lib/app/join/secret.ts). */
+  readonly otherSecrets?: readonly Uint8Array[] | undefined
   readonly insecure: boolean
   readonly tls: CheckedTls | undefined
   /** True if the application reads nothing before the replica first has a leader. */

@@ -41,8 +41,8 @@ export interface PairingContext {
   readonly accept: (peer: Member) => string | undefined
   /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
-  /** Another form of `secret`, which members of the last release may have. */
-  readonly formerSecret: Uint8Array | undefined
+  /** Further forms of `secret`, which other members may have. */
+  readonly otherSecrets: readonly Uint8Array[]
   /** The certificate for links over TCP; `undefined` without TLS. */
   readonly credentials: Credentials | undefined
   readonly frameBytesMax: number
@@ -326,9 +326,10 @@ export class Pairing {
   #failAttempt(reason: string): void {
     if (this.#attempt === undefined) return
     const { outbound } = this.#attempt
-    const { secret, formerSecret = secret } = this.#context
-    // The peer may have refused the HELLO because it knows only the other form of the secret.
-    if (outbound.wasOpened) this.#secret = outbound.secret === secret ? formerSecret : secret
+    const { secret, otherSecrets } = this.#context
+    // The peer may have refused the HELLO because it knows only another form of the secret.
+    if (outbound.wasOpened)
+      this.#secret = otherSecrets[otherSecrets.indexOf(outbound.secret) + 1] ?? secret
     log('no link to peer %d: %s', this.#id, reason)
     this.#endAttempt()
     // Drop a guest's accepted sockets, so that a replayed HELLO causes only one dial. A real guest dials again.

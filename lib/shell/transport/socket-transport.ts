@@ -38,8 +38,8 @@ export interface SocketTransportOptions {
   readonly peers: ReadonlyMap<number, string>
   /** A password that both sides of every link must prove to know. None if it is absent or empty. */
   readonly secret?: Uint8Array | undefined
-  /** Another form of `secret`, which members of the last release may have. A link may use either. */
-  readonly formerSecret?: Uint8Array | undefined
+  /** Further forms of `secret`, which other members may have. A link may use any of them. */
+  readonly otherSecrets?: readonly Uint8Array[] | undefined
   /** Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`. */
   readonly tls?: CheckedTls | undefined
   /** Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests` over TCP. */
@@ -201,7 +201,7 @@ export class SocketTransport implements Transport {
       identity,
       accept,
       secret: this.#secret,
-      formerSecret: this.#options.formerSecret,
+      otherSecrets: this.#options.otherSecrets ?? [],
       credentials: this.#credentials,
       frameBytesMax: this.#frameBytesMax,
       queueBytesMax: this.#queueBytesMax,
@@ -311,8 +311,8 @@ export class SocketTransport implements Transport {
       throw new HandshakeError('BAD_PROOF', `${who} has no secret and the other side has one`)
     }
     if (!isSecured || isSealed(hello, this.#secret)) return this.#secret
-    const { formerSecret } = this.#options
-    if (formerSecret !== undefined && isSealed(hello, formerSecret)) return formerSecret
+    const other = this.#options.otherSecrets?.find((form) => isSealed(hello, form))
+    if (other !== undefined) return other
     const detail = `peer ${hello.member.replicaId} does not know the secret`
     throw new HandshakeError('BAD_PROOF', detail)
   }

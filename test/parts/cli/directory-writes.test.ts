@@ -3,6 +3,8 @@ import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { chownSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import test from 'ava'
+import type { LiveState } from '../../../lib/app/tools/live-state.js'
+import { isSecretRefused } from '../../../lib/cli/source/refused-secret.js'
 import { Output } from '../../../lib/cli/output.js'
 import { acl, join } from '../../../lib/index.js'
 import { Child, eventually, freePorts, temporaryDirectory } from '../../support.js'
@@ -47,6 +49,73 @@ test('a listed member is reached by its directory and its secret', async (t) => 
   writeFileSync(`${dir}/secret`, 'open sesame\n', { mode: 0o600 })
   t.like(await vivarium([...create, '--secret-file', `${dir}/secret`]), { code: 0, stdout: '/a\n' })
   t.truthy(zk.existsSync('/a'))
+})
+
+test('the command and `join` read the same secret from a file', async (t) => {
+  const random = Buffer.of(0xff, 0x01, 0x0d, 0x8a, 0x0a)
+  const pairs = [
+    ['word\n', Buffer.from('word\n')],
+    ['word', '\ufeffword\r\n'],
+    [random, random],
+  ] as const
+  for (const [saved, secret] of pairs) {
+    const dir = temporaryDirectory(t)
+    writeFileSync(`${dir}/secret`, saved, { mode: 0o600 })
+    const zk = await join({ dir, secret })
+    t.teardown(() => zk.close({ timeout: 0 }))
+    const args = ['create', '--dir', dir, '--secret-file', `${dir}/secret`, '/a']
+    t.like(await vivarium(args), { code: 0, stdout: '/a\n' })
+  }
+})
+
+test('`import` and `member size` take the secret too', async (t) => {
+  const dir = temporaryDirectory(t)
+  const zk = await join({ dir, secret: 'word' })
+  t.teardown(() => zk.close({ timeout: 0 }))
+  writeFileSync(`${dir}/secret`, 'word\n', { mode: 0o600 })
+  for (const words of [
+    ['import', '/a'],
+    ['member', 'size', '1'],
+  ]) {
+    const run = (...more: string[]): ReturnType<typeof vivarium> =>
+      vivarium([...words, '--dir', dir, ...more], '{"path":"/","data":"x"}\n')
+    t.regex((await run()).stderr, /have a secret: give it with --secret-file/)
+    t.like(await run('--secret-file', `${dir}/secret`), { code: 0 })
+  }
+  t.is(zk.getDataSync('/a', { encoding: 'utf8' }).data, 'x')
+})
+
+test('a wrong or needless secret is named as the cause, without a wait for the timeout', async (t) => {
+  const causes = [
+    ['word', /USAGE: the members in .* refuse the secret in .*other: give theirs/],
+    [undefined, /USAGE: the members in .* have no secret: leave out --secret-file/],
+  ] as const
+  for (const [secret, cause] of causes) {
+    const dir = temporaryDirectory(t)
+    const zk = await join({ dir, secret })
+    t.teardown(() => zk.close({ timeout: 0 }))
+    writeFileSync(`${dir}/other`, 'other\n', { mode: 0o600 })
+    const { code, stderr } = await vivarium([
+      'rm',
+      '--dir',
+      dir,
+      '--secret-file',
+      `${dir}/other`,
+      '/a',
+    ])
+    t.is(code, 2)
+    t.regex(stderr, cause)
+  }
+})
+
+test('the refusals of another process do not end a command that has a link', async (t) => {
+  let refusals = 0
+  const statuses = async (): Promise<unknown> => {
+    return [{ id: 1, counters: { 'refused.BAD_PROOF': (refusals += 100) } }]
+  }
+  const live = { statuses } as unknown as LiveState
+  const { signal } = new AbortController()
+  t.false(await isSecretRefused(live, () => refusals >= 400, signal))
 })
 
 const NOBODY = { uid: 65_534, gid: 65_534 }

@@ -3,6 +3,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { truncateSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
+import { formsOfSecret } from '../../../lib/app/join/secret.js'
 import { readPassphrase, readSecret } from '../../../lib/cli/serve/config-files.js'
 import { planFromFlags, planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import type { ServeFlags, ServePlan } from '../../../lib/cli/serve/serve-plan.js'
@@ -33,18 +34,32 @@ function variantsOf(text: string): Buffer[] {
 const ALONE = 'dataDir=/nowhere\nclientPort=1\n'
 const SERVERS = `initLimit=1\nsyncLimit=1\nserver.1=a:1:2;3\nserver.2=b:4:5:observer\n`
 
-test('a secret is the same however it was saved, and its former form is kept', (t) => {
+function formsOf(bytes: Uint8Array | undefined, isFromFile: boolean): Buffer[] {
+  const { secret = [], otherSecrets } = formsOfSecret(bytes, isFromFile)
+  return [secret, ...otherSecrets].map((form) => Buffer.from(form))
+}
+
+test('a secret is the same however it was saved, and the forms of earlier releases are kept', (t) => {
   for (const text of ['sécret', 'two\nlines']) {
     for (const bytes of variantsOf(text)) {
-      const { secret, formerSecret = Buffer.from(text) } = readSecret(file(t, bytes))
-      t.is(secret, text)
-      t.is(Buffer.from(formerSecret).toString(), bytes.toString().replace(/\r?\n$/, ''))
+      const [tidy, trimmed] = [text, bytes.toString().replace(/\r?\n$/, '')]
+      const distinct = (...forms: (string | Buffer)[]): Buffer[] => {
+        const texts = new Set(forms.map((form) => Buffer.from(form).toString('hex')))
+        return [...texts].map((hex) => Buffer.from(hex, 'hex'))
+      }
+      t.deepEqual(formsOf(readSecret(file(t, bytes)).secret, true), distinct(tidy, trimmed, bytes))
+      t.deepEqual(formsOf(bytes, false), distinct(bytes, tidy))
     }
   }
   t.throws(() => readSecret(file(t, '\ufeff \r\n')), { message: /is empty$/ })
   const flags = { 'secret-file': file(t, 's \n') }
-  for (const { internals } of [plan(t, ALONE, flags), planFromFlags({ dir: 'd', ...flags })])
-    t.deepEqual(internals.formerSecret, new TextEncoder().encode('s '))
+  for (const each of [plan(t, ALONE, flags), planFromFlags({ dir: 'd', ...flags })])
+    t.deepEqual([each.join.secret, each.internals.isSecretFromFile], [Buffer.from('s \n'), true])
+})
+
+test('`join` accepts no weaker form of a secret that is not text, or is only blanks', (t) => {
+  for (const bytes of [Buffer.of(0x80, 0x0a, 0xfe, 0x20), Buffer.from(' \n')])
+    t.deepEqual(formsOf(bytes, false), [bytes])
 })
 
 test('blanks around the password of a key count only if the key needs them', (t) => {

@@ -1,4 +1,4 @@
-// A member with two forms of its secret links with members that know one of them, and with no others.
+// A member with several forms of its secret links with members that know one of them, and with no others.
 import { join } from 'node:path'
 import test, { type ExecutionContext } from 'ava'
 import { SocketTransport } from '../../../lib/shell/transport/socket-transport.js'
@@ -15,7 +15,7 @@ async function start(
   const addressOf = (id: number): string => `unix:${join(dir, String(id))}`
   const started = secrets.map(async (forms, index) => {
     const id = index + 1
-    const [secret, formerSecret] = forms.map((form) => Buffer.from(form))
+    const [secret, ...otherSecrets] = forms.map((form) => Buffer.from(form))
     const transport = new SocketTransport({
       identity: () => memberOf(id),
       accept: () => undefined,
@@ -23,7 +23,7 @@ async function start(
       listen: addressOf(id),
       peers: new Map((id === 1 ? listed : [1, 2]).map((each) => [each, addressOf(each)])),
       secret,
-      formerSecret,
+      otherSecrets,
     })
     const host = new Recorder()
     t.teardown(() => transport.close())
@@ -33,17 +33,17 @@ async function start(
   return Promise.all(started)
 }
 
-const BOTH = ['s', 's ']
+const ALL = ['s', 's ', 's \n']
 
 for (const [kind, listed] of [
   ['a listed peer', [1, 2]],
   ['a guest', [1]],
 ] as const) {
   test(`${kind} links if both sides have one form of the secret in common`, async (t) => {
-    for (const other of [['s'], ['s '], BOTH, ['s', '\ufeffs']]) {
+    for (const other of [['s'], ['s '], ['s \n'], ALL, [...ALL].reverse(), ['\ufeffs', 's']]) {
       for (const secrets of [
-        [BOTH, other],
-        [other, BOTH],
+        [ALL, other],
+        [other, ALL],
       ]) {
         const [first, second] = await start(t, secrets, listed)
         await Promise.all([first!.linkTo(2), second!.linkTo(1)])
@@ -55,7 +55,7 @@ for (const [kind, listed] of [
 }
 
 test('a member with another secret is refused with each form', async (t) => {
-  const [host] = await start(t, [BOTH, ['x', 'x ']], [1, 2])
+  const [host] = await start(t, [ALL, ['x', 'x ']], [1, 2])
   await host!.until(() => host!.refusals.length >= 4, 'four refusals')
   t.deepEqual([new Set(host!.refusals), host!.links], [new Set(['BAD_PROOF']), []])
 })
