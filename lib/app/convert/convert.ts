@@ -13,7 +13,6 @@ import { hexText } from './damage.js'
 import { recordsOf } from './records.js'
 import { recoverTree } from './zookeeper-directory.js'
 import type { Source } from './zookeeper-directory.js'
-import { retentionOf } from './zookeeper-tree.js'
 
 /** Takes the place of the cluster id in the backup. */
 const ORIGIN = 'Apache ZooKeeper'
@@ -57,7 +56,8 @@ export function convert(source: Source, file: string, note: (text: string) => vo
     )
   }
   let ephemerals = 0
-  for (const znode of found.znodes.values()) if (retentionOf(znode) === undefined) ephemerals += 1
+  for (const znode of found.znodes.values())
+    if (found.retentionOf(znode) === undefined) ephemerals += 1
   const voterIds = votersOf(found.znodes.get(CONFIG_PATH)?.data)
   const { path, bytes } = writeBackupSync(file, partsOf(tree, voterIds))
   const znodes = tree.size

@@ -95,7 +95,8 @@ function readCreate(reader: JuteReader, type: number, session: Long): Change {
     return { ...common, owner: CONTAINER_OWNER, parentCreated: reader.int() }
   }
   if (type !== OPCODE.createTTL) {
-    return { ...common, owner: reader.bool() ? session : 0, parentCreated: reader.int() }
+    const isEphemeral = reader.bool()
+    return { ...common, owner: isEphemeral ? session : 0, isEphemeral, parentCreated: reader.int() }
   }
   const [parentCreated, ttl] = [reader.int(), reader.long()]
   if (ttl < 1 || ttl > TTL_MS_MAX) throw badValue(`it has a txn with a time to live of ${ttl} ms`)

@@ -10,7 +10,6 @@ import { expandAcl, isOpen } from '../../core/tree/access.js'
 import { formatUsage } from '../../core/tree/quotas.js'
 import type { ZnodeRecord } from '../../core/tree/record.js'
 import { QUOTA_PATH, SYSTEM_RECORDS } from '../../core/tree/system-nodes.js'
-import { retentionOf } from './zookeeper-tree.js'
 import type { ZooKeeperTree, ZooKeeperZnode } from './zookeeper-tree.js'
 
 /** A message names at most this many znodes, and this many characters of a path. */
@@ -23,18 +22,19 @@ const SHOWN_UNITS_MAX = 200
  * @throws StorageError STORAGE with the znodes that are beyond a limit, DAMAGED with those that make no sense.
  */
 export function recordsOf(
-  { znodes }: ZooKeeperTree,
+  tree: ZooKeeperTree,
   zxid: Zxid,
   note: (text: string) => void,
 ): readonly ZnodeRecord[] {
-  checkAll(znodes)
+  checkAll(tree)
+  const { znodes } = tree
   const records = new Map(SYSTEM_RECORDS.map((record) => [record.path, record]))
   const shrunk = new Set<string>()
   for (const [path, znode] of znodes) {
-    if (retentionOf(znode) === undefined) shrunk.add(parentOf(path))
+    if (tree.retentionOf(znode) === undefined) shrunk.add(parentOf(path))
   }
   for (const [path, znode] of znodes) {
-    const retention = retentionOf(znode)
+    const retention = tree.retentionOf(znode)
     if (retention === undefined) continue
     const { acl = OPEN_ACL, pzxid } = znode
     records.set(path, {
@@ -65,13 +65,14 @@ function sameOnAllServers(path: string, { version }: ZooKeeperZnode): Partial<Zn
   return isUsage ? { data: formatUsage(0, 0) } : {}
 }
 
-function checkAll(znodes: ReadonlyMap<string, ZooKeeperZnode>): void {
+function checkAll(tree: ZooKeeperTree): void {
+  const { znodes } = tree
   const senseless: string[] = []
   const oversized: string[] = []
   for (const [path, znode] of znodes) {
     if (!znodes.has(parentOf(path))) senseless.push(`${shown(path)} has no parent`)
     if (znode.acl === undefined) senseless.push(`the ACL of ${shown(path)} is missing`)
-    const excess = retentionOf(znode) === undefined ? undefined : excessOf(path, znode)
+    const excess = tree.retentionOf(znode) === undefined ? undefined : excessOf(path, znode)
     if (excess !== undefined) oversized.push(`${shown(path)}: ${excess}`)
   }
   if (senseless.length > 0) {

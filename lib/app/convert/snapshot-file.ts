@@ -65,14 +65,15 @@ export function parseSnapshot(file: Buffer): Snapshot {
   checkMagic(bytes)
   const reader = new JuteReader(bytes.subarray(MAGIC.length))
   const checkSeal = sealsOf(bytes, reader)
-  // The id of the database and the sessions are not needed.
+  // The id of the database and the timeouts of the sessions are not needed.
   reader.long()
-  reader.vector(SESSION_BYTES, () => [reader.long(), reader.int()])
+  const sessions = reader.vector(SESSION_BYTES, () => [reader.long(), reader.int()] as const)
   const acls = new Map<Long, readonly Acl[]>([
     [OPEN_ACL_KEY, OPEN_ACL],
     ...reader.vector(ACL_BYTES_MIN, () => [reader.long(), readAcl(reader)] as const),
   ])
   const tree = new ZooKeeperTree()
+  for (const [id] of sessions) tree.sessions.add(id)
   let end = 0
   // The root has the empty path. The path `/` ends the list.
   for (let path = reader.text(); path !== '/'; path = reader.text()) {

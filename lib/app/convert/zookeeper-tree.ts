@@ -37,6 +37,8 @@ export type Change =
       readonly data: Uint8Array | undefined
       readonly acl: readonly Acl[]
       readonly owner: Long
+      /** True if `owner` is a session. */
+      readonly isEphemeral?: boolean
       readonly parentCreated: number
     }
   | { readonly kind: 'delete'; readonly path: string }
@@ -68,26 +70,30 @@ export const CONTAINER_OWNER: bigint = -(2n ** 63n)
 export const TTL_OWNER: bigint = -(2n ** 56n)
 const TTL_BITS = 40
 
-/** How long the znode is kept; `undefined` for an ephemeral. */
-export function retentionOf({ owner }: ZooKeeperZnode): Retention | undefined {
-  if (owner === 0) return KEPT
-  if (typeof owner === 'number') return undefined
-  if (owner === CONTAINER_OWNER) return CONTAINER
-  const ttl = BigInt.asUintN(TTL_BITS, owner)
-  // Release 3.5.3 added the time to live to the mark of a container.
-  return owner - ttl === TTL_OWNER || owner - ttl === CONTAINER_OWNER ? Number(ttl) : undefined
-}
-
 export class ZooKeeperTree {
   readonly znodes: Map<string, ZooKeeperZnode> = new Map()
-  readonly #ephemerals: Map<Long, Set<string>> = new Map()
+  /** The open sessions that the snapshot lists, or that have created an ephemeral in the log. */
+  readonly sessions: Set<Long> = new Set()
+  readonly #owned: Map<Long, Set<string>> = new Map()
+
+  /** How long the znode is kept; `undefined` for an ephemeral. */
+  retentionOf({ owner }: ZooKeeperZnode): Retention | undefined {
+    if (owner === 0) return KEPT
+    // The id of a session can have the same bits as a time to live.
+    if (this.sessions.has(owner)) return undefined
+    if (owner === CONTAINER_OWNER) return CONTAINER
+    const ttl = BigInt.asUintN(TTL_BITS, BigInt(owner))
+    const mark = BigInt(owner) - ttl
+    // Release 3.5.3 added the time to live to the mark of a container.
+    return mark === TTL_OWNER || mark === CONTAINER_OWNER ? Number(ttl) : undefined
+  }
 
   put(path: string, znode: ZooKeeperZnode): void {
     this.#remove(path)
     this.znodes.set(path, znode)
-    if (retentionOf(znode) !== undefined) return
-    const paths = this.#ephemerals.get(znode.owner) ?? new Set()
-    this.#ephemerals.set(znode.owner, paths.add(path))
+    if (znode.owner === 0) return
+    const paths = this.#owned.get(znode.owner) ?? new Set()
+    this.#owned.set(znode.owner, paths.add(path))
   }
 
   replay({ zxid, time, changes }: LoggedTxn): void {
@@ -125,6 +131,7 @@ export class ZooKeeperTree {
     const { path, data, acl, owner, parentCreated } = change
     const parent = this.znodes.get(parentOf(path))
     if (parent === undefined) return
+    if (change.isEphemeral === true) this.sessions.add(owner)
     // ZooKeeper leaves the parent unchanged once its counter has overflowed.
     if (parentCreated > 0) {
       parent.created = Math.max(parent.created, parentCreated)
@@ -141,9 +148,9 @@ export class ZooKeeperTree {
   }
 
   #closeSession({ session, paths }: Change & { kind: 'closeSession' }, zxid: Zxid): void {
-    for (const path of [...paths, ...(this.#ephemerals.get(session) ?? [])])
-      this.#delete(path, zxid)
-    this.#ephemerals.delete(session)
+    for (const path of [...paths, ...(this.#owned.get(session) ?? [])]) this.#delete(path, zxid)
+    this.#owned.delete(session)
+    this.sessions.delete(session)
   }
 
   #set(change: Change & { kind: 'setData' | 'setAcl' }, zxid: Zxid, time: number): void {
@@ -164,6 +171,6 @@ export class ZooKeeperTree {
     const znode = this.znodes.get(path)
     if (znode === undefined) return
     this.znodes.delete(path)
-    this.#ephemerals.get(znode.owner)?.delete(path)
+    this.#owned.get(znode.owner)?.delete(path)
   }
 }

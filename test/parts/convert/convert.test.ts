@@ -95,18 +95,32 @@ test('a snapshot that was written during txns gives the exact tree together with
 })
 
 test('kinds are kept, and ephemerals of sessions with 64-bit ids are left out', (t) => {
-  const owners = [CONTAINER_OWNER, TTL_OWNER + 5000n, CONTAINER_OWNER + 7000n, SESSION, 7]
+  const owners = [
+    CONTAINER_OWNER,
+    TTL_OWNER + 5000n,
+    CONTAINER_OWNER + 7000n,
+    SESSION,
+    7,
+    -(2n ** 60n),
+  ]
   const txns = owners.map((owner, at) => {
     return txnOf(at + 1, creation(`/n${at}`, { owner, parentCreated: at + 1 }))
   })
-  const log = logOf([txnOf(6)])
-  const { records, ephemerals } = converted(t, { 'snapshot.5': snapshotAfter(txns), 'log.6': log })
+  const log = logOf([txnOf(7)])
+  const { records, ephemerals } = converted(t, { 'snapshot.6': snapshotAfter(txns), 'log.7': log })
   t.deepEqual(
     owners.map((_, at) => records.get(`/n${at}`)?.retention),
-    [-1, 5000, 7000, undefined, undefined],
+    [-1, 5000, 7000, undefined, undefined, undefined],
   )
-  t.is(ephemerals, 2)
-  t.like(records.get('/'), { created: 5, pzxid: 6 })
+  t.is(ephemerals, 3)
+  t.like(records.get('/'), { created: 6, pzxid: 7 })
+})
+
+test('an ephemeral is left out if only the log knows its session', (t) => {
+  const snapshot = snapshotOf(emptyTree().znodes, undefined, [])
+  const log = logOf([txnOf(1, creation('/e', { owner: SESSION }))])
+  const { ephemerals, records } = converted(t, { 'snapshot.0': snapshot, 'log.1': log })
+  t.deepEqual([ephemerals, records.has('/e')], [1, false])
 })
 
 test('a session’s end deletes its ephemerals also if the txn does not list them, as in 3.5', (t) => {

@@ -9,8 +9,8 @@ import { JuteWriter } from '../../../lib/shell/jute/writer.js'
 import { OPEN_ACL } from '../../../lib/core/protocol/acl.js'
 import type { Acl } from '../../../lib/core/protocol/acl.js'
 
-/** A session of the server with the id 200. */
-export const SESSION: Long = BigInt.asIntN(64, 0xc8_12_34_56_78_9a_00_01n)
+/** A session of the server with the id 255, on a machine that has just booted. It has the bits of a time to live. */
+export const SESSION: Long = BigInt.asIntN(64, 0xff_00_00_09_27_c0_00_01n)
 
 export function bytesOf(write: (writer: JuteWriter) => void): Buffer {
   const writer = new JuteWriter()
@@ -46,12 +46,13 @@ export function txnOf(zxid: number, ...changes: readonly Change[]): LoggedTxn {
 export function snapshotOf(
   znodes: Iterable<readonly [string, ZooKeeperZnode]>,
   acls: readonly (readonly Acl[] | undefined)[] = [...znodes].map(([, { acl }]) => acl),
+  sessions: readonly Long[] = [SESSION],
 ): Buffer {
   const table = [...new Set(acls)].filter((acl) => acl !== undefined)
   const content = bytesOf((to) => {
     to.bytes(Buffer.from('ZKSN\0\0\0\x02', 'latin1'))
     to.long(-1)
-    to.vector([SESSION], (_, id) => [to.long(id), to.int(30_000)])
+    to.vector(sessions, (_, id) => [to.long(id), to.int(30_000)])
     to.vector(table, (_, acl) => [to.long(table.indexOf(acl) + 1), writeAcl(to, acl)])
     for (const [path, znode] of znodes) {
       to.ustring(path === '/' ? '' : path)
