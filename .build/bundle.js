@@ -6,6 +6,7 @@
  *   this is one file.
  * - `shell/thread/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also for `dist/commonjs`, and in `dist/lib`. Node
  *   starts a thread faster if its file is CommonJS.
+ * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its workers.
  * - `dist/module/cli/lock-guard.js`: the program that `vivarium lock` starts.
  */
 import { build } from 'esbuild'
@@ -31,15 +32,16 @@ const commonjs = {
 }
 
 await writeModules()
-await writeThread()
+await writeBundle('shell/thread/replica-thread')
+await writeBundle('cluster/worker')
 await writeGuard()
 await writeCommonjs(join(root, 'dist/commonjs'))
 
-async function writeThread() {
-  const file = 'shell/thread/replica-thread.bundle.cjs'
+async function writeBundle(name) {
+  const file = `${name}.bundle.cjs`
   await build({
     ...commonjs,
-    entryPoints: [join(from, 'shell/thread/replica-thread.js')],
+    entryPoints: [join(from, `${name}.js`)],
     outfile: join(from, file),
     define: { 'import.meta.url': 'ownUrl' },
     banner: { js: "const ownUrl = require('node:url').pathToFileURL(__filename).href" },

@@ -19,6 +19,7 @@ function run(command, ...args) {
 
 if (run('npm', 'run', '--silent', 'build') !== 0) process.exit(1)
 writeFileSync(join(from, THREAD), "import('./replica-thread.js')\n")
+writeFileSync(join(from, 'cluster/worker.bundle.cjs'), "require('./worker.js')\n")
 cpSync(from, copy, { recursive: true })
 for (const entry of [...publicEntries, 'cli/index.js']) {
   const published = entry.replace('/index.js', '.js')

@@ -37,7 +37,7 @@ export function places(urlOf) {
       onLoad({ filter: /\.js$/ }, ({ path }) => {
         const text = readFileSync(path, 'utf8')
         const place = slashed(relative(from, path))
-        // `--import` loads this one from its own place, with parameters in the URL.
+        // A primary process of 0.2.0 loads this one from its own place, with parameters in the URL.
         if (place === 'cluster/worker.js' || !text.includes('import.meta.url')) return undefined
         return { contents: text.replaceAll('import.meta.url', urlOf(place)) }
       })

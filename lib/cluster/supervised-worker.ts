@@ -7,6 +7,7 @@
 import cluster from 'node:cluster'
 import type { Worker } from 'node:cluster'
 import { randomInt } from 'node:crypto'
+import { fileURLToPath } from 'node:url'
 import { ownFile } from '../shell/thread/own-file.js'
 import type { Status } from '../app/session/handle.js'
 import { warn } from '../app/api/warning.js'
@@ -315,17 +316,22 @@ const DRAIN_SHARE = 0.7
  * Restores the settings of node:cluster afterwards, because the application may use them too.
  */
 function forkWorker({ exec, args, execArgv, env, stopMs }: Program, number: number): Worker {
-  const preload = ownFile('./worker.js', import.meta.url)
-  preload.searchParams.set('drainMs', String(Math.floor(stopMs * DRAIN_SHARE)))
+  const preload = fileURLToPath(ownFile('./worker.bundle.cjs', import.meta.url))
   cluster.setupPrimary()
   const before = cluster.settings
   cluster.setupPrimary({
     exec,
     args: [...args],
-    execArgv: [...execArgv, '--import', preload.href],
+    // With `--import`, Node would load the program as an ES module, and bypass the hooks of `require`. Our flag comes
+    // first, because ts-node puts its own script into `execArgv`, and Node reads no flag after a script.
+    execArgv: ['--require', preload, ...execArgv],
   })
   try {
-    const worker = cluster.fork({ NODE_APP_INSTANCE: String(number - 1), ...env })
+    const worker = cluster.fork({
+      NODE_APP_INSTANCE: String(number - 1),
+      ...env,
+      VIVARIUM_DRAIN_MS: String(Math.floor(stopMs * DRAIN_SHARE)),
+    })
     closeUntakenConnections(worker.process)
     return worker
   } finally {

@@ -1,5 +1,5 @@
 /**
- * `startWorkers` loads this file into its workers before their program (`--import`). This file learns of the program's
+ * `startWorkers` loads this file into its workers before their program (`--require`). This file learns of the program's
  * replicas through `node:diagnostics_channel`, so the program need not register them.
  *
  * Threads and child processes of a worker inherit its flags, and load this file too. There it does nothing.
@@ -14,7 +14,9 @@ import { WorkerReporter } from './worker-reporter.js'
 const REPORT_MS = 200
 
 if (cluster.worker !== undefined) {
-  const drainMs = Number(new URL(import.meta.url).searchParams.get('drainMs'))
+  // A primary process of 0.2.0 may outlive an upgrade of the package. It imports this file with the time in the URL.
+  const inUrl = new URL(import.meta.url).searchParams.get('drainMs')
+  const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
   const reporter = new WorkerReporter(cluster.worker, drainMs)
   subscribe('vivarium:replica', (message) => reporter.joined(message as ReplicaMessage))
   subscribe('vivarium:ready', () => reporter.serves())
