@@ -11,14 +11,18 @@ import { createRequire } from 'node:module'
 import type * as Croner from 'croner'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
+import { translate, warningFor } from './cron-dialects.js'
 import { DAY_MS, TimeZone } from './time-zone.js'
 import { dateOf } from '../common/time.js'
 
 const SECOND_MS = 1000
 
 export class Cron {
+  /** The expression in a form that every release can read. */
   readonly expression: string
   readonly timeZone: string
+  /** Each one says how the expression or the time zone was understood, if the caller may have meant something else. */
+  readonly warnings: readonly string[]
   readonly #zone: TimeZone
   /** Matches local times, which are written as if they were UTC. */
   readonly #local: Croner.Cron
@@ -36,13 +40,13 @@ export class Cron {
     if (typeof expression !== 'string') {
       throw badArguments(`a cron expression must be a string, not ${describe(expression)}`)
     }
-    this.expression = expression.trim()
     this.#zone = new TimeZone(timeZone)
     this.timeZone = this.#zone.name
     // `require` is used because a dynamic import does not work in a CommonJS file under Jest.
     const { Cron: Parsed, CronPattern } = createRequire(import.meta.url)('croner') as typeof Croner
     const problem = `cron expression ${describe(expression)}`
     try {
+      this.expression = translate(expression.trim())
       this.#local = new Parsed(this.expression, { utcOffset: 0 })
       this.#date = new Parsed(this.expression, { timezone: this.timeZone }).getOnce()?.getTime()
       this.#isEveryHour =
@@ -50,6 +54,7 @@ export class Cron {
     } catch (error) {
       throw badArguments(`${problem}: ${reasonOf(error)}`)
     }
+    this.warnings = [warningFor(expression.trim()), this.#zone.warning].flatMap((one) => one ?? [])
     const fields = this.expression.split(/\s+/)
     this.#repeats = this.#isEveryHour || /^[*?]/.test(fields[fields.length > 5 ? 1 : 0] ?? '')
     if (now !== undefined && this.after(now) === Infinity)

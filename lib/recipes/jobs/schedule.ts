@@ -10,6 +10,7 @@ import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
+import { warn } from '../../app/api/warning.js'
 import type { Stat } from '../common/persistent-watch.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Cron } from './cron.js'
@@ -105,7 +106,7 @@ async function start(
   stop: AbortSignal,
 ): Promise<never> {
   checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
-  const { signal, timeZone = 'UTC', missed = 'once', onError = warn } = options ?? {}
+  const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
   checkJob("a schedule's name", name, job)
   if (missed !== 'once' && missed !== 'skip') {
     throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
@@ -114,6 +115,7 @@ async function start(
     throw badArguments(`option 'onError' must be a function, not ${describe(onError)}`)
   }
   const cron = new Cron(expression, timeZone, session.clock.wall())
+  for (const warning of cron.warnings) warn(`the schedule ${describe(name)}: ${warning}`)
   const path = `/schedules/${name}`
   const plan = { path, cron, job, missed, onError, signal }
   if (!session.hasWholeTree) await createState(session, path, stop)
@@ -213,9 +215,8 @@ async function run(
   }
 }
 
-function warn(error: unknown, { time }: ScheduledRun<Coordinator>): void {
-  const message = `the scheduled run of ${time.toISOString()} has failed: ${explain(error)}`
-  process.emitWarning(message, { type: 'VivariumWarning' })
+function warnOfFailure(error: unknown, { time }: ScheduledRun<Coordinator>): void {
+  warn(`the scheduled run of ${time.toISOString()} has failed: ${explain(error)}`)
 }
 
 interface State {

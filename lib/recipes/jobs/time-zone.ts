@@ -11,8 +11,16 @@ export interface ClockChange {
   readonly newOffsetMs: number
 }
 
+/**
+ * Intl accepts some abbreviations, although several zones use them. It takes `BST` for Bangladesh, and `EST` for a zone
+ * without summer time. The exceptions here mean what people expect.
+ */
+const ABBREVIATION = /^(?!GMT|UCT|WET|CET|MET|EET|HST)[a-z]{2}T$/i
+
 export class TimeZone {
   readonly name: string
+  /** Says how the name was understood, if the caller may have meant another zone. */
+  readonly warning: string | undefined
   readonly #format: Intl.DateTimeFormat
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the time zone is unknown. */
@@ -25,6 +33,9 @@ export class TimeZone {
       throw badArguments(`${expected}, not ${describe(timeZone)}`)
     }
     this.name = this.#format.resolvedOptions().timeZone
+    this.warning = ABBREVIATION.test(timeZone)
+      ? `option 'timeZone' is the abbreviation ${describe(timeZone)}, which is taken for ${this.name}. Write '${this.name}' if you mean that zone. Otherwise write the name of your zone, such as 'Europe/London' or 'America/New_York'`
+      : undefined
   }
 
   /** Returns the change within a day before or after `ms`. If there is none, `at` is −Infinity. */

@@ -1,5 +1,6 @@
 // Cron expressions: no time is lost or doubled when the clocks are changed.
 import test from 'ava'
+import { CronPattern } from 'croner'
 import { Cron } from '../../../../lib/recipes/jobs/cron.js'
 
 const HOUR = 3_600_000
@@ -69,4 +70,78 @@ test('an expression with a year has no time before or after that year', (t) => {
   const cron = new Cron('0 0 0 1 1 * 2040', 'UTC')
   t.is(cron.until(Date.parse('2039-01-01T00:00Z')), -Infinity)
   t.is(cron.after(Date.parse('2041-01-01T00:00Z')), Infinity)
+})
+
+/** Each row has an expression, its stored form, and its first three times in 2030, whose first day is a Tuesday. */
+const COPIED: readonly (readonly [string, string, string])[] = [
+  ['0/15 * * * *', '0-59/15 * * * *', '01-01T00:15 01-01T00:30 01-01T00:45'],
+  ['5/25,7 * * * *', '5-59/25,7 * * * *', '01-01T00:05 01-01T00:07 01-01T00:30'],
+  ['/20 * * * *', '*/20 * * * *', '01-01T00:20 01-01T00:40 01-01T01:00'],
+  ['0 3/20 * * *', '0 3-23/20 * * *', '01-01T03:00 01-01T23:00 01-02T03:00'],
+  ['0 0 1/30 * *', '0 0 1-31/30 * *', '01-31T00:00 02-01T00:00 03-01T00:00'],
+  ['0 0 1 FEB/5 *', '0 0 1 FEB-12/5 *', '02-01T00:00 07-01T00:00 12-01T00:00'],
+  ['0 0/5 * * * ?', '0 0-59/5 * * * ?', '01-01T00:05 01-01T00:10 01-01T00:15'],
+  ['9/50 * * * * *', '9-59/50 * * * * *', '01-01T00:00:09 01-01T00:00:59 01-01T00:01:09'],
+  ['0 0 9 1/1 * ? *', '0 0 9 1-31/1 * ? *', '01-01T09:00 01-02T09:00 01-03T09:00'],
+  ['0 0 9 * * ? 2028/2', '0 0 9 * * ? 2028-9999/2', '01-01T09:00 01-02T09:00 01-03T09:00'],
+  ['0 9 * March,June Sunday', '0 9 * Mar,Jun Sun', '03-03T09:00 03-10T09:00 03-17T09:00'],
+  ['0 9 * * saturday-sunday', '0 9 * * sat-sun', '01-05T09:00 01-06T09:00 01-12T09:00'],
+  ['0 9 1-7 * +MON', '0 9 1-7 * +MON', '01-07T09:00 02-04T09:00 03-04T09:00'],
+  ['0  9-17/4\t* * MON-FRI/2', '0  9-17/4\t* * MON-FRI/2', '01-02T09:00 01-02T13:00 01-02T17:00'],
+]
+
+for (const [expression, stored, expected] of COPIED) {
+  test(`${expression} has its usual times, and is stored in a form that croner reads`, (t) => {
+    const cron = new Cron(expression, 'UTC')
+    let time = Date.parse('2030-01-01T00:00Z')
+    const next = (): string => new Date((time = cron.after(time))).toISOString().slice(5, 19)
+    t.is([next(), next(), next()].map((one) => one.replace(/:00$/, '')).join(' '), expected)
+    t.is(cron.expression, stored)
+    t.notThrows(() => new CronPattern(stored))
+    t.deepEqual(cron.warnings, [])
+  })
+}
+
+test('a form of another scheduler that has no sure meaning here is refused with its cause', (t) => {
+  for (const [expression, cause] of [
+    ['0 0 * * 1/2', /disagree on the weekdays of "1\/2"/],
+    ['0 0 0 ? * MON/2', /disagree on the weekdays of "MON\/2"/],
+    ['CRON_TZ=Europe/Berlin 0 3 * * *', /option 'timeZone'/],
+    ['TZ=UTC 0 3 * * *', /option 'timeZone'/],
+    ['@every 5m', /@every is not supported/],
+    ['0 22-2 * * *', /larger than to value: '22-2'/],
+    ['0 0 0 L-3 * ?', /values of their own in day-of-month \('L-3'\)/],
+    ['0 0 0/5 * *', /Invalid value for day: 0/],
+    ['0/0 * * * *', /illegal stepping: 0/],
+  ] as const) {
+    const error = t.throws(() => new Cron(expression, 'UTC'), { code: 'BAD_ARGUMENTS' })
+    t.regex(error.message, cause)
+    t.true(error.message.startsWith(`cron expression "${expression}": `))
+  }
+})
+
+test('an expression has a warning only if Quartz or AWS understands it otherwise', (t) => {
+  const warningOf = (expression: string): string => new Cron(expression, 'UTC').warnings.join()
+  for (const weekdays of ['2', '2-6', '6L', '6#3', 'SUN,7', '2 *'])
+    t.regex(warningOf(`0 0 12 ? * ${weekdays}`), /Here 1 is Monday.*In Quartz 1 is Sunday/)
+  for (const expression of ['0 12 * * ? *', '0 12 ? * 2 *'])
+    t.regex(warningOf(expression), /the first is taken for the seconds/)
+  for (const expression of ['0 12 ? * 2', '0 0 12 * * 2', '0 0 12 ? * FRI#3', '0 0 12 1 * ?'])
+    t.is(warningOf(expression), '')
+})
+
+test('an abbreviation of a time zone keeps its meaning, and has a warning that names the zone', (t) => {
+  for (const [abbreviation, zone] of [
+    ['BST', 'Asia/Dhaka'],
+    ['ast', 'America/Anchorage'],
+    ['NST', 'Pacific/Auckland'],
+    ['CST', 'America/Chicago'],
+  ] as const) {
+    const { timeZone, warnings } = new Cron('0 9 * * *', abbreviation)
+    t.is(timeZone, zone)
+    t.regex(warnings.join(), new RegExp(`"${abbreviation}", which is taken for ${zone}\\. Write`))
+  }
+  for (const zone of ['IST', 'EST', 'MST']) t.is(new Cron('0 9 * * *', zone).warnings.length, 1)
+  for (const zone of ['UTC', 'GMT', 'CET', 'EST5EDT', 'Asia/Dhaka', 'Asia/Beirut'])
+    t.deepEqual(new Cron('0 9 * * *', zone).warnings, [])
 })
