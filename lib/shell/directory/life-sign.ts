@@ -7,7 +7,7 @@
  * - On Linux without /proc, an unknown pid proves nothing, because it may belong to another pid namespace. The file is
  *   deleted before the socket is closed. So only the end of the process leaves a file without a listener.
  */
-import { existsSync } from 'node:fs'
+import { existsSync, statSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { groupOf } from '../storage/file-access.js'
@@ -36,6 +36,7 @@ export function showLife(dir: string, id: number): () => void {
   } catch {
     // The directory has no room or no support for sockets.
   }
+  forgetSocketStatus(dir)
   return () => {
     try {
       file?.release()
@@ -44,6 +45,20 @@ export function showLife(dir: string, id: number): () => void {
     }
     server.close()
     directory?.close()
+    forgetSocketStatus(dir)
+  }
+}
+
+/**
+ * If the last status that a thread has read is that of a socket, Node's loader of modules may stop following symbolic
+ * links. A package that pnpm has linked is then loaded twice, or does not find its dependencies. So this function reads
+ * another status.
+ */
+function forgetSocketStatus(dir: string): void {
+  try {
+    statSync(dir)
+  } catch {
+    // The directory was removed, and so no socket was found in it.
   }
 }
 
