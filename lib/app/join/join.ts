@@ -86,7 +86,8 @@ export function join(options: AttachOptions): Promise<Session>
  * @throws ZooKeeperError `DAMAGED` if a data file is damaged.
  * @throws ZooKeeperError `STORAGE` if a file cannot be read or written.
  * @throws ZooKeeperError `INSECURE` if the address is open to the network without `secret`, `tls` or `insecure`.
- * @throws ZooKeeperError `INSTALLATION` if the worker's entry file or the native addon is missing.
+ * @throws ZooKeeperError `INSTALLATION` if the worker's entry file or the native addon is missing, or if Node forbids
+ *   threads or addons.
  * @throws `signal.reason` if the signal is aborted.
  */
 export function join(options: JoinOptions): Promise<Session>

@@ -23,6 +23,9 @@ const GROUP_WRITES = 0o020
 const STICKY = 0o1000
 const REFUSED = /^(EACCES|EPERM|EROFS)$/
 
+export const PERMISSIONS_ADVICE =
+  "With Node's --permission, a replica needs --allow-worker and --allow-addons, and --allow-fs-read and --allow-fs-write for its directory"
+
 /** Creates a file and opens it for writing. Its mode does not depend on the umask. */
 export function openNewFile(path: string): number {
   const file = openSync(path, 'wx', 0o600)
@@ -78,6 +81,12 @@ export function checkWritable(path: string): void {
 /** If missing permissions on `path` explain `cause`, returns an error that names them; otherwise `undefined`. */
 export function accessErrorOf(path: string, cause: unknown): StorageError | undefined {
   const code = codeOf(cause)
+  if (code === 'ERR_ACCESS_DENIED')
+    return new StorageError(
+      'STORAGE',
+      `Node denies access to ${path}. ${PERMISSIONS_ADVICE}`,
+      cause,
+    )
   // Every SQLite error is examined, because SQLite does not say whether permissions are the reason.
   if (!REFUSED.test(code) && !code.startsWith('SQLITE')) return undefined
   const problem = findProblem(path)

@@ -7,8 +7,9 @@
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import type Database from 'better-sqlite3'
-import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { codeOf, isError, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { PERMISSIONS_ADVICE } from './file-access.js'
 
 type Sqlite = typeof Database
 export type Versions = Readonly<Record<string, string | undefined>>
@@ -20,15 +21,16 @@ export interface Packages {
   readonly is12Compiled: () => boolean
 }
 
+/** The native part of version 13. The first connection gives it five functions, of which the fourth makes rows. */
+interface Addon {
+  isInitialized: boolean
+  initialize: (...helpers: unknown[]) => void
+}
+
 const INSTALLED: Packages = {
-  load13: () => withBinary(load('better-sqlite3-13')),
-  load12: () => withBinary(load('better-sqlite3')),
-  is12Compiled: () => {
-    const main: string = Reflect.apply(createRequire(import.meta.url).resolve, undefined, [
-      'better-sqlite3',
-    ])
-    return existsSync(main.replace(/lib.index\.js$/, 'build/config.gypi'))
-  },
+  load13,
+  load12: () => checked(load('better-sqlite3')),
+  is12Compiled: () => existsSync(fileOf('better-sqlite3', 'build/config.gypi')),
 }
 
 const MISSING_ADVICE =
@@ -105,13 +107,51 @@ function runtimeOf({ bun, deno, node }: Versions): string {
 }
 
 /** A bundler must not see the name, because it would fail for the version that is not installed. */
-function load(name: string): Sqlite {
+function load(name: string): unknown {
   return Reflect.apply(createRequire(import.meta.url), undefined, [name])
 }
 
-/** The package loads its binary only for the first connection. */
-function withBinary(Connection: Sqlite): Sqlite {
-  new Connection(':memory:').close()
+function fileOf(name: string, file: string): string {
+  const main: string = Reflect.apply(createRequire(import.meta.url).resolve, undefined, [name])
+  return main.replace(/lib.index\.js$/, file)
+}
+
+function load13(): Sqlite {
+  const Connection = load('better-sqlite3-13')
+  try {
+    return checked(Connection)
+  } catch (error) {
+    if (!isError(error) || error.name !== 'EvalError') throw error
+    makeRowsWithoutCode()
+    return checked(Connection)
+  }
+}
+
+/**
+ * Version 13 generates code for the rows of each statement, which `--disallow-code-generation-from-strings` forbids. It
+ * has no option for that, so this function replaces its maker of rows.
+ */
+function makeRowsWithoutCode(): void {
+  const binding = load(fileOf('better-sqlite3-13', 'lib/binding.js')) as { getBinding(): Addon }
+  const addon = binding.getBinding()
+  const { initialize } = addon
+  addon.initialize = (...helpers) => initialize(...helpers.with(3, rowMakerFor))
+  addon.isInitialized = false
+}
+
+function rowMakerFor(...columns: string[]): (...values: unknown[]) => object {
+  return (...values) => Object.fromEntries(columns.map((column, index) => [column, values[index]]))
+}
+
+/** Reads a row, because the package loads its binary only for the first connection. */
+function checked(exported: unknown): Sqlite {
+  const Connection = exported as Sqlite
+  const database = new Connection(':memory:')
+  try {
+    database.prepare('SELECT 1').get()
+  } finally {
+    database.close()
+  }
   return Connection
 }
 
@@ -120,6 +160,10 @@ function isMissing(error: unknown): boolean {
 }
 
 function refusal(major: number, versions: Versions, cause: unknown, advice: string): Error {
+  if (codeOf(cause) === 'ERR_DLOPEN_DISABLED') {
+    const message = `a replica needs the native addon of SQLite, but Node forbids addons. Do not pass --no-addons. ${PERMISSIONS_ADVICE}`
+    return new ZooKeeperError('INSTALLATION', message, { cause })
+  }
   const what = reasonOf(cause).replace(/(\. Tried:)?\n.*/s, '')
   const message = `${runtimeOf(versions)} needs better-sqlite3 ${major}, which cannot be loaded (${what}). ${advice}`
   return new ZooKeeperError('INSTALLATION', message, { cause })

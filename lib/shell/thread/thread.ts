@@ -8,10 +8,12 @@
 import { Worker } from 'node:worker_threads'
 import type { WorkerOptions } from 'node:worker_threads'
 import zlib from 'node:zlib'
+import { codeOf } from '../../core/base/kind.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { performance } from '../time/real-time.js'
 import { showLife } from '../directory/life-sign.js'
+import { PERMISSIONS_ADVICE } from '../storage/file-access.js'
 import { openingFailureOf } from './opening-failure.js'
 import { ownFile } from './own-file.js'
 import {
@@ -172,9 +174,15 @@ export class ReplicaThread extends ViewChannel {
   }
 }
 
-/** Turbopack replaces `new Worker(…)` with code that fails for a file that it has not bundled. */
+/** @throws ZooKeeperError INSTALLATION if Node's permission model forbids threads. */
 function startWorker(file: URL, options: WorkerOptions): Worker {
-  return Reflect.construct(Worker, [file, options])
+  try {
+    // Turbopack replaces `new Worker(…)` with code that fails for a file that it has not bundled.
+    return Reflect.construct(Worker, [file, options])
+  } catch (error) {
+    if (codeOf(error) !== 'ERR_ACCESS_DENIED') throw error
+    throw refusal(`a replica runs in a thread, but Node forbids threads. ${PERMISSIONS_ADVICE}`)
+  }
 }
 
 /** The exit listener of the process. There is one for all replicas, and none without replicas. */
