@@ -34,7 +34,7 @@ const INSTALLED: Packages = {
 }
 
 const MISSING_ADVICE =
-  'Install the dependencies again with this version of Node, and do not omit the optional ones. ' +
+  'Install the dependencies again with this version of Node, and do not omit the optional ones (--omit=optional). ' +
   'A bundler must leave vivarium out (mark it as external)'
 
 let loaded: Sqlite | undefined

@@ -4,13 +4,19 @@ import type { ErrorCode } from '../../core/protocol/error-code.js'
 
 export type StorageErrorCode = Extract<
   ErrorCode,
-  'SLOT_TAKEN' | 'FOREIGN_REPLICA' | 'NEWER_FORMAT' | 'OLDER_FORMAT' | 'DAMAGED' | 'STORAGE'
+  | 'SLOT_TAKEN'
+  | 'FOREIGN_REPLICA'
+  | 'NEWER_FORMAT'
+  | 'OLDER_FORMAT'
+  | 'DAMAGED'
+  | 'STORAGE'
+  | 'INSTALLATION'
 >
 
 /**
  * SLOT_TAKEN: another process or replica holds the files. FOREIGN_REPLICA: they belong to another replica or set
  * of voters. NEWER_FORMAT, OLDER_FORMAT: another version wrote them. DAMAGED: not a valid database of Vivarium.
- * STORAGE: the disk failed.
+ * STORAGE: the disk failed. INSTALLATION: SQLite cannot be loaded.
  */
 export class StorageError extends Error {
   override readonly name = 'StorageError'
@@ -27,6 +33,7 @@ export function storageErrorOf(path: string, error: unknown): StorageError {
   if (error instanceof StorageError) return error
   const reason = codeOf(error)
   const text = reasonOf(error)
+  if (reason === 'INSTALLATION') return new StorageError('INSTALLATION', text, error)
   if (reason.startsWith('SQLITE_BUSY') || reason.startsWith('SQLITE_LOCKED')) {
     return new StorageError('SLOT_TAKEN', `${path} is held by another process`, error)
   }

@@ -175,8 +175,20 @@ test('a missing part of the installation is named, with a solution', async (t) =
   t.regex(await attempt(bundled), expected)
   t.regex(
     await attempt(otherProject(t, SQLITE_PACKAGE)),
-    /^INSTALLATION .*better-sqlite3.*do not omit the optional/,
+    /^INSTALLATION .*better-sqlite3.*--omit=optional/,
   )
+})
+
+test('a command without SQLite blames the installation, and not the directory', async (t) => {
+  const dir = temporaryDirectory(t)
+  await run(process.execPath, ['module.mjs', dir], { cwd: project })
+  const command = join(
+    otherProject(t, SQLITE_PACKAGE),
+    'node_modules/vivarium',
+    manifest.bin.vivarium,
+  )
+  const error = await t.throwsAsync(run(process.execPath, [command, 'inspect', '--dir', dir]))
+  t.regex(error.message, /^vivarium: INSTALLATION: Node .* needs better-sqlite3.*--omit=optional/m)
 })
 
 test('an addon without a binary is named, with a solution', async (t) => {
