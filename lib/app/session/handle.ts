@@ -3,13 +3,19 @@ import type { MessagePort } from 'node:worker_threads'
 import type { PeerStatus, ReplicaRole, StalledVoter } from '../../core/replica/view-message.js'
 import type { Digest } from '../../core/tree/txn.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
+import type { AlwaysSet, Unchecked } from './compatible-types.js'
 import type { Session } from './session.js'
+
+interface Stalls {
+  /** While there is no leader: the voters of this directory whose processes live and do not answer, ascending by id. */
+  readonly stalled?: unknown
+}
 
 /**
  * `lastZxid`, `digest` and the fields from `sessions` to `bytes` describe the state in this thread at this moment, and
  * are consistent with each other. The other fields come from the replica's last report, which was made at `at`.
  */
-export interface Status {
+export interface Status extends AlwaysSet<Stalls, readonly StalledVoter[]> {
   /** 0 until the replica's first report. */
   readonly id: number
   readonly role: ReplicaRole
@@ -39,8 +45,6 @@ export interface Status {
   readonly lastCommitted: Zxid
   /** While there is no leader: a text for operators that says which members or events the replica waits for. */
   readonly waitingFor: string | undefined
-  /** While there is no leader: the voters of this directory whose processes live and do not answer, ascending by id. */
-  readonly stalled: readonly StalledVoter[]
   /** Newest txn applied to this View's tree. */
   readonly lastZxid: Zxid
   readonly digest: Digest
@@ -55,8 +59,11 @@ export interface Status {
   readonly ephemerals: number
   /** Approximate memory of this thread's copy of the state. The replica's thread has another copy of the same size. */
   readonly bytes: number
-  /** This member's limit on `bytes` (option `maxStateBytes`). Writes are refused by the limit of the leader. */
-  readonly bytesLimit: number
+  /**
+   * This member's limit on `bytes` (option `maxStateBytes`). Writes are refused by the limit of the leader. It is always
+   * a number. Only a test double may leave it out.
+   */
+  readonly bytesLimit?: Unchecked
   /** Why the replica has stopped for good. It then has no role, no leader and no links. */
   readonly error?: Error
   /** Wall clock, ms, of the replica's last report; 0 before the first. */

@@ -28,6 +28,7 @@ import {
   markIncomplete,
 } from '../../shell/directory/ensemble-file.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from './restore-record.js'
+import type { Unchecked } from '../session/compatible-types.js'
 
 /** The event loop runs at least this often, unless a single step takes longer. */
 const TURN_MS = 20
@@ -60,8 +61,8 @@ export interface CheckedBackup {
 export interface Restored extends CheckedBackup {
   readonly clusterId: string
   readonly voterIds: readonly number[]
-  /** All fencing tokens of the new ensemble are greater than this one. */
-  readonly tokensAbove: Zxid
+  /** All fencing tokens of the new ensemble are greater than this number. Only a test double may leave it out. */
+  readonly tokensAbove?: Unchecked
 }
 
 /** The member from whose files a recovery has made the backup. */

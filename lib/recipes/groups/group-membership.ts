@@ -10,6 +10,7 @@ import { op } from '../../app/api/op.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Created } from '../../app/api/outcome.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { checkSession, quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
@@ -81,7 +82,7 @@ export type GroupEvents<S extends Coordinator = DefaultSession> = {
  * On a client, `members` throws until the group was read: await `ready()` or `join()` first. Its events report net
  * differences.
  */
-export class GroupMembership<S extends Coordinator = DefaultSession> {
+export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   readonly path: string
   /** The session that the program has given to the constructor. */
   readonly #first: Coordinator

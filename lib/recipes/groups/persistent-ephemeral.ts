@@ -14,6 +14,7 @@ import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { isCoordinator } from '../../app/session/coordinator.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { mirrored } from '../common/mirrors.js'
@@ -48,7 +49,7 @@ export type PersistentEphemeralEvents<S extends Coordinator = DefaultSession> = 
  *
  * Not guaranteed: that the znode exists all the time. `token` identifies the present one.
  */
-export class PersistentEphemeral<S extends Coordinator = DefaultSession> {
+export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   readonly path: string
   readonly #opener: SessionOpener<S>
   readonly #timeout: number | undefined

@@ -12,6 +12,7 @@ import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
 import type { Stat } from '../common/persistent-watch.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Cron } from './cron.js'
 import { stepOf } from './due-time.js'
@@ -78,6 +79,21 @@ export type ScheduledJob<S extends Coordinator = DefaultSession> = (
  * @throws `signal.reason` if the signal is aborted.
  * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
+export function schedule<S extends AnySession<S> = DefaultSession>(
+  session: S,
+  name: string,
+  expression: string,
+  job: ScheduledJob<S>,
+  options?: ScheduleOptions<S>,
+): Promise<never>
+/** `Parameters` and `bind` see only this signature. There the job gets a `Session`. */
+export function schedule<S extends AnySession<S> = DefaultSession>(
+  session: S,
+  name: string,
+  expression: string,
+  job: ScheduledJob,
+  options?: ScheduleOptions,
+): Promise<never>
 export function schedule<S extends Coordinator = DefaultSession>(
   session: S,
   name: string,

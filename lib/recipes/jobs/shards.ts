@@ -10,6 +10,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { Cache } from '../state/cache.js'
 import { GroupMembership } from '../groups/group-membership.js'
@@ -56,6 +57,21 @@ export type ShardJob<S extends Coordinator = DefaultSession> = (
  * @throws `signal.reason` if the signal is aborted.
  * @throws ZooKeeperError `SESSION_CLOSED` if the session is closed, or `REPLICA_FAILED` if its replica fails.
  */
+export function shards<S extends AnySession<S> = DefaultSession>(
+  session: S,
+  name: string,
+  count: number,
+  job: ShardJob<S>,
+  options?: ShardsOptions,
+): Promise<never>
+/** `Parameters` and `bind` see only this signature. There the job gets a `Session`. */
+export function shards<S extends AnySession<S> = DefaultSession>(
+  session: S,
+  name: string,
+  count: number,
+  job: ShardJob,
+  options?: ShardsOptions,
+): Promise<never>
 export function shards<S extends Coordinator = DefaultSession>(
   session: S,
   name: string,

@@ -7,6 +7,7 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import { onAbort } from '../../app/api/abort.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { LeaderElection } from '../locks/leader-election.js'
 import type { Leadership } from '../locks/leader-election.js'
@@ -62,6 +63,19 @@ export type SingletonJob<T, S extends Coordinator = DefaultSession> = (
  *
  * @param name One component of a path: the queue is `/singletons/<name>`.
  */
+export function singleton<T, S extends AnySession<S> = DefaultSession>(
+  session: S | Coordinator,
+  name: string,
+  job: SingletonJob<T, S>,
+  options?: SingletonOptions,
+): Promise<T>
+/** `Parameters` and `bind` see only this signature. There the job gets a `Session`. */
+export function singleton<T, S extends AnySession<S> = DefaultSession>(
+  session: S | Coordinator,
+  name: string,
+  job: SingletonJob<T>,
+  options?: SingletonOptions,
+): Promise<T>
 export function singleton<T, S extends Coordinator = DefaultSession>(
   session: S | Coordinator,
   name: string,

@@ -7,6 +7,7 @@ import {
   checkSignal,
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { checkSession, quiet, untilDrain } from '../common/endings.js'
 import type { Entry } from '../common/entry.js'
@@ -86,7 +87,7 @@ export interface Leadership<S extends Coordinator = DefaultSession> extends Asyn
  *
  * @see Curator: LeaderLatch
  */
-export class LeaderElection<S extends Coordinator = DefaultSession> {
+export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   readonly path: string
   readonly #session: S
   /** Only on a client, while `ready` or an iterator needs it. */

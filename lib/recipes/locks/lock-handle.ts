@@ -1,7 +1,17 @@
 /** The handle of a lock, or of a permit of a semaphore, that was acquired. */
+import type { AlwaysSet } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 
-export interface LockHandle<S extends Coordinator = DefaultSession> extends AsyncDisposable {
+interface HandleSession {
+  /**
+   * The session in which the lock was acquired. It does not resume, so a write through it never takes effect after the
+   * expiry that has ended the lock.
+   */
+  readonly session?: unknown
+}
+
+export interface LockHandle<S extends Coordinator = DefaultSession>
+  extends AsyncDisposable, AlwaysSet<HandleSession, S> {
   /**
    * True while no other process can hold the lock (promise P8 in docs/promises.md). Each read checks the session's
    * lease again by the clock of this process. So if the thread was blocked for too long, `held` is false as soon as the
@@ -16,11 +26,6 @@ export interface LockHandle<S extends Coordinator = DefaultSession> extends Asyn
    * the greatest token that it has seen, and refuse all requests with a smaller one.
    */
   readonly token: number
-  /**
-   * The session in which the lock was acquired. It does not resume, so a write through it never takes effect after the
-   * expiry that has ended the lock.
-   */
-  readonly session: S
   /** Aborted with a `ZooKeeperError` as soon as the lock is known to be lost. A release does not abort it. */
   readonly lost: AbortSignal
   /**

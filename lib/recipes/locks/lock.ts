@@ -1,5 +1,6 @@
 /** The lock without the herd effect: a release wakes only the next contender. */
-import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
+import type { DefaultSession } from '../../app/session/coordinator.js'
 import { oneAtATime } from './turn-rules.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
@@ -23,7 +24,7 @@ const RULE = oneAtATime(LABEL.lock, KAZOO_LABEL.lock)
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks without Herd Effect" · Curator: InterProcessMutex
  */
-export class Lock<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
+export class Lock<S extends AnySession<S> = DefaultSession> extends LockBase<LockHandle<S>> {
   /** Sends no request. */
   constructor(session: S, path: string) {
     checkPlace(session, path)

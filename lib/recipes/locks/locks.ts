@@ -25,8 +25,10 @@ const QUERY_ROUNDS_MAX = 8
 /** The standard's `Lock`, with the fields of a `LockHandle`. */
 export interface GrantedLock<S extends Coordinator = DefaultSession> extends Pick<
   LockHandle<S>,
-  'token' | 'held' | 'lost' | 'session'
+  'token' | 'held' | 'lost'
 > {
+  /** The session in which the lock was acquired. It does not resume. */
+  readonly session: S
   readonly name: string
   readonly mode: LockMode
 }

@@ -1,6 +1,7 @@
 /** A lock that several readers hold together, or one writer alone. */
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import type { Contender } from '../common/contenders.js'
 import { leave } from '../common/entry.js'
@@ -49,7 +50,7 @@ export interface WriteHandle<S extends Coordinator = DefaultSession> extends Loc
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Read/Write Locks" · Curator: InterProcessReadWriteLock (CURATOR-621)
  */
-export class ReadWriteLock<S extends Coordinator = DefaultSession> implements AsyncDisposable {
+export class ReadWriteLock<S extends AnySession<S> = DefaultSession> implements AsyncDisposable {
   readonly path: string
   readonly read: Lockable<LockHandle<S>>
   readonly write: Lockable<WriteHandle<S>>

@@ -1,6 +1,7 @@
 /** A limited number of permits. Callers get them in the order of the calls. */
 import { badArguments, describe } from '../../app/api/arguments.js'
-import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
+import type { DefaultSession } from '../../app/session/coordinator.js'
 import type { Rule } from './turn-rules.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
@@ -20,7 +21,7 @@ import { LABEL } from '../common/znode-names.js'
  *
  * @see Curator: InterProcessSemaphoreV2
  */
-export class Semaphore<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
+export class Semaphore<S extends AnySession<S> = DefaultSession> extends LockBase<LockHandle<S>> {
   readonly permits: number
 
   /** Sends no request. */

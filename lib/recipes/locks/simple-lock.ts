@@ -1,6 +1,7 @@
 /** The first lock of the ZooKeeper paper: one znode that all contenders try to create and watch. */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { abortable, isThere } from '../common/requests.js'
 import { leave } from '../common/entry.js'
@@ -24,7 +25,7 @@ import { inTurn } from '../common/per-path.js'
  *
  * @see ZooKeeper (USENIX ATC 2010), §2.4 "Simple Locks"
  */
-export class SimpleLock<S extends Coordinator = DefaultSession> extends LockBase<LockHandle<S>> {
+export class SimpleLock<S extends AnySession<S> = DefaultSession> extends LockBase<LockHandle<S>> {
   /** Sends no request. `path` is the znode itself. Missing ancestors are created later. */
   constructor(session: S, path: string) {
     checkPlace(session, path)

@@ -18,6 +18,7 @@ import {
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
@@ -86,7 +87,7 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
  * queue for thousands of items, not for millions. A client knows the names of the items, and reads the data only of those
  * that it takes.
  */
-export class Queue<S extends Coordinator = DefaultSession> {
+export class Queue<S extends AnySession<S> = DefaultSession> {
   readonly path: string
   readonly #session: Coordinator
   readonly #isTemporary: boolean

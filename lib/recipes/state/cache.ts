@@ -18,6 +18,7 @@ import { checkEncoding } from '../../app/api/data.js'
 import type { Decoded, Encoding } from '../../app/api/data.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { Backlog } from './backlog.js'
@@ -74,7 +75,7 @@ export type CacheEvents<D, S extends Coordinator = DefaultSession> = {
  */
 export class Cache<
   E extends Encoding = 'buffer',
-  S extends Coordinator = DefaultSession,
+  S extends AnySession<S> = DefaultSession,
 > implements ReadonlyMap<string, CacheEntry<Decoded[E], S>> {
   readonly path: string
   #session: Coordinator

@@ -24,6 +24,7 @@ import { checkSameZnode, checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { WHOLE_TREE } from '../../app/session/mirror.js'
 import type { Mirror } from '../../app/session/mirror.js'
@@ -85,7 +86,7 @@ export type ConfigSetEvents<S extends Coordinator = DefaultSession> = {
  *
  * On a client, `values` throws until the znodes were read: await `ready()` first. A client can skip states.
  */
-export class ConfigSet<S extends Coordinator = DefaultSession> {
+export class ConfigSet<S extends AnySession<S> = DefaultSession> {
   readonly path: string
   #session: Coordinator
   readonly #hasReady: boolean

@@ -18,6 +18,7 @@ import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
+import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
 import { isSameData } from '../../core/protocol/stat.js'
 import { createParents, replaceData, toJson } from '../common/requests.js'
@@ -81,7 +82,7 @@ interface Shown<T> {
  * On a client, the getters throw until the znode was read: await `ready()` first. Changes that follow each other
  * quickly may be reported as one.
  */
-export class Config<T, S extends Coordinator = DefaultSession> {
+export class Config<T, S extends AnySession<S> = DefaultSession> {
   readonly path: string
   #session: Coordinator
   readonly #validate: Validate<T>

@@ -21,6 +21,7 @@ import { rootPath, temporaryDirectory } from '../../support.js'
 import { ADAPTERS, ATTEMPT, COMMONJS, COMMONJS_PARTS, MODULE, MODULE_PARTS } from './programs.js'
 import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.js'
 import { MISUSED, TYPED, WHOLE_API } from './programs.js'
+import { RELEASED_TYPES } from './released-types.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
 
 const run = promisify(execFile)
@@ -144,6 +145,17 @@ test('a file that uses the whole API compiles with default and with strict optio
     t.is(await compile('--noEmit', ...flags, ...files), '', options)
   }
 })
+
+for (const [version, program] of Object.entries(RELEASED_TYPES)) {
+  test(`TypeScript that was written for ${version} compiles`, async (t) => {
+    const file = `for-${version}.mts`
+    write(file, program)
+    for (const options of EXTREMES) {
+      const flags = options.split(' ').filter(Boolean)
+      t.is(await compile('--noEmit', ...flags, file), '', options)
+    }
+  })
+}
 
 test('the main declarations need no types that are missing after the installation', (t) => {
   const lib = join(own, 'dist/module')

@@ -1,0 +1,116 @@
+/** Programs that compile with the declarations of a release. They use the forms that a new member or a new type parameter breaks. */
+
+const FOR_SESSIONS = `
+import type { ReplicaHandle, Session, Status } from 'vivarium'
+import type { Restored } from 'vivarium/admin'
+import * as recipes from 'vivarium/recipes'
+import { Cache, Config, ConfigSet, GroupMembership, LeaderElection, Lock, PersistentEphemeral, Queue } from 'vivarium/recipes'
+import { ReadWriteLock, Semaphore, SimpleLock, schedule, shards, singleton } from 'vivarium/recipes'
+declare const zk: Session
+declare function use(session: Session): void
+
+// Test doubles
+class Handle implements recipes.WriteHandle {
+  held = true
+  token = 1
+  lost = new AbortController().signal
+  async release() {}
+  async downgrade(): Promise<recipes.LockHandle> { return this }
+  async [Symbol.asyncDispose]() {}
+}
+export const lock: Pick<Lock, 'acquire'> & Pick<recipes.Lockable, 'with'> = {
+  acquire: async () => new Handle(),
+  with: async (run) => run(new Handle()),
+}
+const status: Status = {
+  id: 1, role: 'leading', epoch: 1, leader: 1, established: true, voter: true, voters: [1], connected: [], peers: [], adopted: [],
+  clusterId: '', lastLogged: 0, lastCommitted: 0, waitingFor: undefined, lastZxid: 0, digest: 0, sessions: 0, ownSessions: 0,
+  watches: 0, znodes: 0, ephemerals: 0, bytes: 0, at: 0,
+}
+export const replica: Pick<ReplicaHandle, 'status'> = { status: () => status }
+export const restored: Restored = {
+  path: '', bytes: 0, origin: { clusterId: '', voterIds: [], time: 0 }, zxid: 0, digest: 0, znodes: 0, ephemerals: 0, sessions: 0,
+  clusterId: '', voterIds: [],
+}
+export const noSchedule: typeof schedule = (_session, name) => Promise.reject(name)
+export const runOnce = (...[session, , , job]: Parameters<typeof shards>) =>
+  job(AbortSignal.abort(), { shard: 0, token: 1, held: true, session })
+
+// Types that are taken from classes
+type Classes = [typeof Cache, typeof Config, typeof ConfigSet, typeof GroupMembership, typeof LeaderElection, typeof Lock,
+  typeof PersistentEphemeral, typeof Queue, typeof ReadWriteLock, typeof Semaphore, typeof SimpleLock]
+type Instances<T extends (new (...args: never[]) => unknown)[]> = { [At in keyof T]: InstanceType<T[At]> }
+export const named = (all: Instances<Classes>): [Cache<'buffer' | 'utf8' | 'json'>, Config<unknown>, ConfigSet, GroupMembership,
+  LeaderElection, Lock, PersistentEphemeral, Queue, ReadWriteLock, Semaphore, SimpleLock] => all
+export const leader = (election: InstanceType<typeof LeaderElection>): number | undefined => election.leader()?.session
+export const owner = (cache: InstanceType<typeof Cache>): number | undefined => cache.get('/')?.stat.ephemeralOwner
+export const resumed = (set: InstanceType<typeof ConfigSet>) => set.on('resume', (session) => session.getDataSync('/'))
+export const queueOf = (...args: ConstructorParameters<typeof Queue>): Queue => (use(args[0]), new Queue(...args))
+export const locks: recipes.Lockable[] = [Lock, SimpleLock].map((Kind) => new Kind(zk, '/a'))
+export class Mine extends Lock {}
+
+// Types that are taken from functions
+export const jobs: [Parameters<typeof schedule>[3], Parameters<typeof shards>[3], Parameters<typeof singleton>[2]] = [
+  (_, { session }) => session.getChildrenSync('/').children.map((name) => name),
+  (_, { session }) => session.getChildrenSync('/').children.map((name) => name),
+  (_, { session }) => session.getChildrenSync('/').children.map((name) => name),
+]
+export const options: Parameters<typeof schedule>[4] = { onError: (_, { session }) => use(session) }
+export const logged = (...args: Parameters<typeof schedule>) => (use(args[0]), schedule(...args))
+declare const report: recipes.ScheduledJob
+void schedule.bind(null, zk)('report', '@daily', report)
+void shards.bind(null, zk, 'mail')(4, (_, { session }) => use(session))
+void singleton<number>(zk, 'poller', (_, { session }) => session.id)
+`
+
+const FOR_CLIENTS = `
+import type { Coordinator, Session, Status } from 'vivarium'
+import type { Restored } from 'vivarium/admin'
+import type { Client } from 'vivarium/client'
+import type * as recipes from 'vivarium/recipes'
+import { Cache, Config, GroupMembership, Lock, Queue, schedule, shards, singleton } from 'vivarium/recipes'
+declare const zk: Session
+declare const client: Client
+declare const either: Coordinator
+
+// Members that are always set
+export const names = (handle: recipes.LockHandle) => handle.session.getChildrenSync('/').children.map((name) => name)
+export const sessions = (a: recipes.WriteHandle<Client>, b: recipes.GrantedLock): [Client, { session: Session }] => [a.session, b]
+export const wider = (handle: recipes.LockHandle): recipes.LockHandle<Coordinator> => handle
+export const numbers = (status: Status, restored: Restored): number[] =>
+  [...status.stalled.map(({ id }) => id), status.bytesLimit / 2, restored.tokensAbove + 1]
+
+// Code for both kinds of session
+export async function held<S extends Coordinator>(session: S, job: recipes.ScheduledJob<S>): Promise<S> {
+  void schedule(session, 'a', '@daily', job)
+  void shards<S>(session, 'a', 2, (_, run): S => run.session)
+  const lock: Lock<S> = new Lock(session, '/a')
+  return (await lock.acquire()).session
+}
+export class Mine<S extends Coordinator> extends Queue<S> {}
+export interface Timed<S extends Coordinator> extends recipes.LockHandle<S> { since: number }
+export const config: Config<string, Client> = new Config<string, Client>(client, '/a', { validate: String })
+export const cache = new Cache<'utf8'>(client, '/a', { encoding: 'utf8' })
+
+// Types that are taken from classes and functions
+export const groups: InstanceType<typeof GroupMembership>[] = [new GroupMembership(zk, '/a'), new GroupMembership(client, '/a')]
+export const args: ConstructorParameters<typeof Lock> = [client, '/a']
+export const once = (job: Parameters<typeof singleton>[2]) => singleton(client, 'a', job)
+export const daily = (job: Parameters<typeof schedule>[3]) => [client, either].map((one) => schedule(one, 'a', '@daily', job))
+void shards.bind(null, client)('a', 2, (_, { session }) => session.getChildren('/').then(({ children }) => children))
+void singleton<number>(client, 'a', () => 1)
+
+// @ts-expect-error a client has no synchronous reads
+void schedule(client, 'a', '@daily', (_, { session }) => session.getDataSync('/'))
+// @ts-expect-error the session may be a client
+void new Lock(either, '/a').with(({ session }) => session.getDataSync('/'))
+// @ts-expect-error a promise is no session
+void new Lock(Promise.resolve(zk), '/a')
+// @ts-expect-error a promise is no session
+void shards(Promise.resolve(zk), 'a', 2, () => undefined)
+`
+
+export const RELEASED_TYPES: Readonly<Record<string, string>> = {
+  '0.1.0': FOR_SESSIONS,
+  '0.2.0': FOR_CLIENTS,
+}
