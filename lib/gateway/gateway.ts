@@ -90,7 +90,11 @@ export class Gateway {
     return Object.fromEntries(this.#refusals)
   }
 
-  /** @throws The error of `listen`: the port is in use, or not allowed. */
+  /**
+   * Called only by `serve`.
+   *
+   * @throws The error of `listen`: the port is in use, or not allowed.
+   */
   async listen(): Promise<void> {
     const { port, host, sharePort } = this.#options
     await new Promise<void>((resolve, reject) => {

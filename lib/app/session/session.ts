@@ -82,18 +82,22 @@ export class Session extends Coordinator<SessionId> {
     return this.#target.core.id
   }
 
+  /** Internal. */
   get local(): LocalReads<SessionId> {
     return this
   }
 
+  /** Internal. */
   get hasWholeTree(): boolean {
     return true
   }
 
+  /** Internal. */
   mirror(): Mirror {
     return WHOLE_TREE
   }
 
+  /** Internal. */
   get origin(): Origin {
     const { replica } = this
     const { localState } = this.#target.core

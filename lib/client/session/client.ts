@@ -75,18 +75,22 @@ export class Client extends Coordinator {
     return this.#core.sessionId
   }
 
+  /** Internal. */
   get local(): LocalReads {
     return this.#copied
   }
 
+  /** Internal. */
   get hasWholeTree(): boolean {
     return false
   }
 
+  /** Internal. */
   mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror {
     return this.#copied.mirror(path, extent, listener)
   }
 
+  /** Internal. */
   get origin(): Origin {
     const { clock, servers, requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
     const known = identities.get(clock) ?? new Map<string, object>()
