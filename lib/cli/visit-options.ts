@@ -27,7 +27,8 @@ export function visitOf(
     throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
   }
   if (access?.hasSecret === false && secret !== undefined) {
-    throw usageFailure(`the members in ${dir} have no secret: leave out --secret-file`)
+    const message = `the members in ${dir} have no secret: leave out --secret-file`
+    throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
   }
   if (size !== undefined) return { size, observer: true, secret }
   if (ensemble?.kind !== 'listed' || access === undefined) {

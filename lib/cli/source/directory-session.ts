@@ -5,7 +5,7 @@ import type { LiveState } from '../../app/tools/live-state.js'
 import type { Session } from '../../app/session/session.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
-import { EXIT, Failure, usageFailure } from '../failure.js'
+import { EXIT, Failure } from '../failure.js'
 import { openLive } from '../commands/member-table.js'
 import { isSecretRefused } from './refused-secret.js'
 import { actAsServiceUser } from './service-user.js'
@@ -69,7 +69,8 @@ function noLeader(dir: string, { timeout }: Wait): Failure {
 function wrongSecret(dir: string, given: Given): Failure {
   const path = textOf(given, 'secret-file')
   const found = path === undefined ? 'a process without a secret' : `the secret in ${path}`
-  return usageFailure(`the members in ${dir} refuse ${found}: give theirs with --secret-file`)
+  const message = `the members in ${dir} refuse ${found}: give theirs with --secret-file`
+  return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
 }
 
 /** Returns the ensemble's `size`: how many of the processes that share the directory vote. */

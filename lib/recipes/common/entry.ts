@@ -12,21 +12,18 @@ import { UNKNOWN_NUMBER } from '../../app/api/names.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
 import { createContender, createFromClient } from './new-queues.js'
 import { withParent } from './parents.js'
 import type { Stat } from './persistent-watch.js'
 import { abortable, isThere, replaceData } from './requests.js'
 import { isLostWithSession } from './session-life.js'
-import { parseContender } from './contenders.js'
+import { LAST_NUMBER, parseContender, usedUp } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { SharedWrites } from './shared-writes.js'
 
 const FLAGS = { ephemeral: true, sequential: true } as const
 const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
-
-/** Apache ZooKeeper counts in 32 bits. Then it repeats its greatest number, or gives negative ones. */
-const LAST_NUMBER = /^(2147483647|-\d+)$/
 
 const deletes = new SharedWrites()
 
@@ -134,11 +131,6 @@ async function leaveUnknown(session: Coordinator, queue: string, label: string):
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE') throw session.endReason ?? error
   }
-}
-
-function usedUp(path: string): Error {
-  const message = `the server has no more sequence numbers for ${path}: they begin again when it has deleted the empty znode`
-  return refusalError({ code: 'OVERLOADED', message })
 }
 
 /**

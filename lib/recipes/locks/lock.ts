@@ -4,9 +4,10 @@ import type { DefaultSession } from '../../app/session/coordinator.js'
 import { oneAtATime } from './turn-rules.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
-import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
+import { LOCK_LABELS } from '../common/contenders.js'
+import { LABEL } from '../common/znode-names.js'
 
-const RULE = oneAtATime(LABEL.lock, KAZOO_LABEL.lock)
+const RULE = oneAtATime(...LOCK_LABELS)
 
 /**
  * A lock with one holder at a time, in the order of the calls.

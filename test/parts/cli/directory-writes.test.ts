@@ -87,8 +87,8 @@ test('`import` and `member size` take the secret too', async (t) => {
 
 test('a wrong or needless secret is named as the cause, without a wait for the timeout', async (t) => {
   const causes = [
-    ['word', /USAGE: the members in .* refuse the secret in .*other: give theirs/],
-    [undefined, /USAGE: the members in .* have no secret: leave out --secret-file/],
+    ['word', /CONNECTION_LOSS: the members in .* refuse the secret in .*other: give theirs/],
+    [undefined, /CONNECTION_LOSS: the members in .* have no secret: leave out --secret-file/],
   ] as const
   for (const [secret, cause] of causes) {
     const dir = temporaryDirectory(t)
@@ -103,7 +103,7 @@ test('a wrong or needless secret is named as the cause, without a wait for the t
       `${dir}/other`,
       '/a',
     ])
-    t.is(code, 2)
+    t.is(code, 3)
     t.regex(stderr, cause)
   }
 })
