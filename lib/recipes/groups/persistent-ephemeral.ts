@@ -20,7 +20,7 @@ import { warn } from '../../app/api/warning.js'
 import { mirrored } from '../common/mirrors.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/await-state.js'
-import { quiet } from '../common/endings.js'
+import { checkSession, quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 
 export interface PersistentEphemeralOptions {
@@ -78,6 +78,8 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     data: Data,
     options?: PersistentEphemeralOptions,
   ) {
+    if (typeof (source as Partial<SessionOpener<S>> | undefined)?.openSession !== 'function')
+      checkSession(source)
     checkOptions(options, ['sessionTimeout'])
     checkPath(path)
     this.path = path

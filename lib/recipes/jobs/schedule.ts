@@ -3,7 +3,7 @@
  *
  * The znode `/schedules/<name>` stores the expression and the "settled" times: the scheduled times whose run has been
  * started or skipped. One process is elected to run the job; it "has the turn". That process records a time as settled
- * before it starts the job. The write succeeds only if the znode still has the version that was read, so no time is
+ * before it starts the job. The write succeeds only if the znode is still as it was read, so no time is
  * settled twice.
  */
 import { explain } from '../../core/base/explanation.js'
@@ -14,6 +14,7 @@ import { warn } from '../../app/api/warning.js'
 import type { Stat } from '../common/persistent-watch.js'
 import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import { replaceData } from '../common/requests.js'
 import { Cron } from './cron.js'
 import { stepOf } from './due-time.js'
 import { endless } from '../common/endings.js'
@@ -180,7 +181,7 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
       continue
     }
     const now = session.clock.wall()
-    const { settled, former, version } = stateIn(found, cron)
+    const { settled, former } = stateIn(found.data, cron)
     const step = stepOf(cron, former, settled, now)
     if ('wakeAt' in step) {
       await sleep(session, Math.min(step.wakeAt - now, SLEEP_MS_MAX), signal)
@@ -188,7 +189,7 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
     }
     const { time, settledUntil } = step
     const next = settled.with(settledUntil, (ms) => cron.after(ms))
-    const token = await settle(session, path, stateOf(cron, next), version)
+    const token = (await replaceData(session, path, stateOf(cron, next), found.stat))?.mzxid
     if (token === undefined || time === undefined) continue
     // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
     // means that the clock was set back.
@@ -239,7 +240,6 @@ interface State {
   readonly settled: SettledTimes
   /** The expression with which the state was written. It is the plan's own object if nothing has changed. */
   readonly former: Cron | undefined
-  readonly version: number
 }
 
 function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string {
@@ -247,11 +247,11 @@ function stateOf({ expression, timeZone }: Cron, settled: SettledTimes): string 
 }
 
 /** If the znode was read from a stale tree, the next write fails with `BAD_VERSION`. By then that tree has caught up. */
-function stateIn({ data, stat }: { data: string; stat: Stat }, cron: Cron): State {
+function stateIn(data: string, cron: Cron): State {
   const fields = fieldsIn(data)
   const settled = SettledTimes.from(fields['settled'])
   const former = data === stateOf(cron, settled) ? cron : cronIn(fields)
-  return { settled, former, version: stat.version }
+  return { settled, former }
 }
 
 /** Returns `undefined` if the state has no valid expression. */
@@ -278,21 +278,5 @@ function tryRead(session: Coordinator, path: string): { data: string; stat: Stat
   } catch (error) {
     if (codeOf(error) === 'CONNECTION_LOSS') return undefined
     throw error
-  }
-}
-
-/** Writes the schedule's state. Returns the zxid of the write; `undefined` if another process wrote first. */
-async function settle(
-  session: Coordinator,
-  path: string,
-  state: string,
-  version: number,
-): Promise<number | undefined> {
-  try {
-    const { mzxid } = await session.patient.setData(path, state, version)
-    return mzxid
-  } catch (error) {
-    if (codeOf(error) !== 'BAD_VERSION') throw error
-    return undefined
   }
 }

@@ -1,11 +1,12 @@
 // A client at servers that answer wrongly, or whose limits differ from the client's.
+import { once } from 'node:events'
 import test from 'ava'
 import { codeOf } from '../../../lib/core/base/kind.js'
 import { connectIn } from '../../../lib/client/session/connect.js'
 import type { Client } from '../../../lib/client/index.js'
 import type { Network } from '../../../lib/client/link/network.js'
 import { op } from '../../../lib/index.js'
-import { Cache } from '../../../lib/recipes/index.js'
+import { Cache, Store } from '../../../lib/recipes/index.js'
 import { FrameCutter } from '../../../lib/shell/jute/frames.js'
 import { WIRE_ERROR, XID } from '../../../lib/shell/jute/opcodes.js'
 import { decodeReply, decodeReplyHeader } from '../../../lib/shell/jute/replies.js'
@@ -169,4 +170,49 @@ test('receipts and copies work with a small `maxRequestBytes`', async (t) => {
   const cache = new Cache(client, '/a')
   await cache.ready()
   t.truthy(cache.get(paths[79]!))
+})
+
+function throttled(reply: Reply): Uint8Array {
+  return encodeReply({ ...reply, err: WIRE_ERROR.THROTTLED_OP })
+}
+
+test('a patient read is repeated while a server throttles it, and later reads do not go back', async (t) => {
+  const scene = await simulated(t)
+  let refusals = 0
+  const client = await connectThrough(scene, (reply, kind) =>
+    kind === 'getData' && refusals > 0 && refusals-- > 0 ? throttled(reply) : undefined,
+  )
+  await client.create('/a')
+  refusals = 3
+  const reads = [client.patient.getData('/a').then(({ stat }) => stat), client.exists('/a')]
+  await scene.other.setData('/a', 'new')
+  t.like(await Promise.all(reads), [{ version: 1 }, { version: 1 }])
+  refusals = 1
+  await t.throwsAsync(client.getData('/a'), { code: 'OVERLOADED' })
+})
+
+test('a lost result is found although the server throttles the search', async (t) => {
+  const scene = await simulated(t)
+  let [isArmed, refusals] = [false, 0]
+  const client = await connectThrough(scene, (reply, kind) => {
+    if (kind === 'getChildren2' && refusals++ < 2) return throttled(reply)
+    if (!isArmed || kind !== 'multi') return undefined
+    isArmed = false
+    return lengthOf(-1)
+  })
+  await client.patient.create('/a')
+  isArmed = true
+  t.is(await client.patient.create('/a/n-', '', { sequential: true }), '/a/n-0000000000')
+  t.is(refusals, 3)
+})
+
+test.serial('a refused watch is reported, and a store still gives right sums', async (t) => {
+  const scene = await simulated(t)
+  const client = await connectThrough(scene, (reply, kind) =>
+    kind === 'addWatch' ? encodeReply({ ...reply, err: WIRE_ERROR.MARSHALLING_ERROR }) : undefined,
+  )
+  const warning = once(process, 'warning')
+  t.is(await new Store(scene.other, '/store').add('n'), 1)
+  t.is(await new Store(client, '/store').add('n'), 2)
+  t.regex((await warning)[0].message, /refused the watch on \/store with MARSHALLING_ERROR/)
 })

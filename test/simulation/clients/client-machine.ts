@@ -32,7 +32,9 @@ export class ClientMachine implements Clock, Network {
   delayMs: { readonly up: number; readonly down: number } = { up: 0, down: 0 }
   /** Like `delayMs`, for both directions. `heal` does not end it. */
   distanceMs = 0
-  /** Called with each chunk before it is sent. It may cause a fault. */
+  /** Called with each chunk for a server, before `delayMs` is read. */
+  beforeWrite: ((bytes: Uint8Array) => void) | undefined
+  /** Called with each chunk that is on its way. It may cause a fault. */
   onWrite: ((direction: 'up' | 'down', bytes: Uint8Array) => void) | undefined
   /** The time by which this machine's wall clock is ahead. */
   wallOffsetMs = 0
@@ -163,6 +165,7 @@ export class ClientMachine implements Clock, Network {
       write: (bytes) => {
         if (this.#timerAt !== this.#scheduler.now) this.#gateways.inside.wake()
         this.#actor.deliver(() => {
+          this.beforeWrite?.(bytes)
           connection?.up.write(bytes)
           this.onWrite?.('up', bytes)
         })

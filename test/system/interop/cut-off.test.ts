@@ -44,8 +44,8 @@ test.serial('at a gateway, `held` is false before another process gets the lock'
 )
 
 const withRelease = missing === undefined ? test.serial : test.serial.skip
-withRelease('at a gateway of the last release, `held` is false in time too', (t) =>
-  cutOff(t, ours(fileURLToPath(`${builds.at(-1)?.library}cli/index.js`))),
+withRelease('at a gateway of 0.1.0, `held` is false in time too', (t) =>
+  cutOff(t, ours(fileURLToPath(`${builds[1]?.library}cli/index.js`))),
 )
 
 const withApache = zooKeeperMissing() === undefined ? test.serial : test.serial.skip

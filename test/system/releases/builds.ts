@@ -19,6 +19,7 @@ import { rootPath } from '../../support.js'
 const RELEASED: readonly string[] = [
   '8c11f43e69f9a766db00029bc542ac34acc1d384',
   '9143eb1ecd57eeda25b6901014c8773c844f35d5',
+  '7015cbdf565dfba5781dbf991e9f1d6ba7e9f1ea',
 ]
 
 const run = promisify(execFile)
@@ -84,7 +85,8 @@ async function compile(commit: string, folder: string): Promise<void> {
       tsconfig: join(source, 'tsconfig.json'),
       format: 'esm',
     })
-    await bundleThread(join(output, 'dist/lib/host'))
+    const folders = ['shell/thread', 'host'].map((place) => join(output, 'dist/lib', place))
+    await bundleThread(folders.find((each) => existsSync(each))!)
     await copyFile(join(source, 'package.json'), join(output, 'package.json'))
     // Releases know only this name, and the package of that name has no binary on a newer Node.
     await mkdir(join(output, 'node_modules'))

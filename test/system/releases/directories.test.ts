@@ -12,11 +12,11 @@ import { IS_THOROUGH } from '../../thorough.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { Ensemble } from './ensemble.js'
-import { FIRST, LAST, RELEASED, test } from './test.js'
+import { FIRST, LAST, RELEASED, SECOND, test } from './test.js'
 
 /** Everything in the files of a replica that does not run, as a build reads it. */
 async function stateIn(dir: string, id: number, build: Build): Promise<unknown> {
-  const file = build === TODAY ? 'app/tools/inspect.js' : 'host/inspect.js'
+  const file = [FIRST, SECOND].includes(build) ? 'host/inspect.js' : 'app/tools/inspect.js'
   const { recoverState } = (await import(`${build.library}${file}`)) as typeof Inspection
   const { digest, lastZxid, znodes } = (await recoverState(dir, id)).tree
   const shown = Array.from(znodes, ([path, { stat, data, acl }]) => ({ path, stat, data, acl }))

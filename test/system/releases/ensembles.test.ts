@@ -12,7 +12,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { Ensemble } from './ensemble.js'
-import { FIRST, LAST, test } from './test.js'
+import { FIRST, LAST, SECOND, test } from './test.js'
 
 function otherThan(build: Build): Build {
   return build === TODAY ? LAST : TODAY
@@ -163,7 +163,7 @@ test('a member on the first release understands a refusal by the limit on the st
   t.is(old.replica.metrics()['reloads'], 0)
 })
 
-test('the last release follows and then leads with the line of an observer and an ACL of certificates', async (t) => {
+test('0.1.0 follows and then leads with the line of an observer and an ACL of certificates', async (t) => {
   const root = temporaryDirectory(t)
   const peers = { 1: `unix:${root}/1.sock` }
   const start = async (build: Build, id: number): Promise<Library.Session> => {
@@ -188,12 +188,12 @@ test('the last release follows and then leads with the line of an observer and a
   const leader = await start(TODAY, 1)
   await leader.create('/private', '', { acl: [{ perms: 31, scheme: 'x509', id: 'CN=client' }] })
   t.like(await change(leader), { kind: 'ok' })
-  const old = await start(LAST, 2)
+  const old = await start(SECOND, 2)
   await t.throwsAsync(old.getData('/private'), { code: 'NO_AUTH' })
   await old.close()
   await leader.close()
 
-  const oldLeader = await start(LAST, 1)
+  const oldLeader = await start(SECOND, 1)
   const observer = await start(TODAY, 2)
   t.deepEqual(oldLeader.replica.status().voters, [1])
   await t.throwsAsync(observer.setData('/private', 'x'), { code: 'NO_AUTH' })

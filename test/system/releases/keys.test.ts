@@ -1,12 +1,12 @@
-/** `Store` and `consume` need nothing of a leader that the last release lacks. */
+/** `Store` and `consume` need nothing of a leader that 0.1.0 lacks. */
 import type * as Library from '../../../lib/index.js'
 import { RateLimiter, Store } from '../../../lib/recipes/index.js'
 import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { LAST, test } from './test.js'
+import { SECOND, test } from './test.js'
 
-test('a store and the keys of a rate limiter work while the last release leads', async (t) => {
+test('a store and the keys of a rate limiter work while 0.1.0 leads', async (t) => {
   const base = temporaryDirectory(t)
   const peers = { 1: `unix:${base}/1.sock` }
   const start = async (build: Build, id: number): Promise<Library.Session> => {
@@ -16,7 +16,7 @@ test('a store and the keys of a rate limiter work while the last release leads',
     t.teardown(() => zk.close())
     return zk
   }
-  await start(LAST, 1)
+  await start(SECOND, 1)
   const zk = await start(TODAY, 2)
   const store = new Store(zk, '/store')
   const limiter = new RateLimiter(zk, '/limits', { limit: 1, interval: 60_000 })

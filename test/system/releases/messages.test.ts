@@ -1,12 +1,12 @@
-/** `Topic` and `Locks` need only requests that the last release knows. */
+/** `Topic` and `Locks` need only requests that 0.1.0 knows. */
 import type * as Library from '../../../lib/index.js'
 import { Locks, Topic } from '../../../lib/recipes/index.js'
 import { temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { LAST, test } from './test.js'
+import { SECOND, test } from './test.js'
 
-test('topics and locks work while the last release leads, and another member on it follows', async (t) => {
+test('topics and locks work while 0.1.0 leads, and another member on it follows', async (t) => {
   const base = temporaryDirectory(t)
   const peers = { 1: `unix:${base}/1.sock` }
   const start = async (build: Build, id: number): Promise<Library.Session> => {
@@ -23,8 +23,8 @@ test('topics and locks work while the last release leads, and another member on 
     t.teardown(() => zk.close())
     return zk
   }
-  await start(LAST, 1)
-  const [zk, follower] = await Promise.all([start(TODAY, 2), start(LAST, 3)])
+  await start(SECOND, 1)
+  const [zk, follower] = await Promise.all([start(TODAY, 2), start(SECOND, 3)])
   const topic = new Topic(zk, '/rooms/a')
   const messages = topic.subscribe()
   const locks = new Locks(zk, '/all/locks')

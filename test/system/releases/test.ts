@@ -11,6 +11,9 @@ if (missing !== undefined) ava.skip(`skipped, ${missing}`, (t) => t.fail())
 export const RELEASED: readonly Build[] = builds
 /** The first release. It cannot change the voters, and knows no restore. */
 export const FIRST: Build = builds[0] ?? TODAY
+/** The later build of 0.1.0. Its gateway tells no lease, and it knows no listed observers. */
+export const SECOND: Build = builds[1] ?? TODAY
+
 /** The last release; where there is none no test uses it. */
 export const LAST: Build = builds.at(-1) ?? TODAY
 
