@@ -49,7 +49,7 @@ function isLostAtExpiry(code: string | undefined, hasExpired: boolean): boolean 
   return code === 'OUTCOME_UNKNOWN' && hasExpired
 }
 
-/** Each user has numbers of its own, so a result shows for whom it was made. */
+/** Each user has numbers of its own, so it recognizes the result of another user. */
 function startOwnResult(trial: Trial): Subject {
   let users = 0
   return {

@@ -163,7 +163,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'finishing an item leaves its lock behind',
     file: 'queue/queue-item.js',
-    edits: [['op.delete(item.path), op.delete(lock),', 'op.delete(item.path),']],
+    edits: [['op.delete(lock),', '']],
   },
   {
     name: 'client-adds-again',
