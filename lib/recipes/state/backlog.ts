@@ -39,6 +39,11 @@ export class Backlog {
     return this.#pathsIn(session, firing)
   }
 
+  /** True if a read has failed since the last `take`. */
+  get isReset(): boolean {
+    return this.#basis.length === 0
+  }
+
   /** Call this after a read has failed. The next `take` returns `undefined`. */
   reset(): void {
     this.#basis = []

@@ -167,12 +167,13 @@ export class Cache<
 
   /** Resolves when the cache shows everything that any process had committed before this call. */
   ready(options?: RequestOptions): Promise<this> {
-    const syncing = this.#session.patient.sync(this.path, options)
-    return quiet(
-      this.#session,
-      options?.signal,
-      syncing.then(() => this),
-    )
+    const syncing = this.#session.patient.sync(this.path, options).then(() => {
+      this.#catchUp()
+      // A session that is closing still answers the sync, but no longer lets the cache read.
+      if (this.#backlog.isReset) this.#session.scope.checkOpen()
+      return this
+    })
+    return quiet(this.#session, options?.signal, syncing)
   }
 
   /**

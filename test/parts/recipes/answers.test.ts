@@ -265,6 +265,14 @@ test('`ready` does not resolve with old values if the session expires before the
   t.deepEqual(await reading, [2, 2, 2, 2])
 })
 
+test('`ready` of a cache does not resolve with old values while its session closes', async (t) => {
+  const { client } = await simulated(t)
+  await client.create('/flag', 'on')
+  const ready = new Cache(client, '/flag').ready()
+  await client.close()
+  await t.throwsAsync(ready, { code: 'SESSION_CLOSED' })
+})
+
 test("a client's store takes a fifth of the state", async (t) => {
   const { world, client } = await simulated(t)
   for (const { view } of insideOf(world).replicas.values())

@@ -302,7 +302,8 @@ function startAccess(trial: Trial): Subject {
     violation: () => undefined,
     use: async (user) => {
       const { session, dice } = user
-      const isOwner = (users += 1) % 2 === 1
+      // A session that resumes can have several users, and keeps its identity.
+      const isOwner = (users += 1) % 2 === 1 || session.scope.auth.length > 0
       if (isOwner) await session.addAuth('digest', 'owner:password')
       for (const path of paths) await session.patient.createPath(path, '0', { acl: ACL })
       const n = isOwner ? 1 : FORBIDDEN
