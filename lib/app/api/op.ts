@@ -126,6 +126,6 @@ export function checkUnchanged(
   path: string,
   { version, czxid, mzxid }: Pick<Stat, 'version' | 'czxid' | 'mzxid'>,
 ): ZxidCheckOp {
-  // A version passes −1 when it wraps around.
+  // After 2^32 − 1 writes the version is −1, which a check takes for any version.
   return { kind: 'check', path, version, zxid: version === -1 ? czxid : mzxid }
 }

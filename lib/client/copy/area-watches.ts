@@ -37,6 +37,8 @@ export class AreaWatches {
   #timer: TimerHandle
   /** How often each area was refused in a row. */
   readonly #retries = new WeakMap<Area, number>()
+  /** The refused areas that have got their watches since the latest round began. */
+  readonly #confirmed = new Set<Area>()
   #hasWarned = false
 
   /** @param onRetry The area must be read again. */
@@ -49,6 +51,7 @@ export class AreaWatches {
   attach(watches: SessionWatches): void {
     this.#watches = watches
     this.refused.clear()
+    this.#confirmed.clear()
     for (const [area, modes] of this.#modes) {
       modes.clear()
       this.add(area)
@@ -59,15 +62,18 @@ export class AreaWatches {
     const watches = this.#watches
     const modes = this.#modes.get(area) ?? new Set<WatchMode>()
     this.#modes.set(area, modes)
-    for (const mode of MODES[area.extent]) {
-      if (watches === undefined || modes.has(mode)) continue
+    if (watches === undefined) return
+    const asked = MODES[area.extent].filter((mode) => !modes.has(mode))
+    for (const mode of asked) {
       modes.add(mode)
       watches.add(area.path, mode, (err) => {
         // CONNECTION_LOSS: the session has ended.
-        if (err === 0) this.#retries.delete(area)
-        if (err === 0 || err === ERRNO.CONNECTION_LOSS || watches !== this.#watches) return
-        modes.delete(mode)
-        if (this.#modes.has(area)) this.#onRefusal(area, err)
+        if (err === ERRNO.CONNECTION_LOSS || watches !== this.#watches) return
+        if (err !== 0) modes.delete(mode)
+        if (!this.#modes.has(area)) return
+        if (err !== 0) this.#onRefusal(area, err)
+        else if (mode === asked.at(-1) && modes.size === MODES[area.extent].length)
+          this.#onConfirmed(area)
       })
     }
   }
@@ -81,16 +87,28 @@ export class AreaWatches {
     this.#timer = undefined
   }
 
+  /** A round that is on its way may have begun before the watch, so the area counts as refused until the next one. */
+  #onConfirmed(area: Area): void {
+    this.#retries.delete(area)
+    if (!this.refused.has(area)) return
+    this.#confirmed.add(area)
+    this.#onRetry(area)
+  }
+
+  /** Call it when a round begins. */
+  onBegin(): void {
+    for (const area of this.#confirmed) this.refused.delete(area)
+    this.#confirmed.clear()
+  }
+
   #onRefusal(area: Area, err: number): void {
     const count = (this.#retries.get(area) ?? 0) + 1
     this.#retries.set(area, count)
     if (err !== WIRE_ERROR.THROTTLED_OP || count >= THROTTLED_MAX) this.#warn(area, err)
     this.refused.add(area)
     this.#timer ??= this.#clock.setTimer(RETRY_MS, () => {
-      const areas = [...this.refused]
       this.#timer = undefined
-      this.refused.clear()
-      for (const each of areas) {
+      for (const each of this.refused) {
         this.add(each)
         this.#onRetry(each)
       }
@@ -106,7 +124,7 @@ export class AreaWatches {
         : 'Apache ZooKeeper has no persistent watches before 3.6, or with WatchManagerOptimized'
     warn(
       `the server has refused the watch on ${path} with ${errorName(err) ?? `error ${err}`}. ` +
-        `So recipes read their znodes again every second, and notice changes that much later. ${cause}`,
+        `So recipes read their znodes again every second, and notice changes some seconds later. ${cause}`,
     )
   }
 }

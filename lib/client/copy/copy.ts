@@ -234,6 +234,7 @@ export class Copy {
     this.#news = new News()
     this.#unread.clear()
     this.#rounds += 1
+    this.#watches.onBegin()
     const round: Round = new Round({
       send: (request, receiver) => source.isConnected && sendOrRefuse(source, request, receiver),
       clock: this.#clock,
@@ -259,9 +260,9 @@ export class Copy {
 
   #finish(round: Round, { names }: News, read: readonly Area[], isBetweenTxns: boolean): void {
     const { tree } = this
-    const exact = this.#moments.onDone(round, this.#news, isBetweenTxns, (area, path) =>
-      this.#watches.refused.has(area) ? !tree.shows(path, round.found.get(path)!) : false,
-    )
+    const isUnreported = (area: Area, path: string): boolean =>
+      this.#watches.refused.has(area) && !round.isAsAtFirst(path)
+    const exact = this.#moments.onDone(round, this.#news, isBetweenTxns, isUnreported)
     const update = new Update(tree, this.#areas, round.found, this.#news)
     const changes = update.apply(names)
     const isChanged = changes.length + update.parents.length > 0

@@ -5,7 +5,7 @@
  * - The round began at an answer, so between two txns, and none of its answers shows a later change. The copy then
  *   shows the moment of that beginning.
  *
- * Both rely on events. If a server has refused the watch, the round must also have found no change.
+ * Both rely on events. If a server has refused the watch, each znode must also be as it was at the round's first answer.
  *
  * Writes to many znodes in turn can spoil both. Then every second round reads all of them in one request.
  */
@@ -54,7 +54,7 @@ export class Moments {
   /** Call this before the round is asked for anything else. */
   onBegin(round: Round, tree: CopiedTree, { unread }: News): void {
     for (const [area, { misses, busy }] of this.#searches) {
-      if (area.phase !== 'following' || misses === 0 || misses % 2 === 1) continue
+      if (!area.isLoaded || misses === 0 || misses % 2 === 1) continue
       const own = [...unread.keys()].filter((path) => this.#around(path).includes(area))
       round.readTogether(fitting(new Set([...own, ...[...busy].reverse()]), tree))
     }
@@ -64,7 +64,7 @@ export class Moments {
    * Call this before the update.
    *
    * @param later The events that came during the round.
-   * @param isUnreported True if the area lacks its watch, and the round has found a change of that path.
+   * @param isUnreported True if the area lacks its watch, and that path may have changed during the round.
    * @returns The areas that have become exact.
    */
   onDone(

@@ -58,8 +58,12 @@ export class Round {
   readonly ahead: Set<string> = new Set()
   /** The zxid of the latest answer. */
   zxid = 0
+  /** The zxid of the first answer. */
+  #firstZxid: number | undefined
   readonly #parts: RoundParts
   readonly #asked = new Set<string>()
+  /** The paths that this round has read because a listing has named them. */
+  readonly #listed = new Set<string>()
   readonly #reads = new Fifo<string>()
   readonly #listings = new Fifo<string>()
   readonly #timers = new Set<TimerHandle>()
@@ -98,6 +102,15 @@ export class Round {
     if (this.#inFlight > 0 || this.#isOver) return
     this.#isOver = true
     this.#parts.onDone()
+  }
+
+  /** True if the answer for that path is also right for the moment of the round's first answer. */
+  isAsAtFirst(path: string): boolean {
+    const found = this.found.get(path)!
+    if (typeof found === 'object')
+      return Math.max(Number(found.stat.mzxid), Number(found.stat.pzxid)) <= (this.#firstZxid ?? 0)
+    if (found === 'missing' && this.#listed.has(path)) return false
+    return this.#parts.tree.shows(path, found)
   }
 
   abandon(): void {
@@ -167,6 +180,7 @@ export class Round {
     this.#parts.send(request, (reply) => {
       if (reply === undefined || this.#isOver) return
       this.zxid = Math.max(this.zxid, Number(reply.zxid))
+      this.#firstZxid ??= this.zxid
       use(reply)
       this.#inFlight -= 1
       this.proceed()
@@ -235,7 +249,9 @@ export class Round {
     const { areas, tree } = this.#parts
     if (areas.needOf(path, isBegun) < NEED.znode) return
     const isKnown = isParentKnown && tree.znodes.has(path)
-    if (!isKnown || areas.isInSubtree(path, isReading)) this.read(path)
+    if (isKnown && !areas.isInSubtree(path, isReading)) return
+    this.#listed.add(path)
+    this.read(path)
   }
 
   /** @param shown The kinds of changes that `found` shows. */

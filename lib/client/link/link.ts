@@ -286,9 +286,11 @@ export class Link {
       const ephemerals = this.#ephemerals
       this.#renewal = new Renewal({ connection, clock, timeoutMs, ephemerals, confirm })
       this.#renewal.start(greeted, isNew)
-      // Its answer comes after the first renewal, so the session is alive when it is connected.
-      send({ kind: 'ping' })
     }
+    // What a refusal means depends on the kind of the server, which the first renewal finds out.
+    this.#watches.sendAdditions()
+    // Its answer comes after that renewal, so the session is alive when it is connected.
+    if (this.#listener?.onLease !== undefined) send({ kind: 'ping' })
     awaited -= 1
     if (awaited === 0) this.#onReady()
     if (isShorter) this.#listener?.onShorterTimeout?.()

@@ -150,7 +150,10 @@ export class Renewal {
     const { clock, connection } = this.#options
     const sent = { mono: clock.mono(), wall: clock.wall() }
     connection.send(request, (reply) => {
-      if (reply !== undefined) then(reply, sent)
+      // Otherwise a server under load would cost a living session its locks.
+      const mayRepeat = (request === SYNC || request === CHECK) && !this.server.isGateway
+      if (mayRepeat && reply?.err === WIRE_ERROR.THROTTLED_OP) this.#ask(request, then)
+      else if (reply !== undefined) then(reply, sent)
     })
   }
 }

@@ -140,6 +140,10 @@ export class ServerWatches implements Watches {
     for (const request of setWatchesRequests(this.#lists(), since, this.#requestBytesMax))
       send(request)
     this.#connection = connection
+  }
+
+  /** Call it after `restore`, and before any other `add`. Sends the watches that no server has confirmed yet. */
+  sendAdditions(): void {
     for (const addition of this.#additions) this.#sendAddition(addition)
   }
 

@@ -7,7 +7,8 @@
  * - A read or sync is sent again. A plain read rejects instead if it could then see a later write of its session.
  * - A server closes the connection at a request above its limit. So a large one is not sent again for ever.
  *
- * If a server throttles a patient request, that request is sent again after a pause. A plain one rejects with `OVERLOADED`.
+ * If a server throttles a patient request, that request is sent again after a pause. A plain one rejects with `OVERLOADED`, and
+ * so does a write without a receipt that a later one may have overtaken.
  */
 import { reasonOf } from '../../core/base/kind.js'
 import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'

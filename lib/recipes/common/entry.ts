@@ -7,13 +7,14 @@
  * needs no such search. The same holds for the patient writes of a client, unless they have no receipt.
  */
 import { codeOf } from '../../core/base/kind.js'
+import type { Acl } from '../../core/protocol/acl.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { UNKNOWN_NUMBER } from '../../app/api/names.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
-import { createContender, createFromClient } from './new-queues.js'
+import { createContender, createAtomically } from './new-queues.js'
 import { withParent } from './parents.js'
 import type { Stat } from './persistent-watch.js'
 import { abortable, isThere, replaceData } from './requests.js'
@@ -45,6 +46,8 @@ export interface EntryOptions {
   readonly data?: Data | undefined
   /** Data of the queue's znode. It is written if the queue is created here or has no data. */
   readonly queueData?: Data | undefined
+  /** The ACL of the contender's znode, and of the queue's if it is created here. */
+  readonly acl?: readonly Acl[] | undefined
   /** Contenders of several new queues may share a write, and so their czxid (new-queues.ts). Excludes `queueData`. */
   readonly sharesWrite?: boolean | undefined
   /** Others act on the znode as soon as it exists, so it must not be created a second time. Any number will do. */
@@ -71,7 +74,7 @@ async function create(
   signal: AbortSignal | undefined,
   isRepeat = false,
 ): Promise<Entry> {
-  const { session, path, data, queueData, isOnce } = options
+  const { session, path, data, queueData, acl, isOnce } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
   // A client adds a number, so that `leaveUnknown` can find the znode.
@@ -84,9 +87,13 @@ async function create(
     const shared = options.sharesWrite === true ? op.create(stem, data, FLAGS) : undefined
     const alone = (): Promise<Created<Coordinator['id']>> =>
       withParent(session, path, request, { signal, container: { data: queueData } })
-    const made = await (session.hasWholeTree
+    const made = await (session.hasWholeTree && acl === undefined
       ? createContender(session, path, shared, alone)
-      : createFromClient(session, { path, data: queueData }, op.create(stem, data, FLAGS)))
+      : createAtomically(
+          session,
+          { path, data: queueData, acl },
+          op.create(stem, data, { ...FLAGS, acl }),
+        ))
     // The answer was lost, and somebody has deleted the znode since.
     if (made.path.endsWith(UNKNOWN_NUMBER)) {
       if (isOnce === true) throw outcomeUnknown(`somebody has deleted the new znode in ${path}`)

@@ -5,6 +5,7 @@
  * Those contenders have the same czxid. No two of them are in one queue, so the tokens of each queue still grow.
  */
 import { codeOf } from '../../core/base/kind.js'
+import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
@@ -50,17 +51,21 @@ export function createContender(
 }
 
 /**
- * Like `createContender`, for a client. It learns only from a rejection that the queue is missing. So later calls for
+ * Like `createContender`, for a client or a queue with an ACL. It learns only from a rejection that the queue is missing. So later calls for
  * the queue wait for the answer to this one, whose znode then keeps the queue from being deleted.
  *
  * One multi creates the queue and its first contender, because no server deletes a container that has never had a child.
  */
-export function createFromClient(
+export function createAtomically(
   session: Coordinator,
-  queue: { readonly path: string; readonly data: Data | undefined },
+  queue: {
+    readonly path: string
+    readonly data: Data | undefined
+    readonly acl?: readonly Acl[] | undefined
+  },
   contender: Op,
 ): Promise<Made> {
-  const withQueue = [op.create(queue.path, queue.data, CONTAINER), contender]
+  const withQueue = [op.create(queue.path, queue.data, { ...CONTAINER, acl: queue.acl }), contender]
   const alone = async (): Promise<Made> => {
     let made = (await attempt(session, [contender])) ?? (await attempt(session, withQueue))
     while (made === undefined) {

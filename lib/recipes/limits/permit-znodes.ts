@@ -35,10 +35,12 @@ export interface Rate {
   readonly intervalMs: number
 }
 
-/** The paths of a limiter's two znodes in the whole tree. */
+/** The paths of a limiter's znodes in the whole tree. */
 export interface Paths {
   readonly own: string
   readonly log: string
+  /** The ephemeral of a process that goes first (permit-priority.ts). A child of the log would keep that from being replaced. */
+  readonly first: string
 }
 
 /** The permits that one write has taken, or those of several writes in a row. */
@@ -82,6 +84,7 @@ type BatchFields = readonly [
 export interface Found {
   readonly own: Znode<string> | undefined
   readonly log: Znode<string> | undefined
+  readonly first?: Stat | undefined
 }
 
 export interface Stored {
@@ -89,6 +92,7 @@ export interface Stored {
   readonly stat: Stat | undefined
   readonly interval: Interval
   readonly log: (Pick<Log, 'ttlMs' | 'isMade'> & { readonly stat: Stat }) | undefined
+  readonly first: Stat | undefined
   /** In the order of their writes. */
   readonly batches: readonly Batch[]
 }
@@ -107,37 +111,38 @@ export interface Taking {
 }
 
 export function pathsOf({ scope }: Coordinator, { path }: Rate): Paths {
-  const own = scope.toTreePath(path)
-  const name = own.replaceAll('%', '%25').replaceAll('/', '%2F')
-  return { own, log: `${LOGS}/${name}` }
+  return pathsOfLog(scope.toTreePath(path).replaceAll('%', '%25').replaceAll('/', '%2F'))
 }
 
 /** @param name The name of the log. */
 export function pathsOfLog(name: string): Paths {
-  return { own: name.replaceAll('%2F', '/').replaceAll('%25', '%'), log: `${LOGS}/${name}` }
+  const own = name.replaceAll('%2F', '/').replaceAll('%25', '%')
+  return { own, log: `${LOGS}/${name}`, first: `${LOGS}-first-${name}` }
 }
 
 export function batchSizeMax({ limit }: Rate): number {
   return Math.ceil(limit / BATCHES)
 }
 
-/** Reads both znodes from a replica's tree. */
+/** Reads the znodes from a replica's tree. */
 export function readPermits(session: Coordinator, rate: Rate, paths: Paths): Found {
-  return { own: readText(session, rate.path), log: readText(session.whole, paths.log) }
+  const { whole } = session
+  const first = whole.local.existsSync(paths.first) ?? undefined
+  return { own: readText(session, rate.path), log: readText(whole, paths.log), first }
 }
 
-/** Reads both znodes from a client's server. */
+/** Reads the znodes from a client's server. */
 export async function fetchPermits(session: Coordinator, paths: Paths): Promise<Found> {
-  const [own, log] = await fetchTexts(session.whole, [paths.own, paths.log])
-  return { own, log }
+  const [own, log, first] = await fetchTexts(session.whole, [paths.own, paths.log, paths.first])
+  return { own, log, first: first?.stat }
 }
 
 /** @throws ZooKeeperError `BAD_DATA` if a znode has other data. */
-export function parsePermits(rate: Rate, paths: Paths, { own, log: found }: Found): Stored {
+export function parsePermits(rate: Rate, paths: Paths, { own, log: found, first }: Found): Stored {
   const stat = own?.stat
   const interval = parseInterval(rate.path, own?.data ?? '')
   if (found === undefined) {
-    return { stat, interval, log: undefined, batches: unlogged(rate, stat, interval, 0) }
+    return { stat, interval, log: undefined, first, batches: unlogged(rate, stat, interval, 0) }
   }
   const log = parseLog(paths.log, found.data)
   const isSameZnode = stat !== undefined && stat.czxid <= found.stat.mzxid
@@ -147,6 +152,7 @@ export function parsePermits(rate: Rate, paths: Paths, { own, log: found }: Foun
   return {
     stat,
     interval,
+    first,
     log: { stat: found.stat, ttlMs: log.ttlMs, isMade: isSameZnode && log.isMade },
     batches: [...batches, ...unlogged(rate, stat, interval, logged)],
   }

@@ -11,6 +11,7 @@ import { leave } from '../common/entry.js'
 import { notReady } from '../common/mirrors.js'
 import { isThere } from '../common/requests.js'
 import type { KeyCopy } from './key-copy.js'
+import { HOLD } from './key-folder.js'
 import type { Row } from './key-table.js'
 import {
   checkpointPath,
@@ -27,6 +28,9 @@ import { multisOf, roomBytesOf } from '../common/multis.js'
 
 /** A part has at most this many UTF-16 units, unless it has a single item. */
 const PART_UNITS_MAX = 256 * 1024
+/** A reader may delay a compaction that is overdue for this time, and until the batches take this share of the state. */
+const HOLD_MS_MAX = 3000
+const HOLD_SHARE = 1 / 10
 
 /**
  * @param done The position of a batch whose results this process has got.
@@ -54,6 +58,21 @@ export async function compact(
   } catch (error) {
     if (isThere(session, lock, czxid)) await leave(session, lock, czxid)
     throw error
+  }
+}
+
+/** Deletes the lock if a reader has held it for too long, or the state has no room for more batches. Never rejects. */
+export async function endHold(place: KeysPlace, { table, logBytes }: KeyCopy): Promise<void> {
+  const { session } = place
+  const lock = lockPath(place)
+  try {
+    const stat = session.local.existsSync(lock)
+    if (stat?.dataLength !== HOLD.length) return
+    const isOld = table.time - table.shiftMs - stat.ctime > HOLD_MS_MAX
+    if (isOld || logBytes > HOLD_SHARE * session.origin.stateLimitBytes())
+      await send(place, [checkSameZnode(lock, stat.czxid), op.delete(lock)])
+  } catch {
+    // The lock is gone, or the calls of the application report the error.
   }
 }
 

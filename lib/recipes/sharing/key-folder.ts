@@ -4,7 +4,8 @@
  *
  * The children describe the keys only while the copy shows one moment. Otherwise it could lack a batch that a compaction
  * has deleted, and lack the checkpoint too. If compactions follow each other within a round trip, no such moment comes.
- * The client then takes the lock of compactions until it has caught up. No writer waits for that.
+ * The client then takes the lock of compactions until it has caught up. No writer waits for that, and a writer deletes
+ * that lock if the batches become too many.
  */
 import type { Created } from '../../app/api/outcome.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -19,10 +20,13 @@ import { maskError, nextNumberOf, readAcl, unlessLost } from './inherited-acl.js
 
 /** From about here on, a stat's 32 bits cannot tell the next sequence number. */
 const POSITION_MAX = 2 ** 31 - 2 ** 24
-/** Without compactions, the copy shows one moment after so many waits for it to catch up. */
+/** A client that holds the lock gives up after its copy has caught up so often without showing one moment. */
 const WAITS_MAX = 3
 /** A client leaves compactions to others for this long after they were too quick for it. */
 const OUTRUN_MS = 2000
+
+/** The data of a lock that a reader holds. A writer may delete such a lock, because no checkpoint depends on it. */
+export const HOLD = 'hold'
 
 export class KeyFolder {
   acl: readonly Acl[] | undefined
@@ -154,7 +158,7 @@ export class KeyFolder {
     const { patient, scope, clock } = this.#session.current
     this.#heldAt = clock.mono()
     const create = (): Promise<Created<Coordinator['id']>> =>
-      patient.create(this.#lock, '', { ephemeral: true, stat: true })
+      patient.create(this.#lock, HOLD, { ephemeral: true, stat: true })
     const made = await scope.core.held.overtake(create).catch((error: unknown) => {
       if (codeOf(error) !== 'NODE_EXISTS') throw error
     })

@@ -37,7 +37,7 @@ export type StoredId = number | string
 
 export interface Batch {
   readonly session: StoredId
-  /** No other batch has this text. So versions are unique, also if the positions begin anew. 0.2.0 writes a zxid. */
+  /** An id of the batch, which keeps versions unique if the positions begin anew. Batches of 0.2.0 have a number. */
   readonly seen: number | string
   /** The writer has got the results of its batches up to this position. */
   readonly done?: number | undefined

@@ -11,7 +11,7 @@ import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
-import { compact, dropAnswers } from './key-compaction.js'
+import { compact, dropAnswers, endHold } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KeyReaders } from './key-readers.js'
@@ -187,6 +187,8 @@ export class SharedKeys {
     const { logBytes, table, isCompacting } = this.copy
     const bytesMax = Math.max(LOG_BYTES_MIN, table.bytes)
     if (logBytes < bytesMax || this.#place.folder?.isOutrun === true) return undefined
+    if (isCompacting && this.#compaction === undefined && logBytes > 2 * bytesMax)
+      return endHold(this.#place, this.copy)
     const isFree = !isCompacting && this.#place.session.clock.mono() >= this.#retryAt
     const compaction = this.#compaction ?? (isFree ? this.#compact() : undefined)
     // Otherwise processes that end right after their write would never finish a compaction.

@@ -17,7 +17,7 @@ import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { nextNumberOf } from './inherited-acl.js'
 import { Audience } from './topic-audience.js'
 import { TopicEntry } from './topic-entry.js'
-import { keptNumber, keptPath } from './topic-messages.js'
+import { keptNumber, keptPath, subscribersPath } from './topic-messages.js'
 import { reportWrites } from './topic-writes.js'
 import type { FeedCallbacks, Position, Reader } from './topic-writes.js'
 
@@ -43,6 +43,8 @@ export class CopiedFeed {
   #counted: Position | undefined
   /** The kept writes that the copy has got since the last reading, and still has. */
   readonly #newNumbers = new Set<number>()
+  /** The czxid of the subscribers' folder at the last reading. */
+  #folderZxid: number | undefined
   #isReadingDue = false
   #isCheckDue = false
   #checking: Promise<void> | undefined
@@ -116,7 +118,12 @@ export class CopiedFeed {
     this.#newNumbers.clear()
     this.#last = now
     this.#counted = now
-    reportWrites(this.#reader, before, now, CAUSE, !isSameZnode(stat, before.stat))
+    const folder = this.#session.local.existsSync(subscribersPath(this.#reader.path))
+    const folderZxid = folder?.czxid ?? this.#folderZxid
+    // While the folder was gone, a restore may have given the numbers of known writes to others.
+    const isNewFolder = folderZxid !== (this.#folderZxid ?? folderZxid)
+    this.#folderZxid = folderZxid
+    reportWrites(this.#reader, before, now, CAUSE, isNewFolder || !isSameZnode(stat, before.stat))
     if (hasUnseen || !this.#entry.exists) this.#check()
   }
 

@@ -208,33 +208,38 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     // The sync is needed because another process may have written values that this change removes or replaces, and this
     // process may not know them yet.
     await this.#session.patient.sync(this.path, options)
-    const attempt = (checksAbsent: boolean): Promise<unknown> =>
-      this.#attempt(this.#session, mirror, options?.signal, () => this.#plan(changes, checksAbsent))
-    const removals = changes.flatMap(([path, data]) => (data === undefined ? path : []))
-    if (changes.length + removals.length <= MULTI_OPERATIONS_MAX - OTHER_OPERATIONS_MAX) {
-      try {
-        return void (await attempt(true))
-      } catch (error) {
-        if (removals.length === 0 || !REFUSALS.includes(codeOf(error))) throw error
-      }
+    let unchecked: readonly string[] = []
+    const attempt = (mayCheck: boolean): Promise<readonly OperationResult<Coordinator['id']>[]> =>
+      this.#attempt(this.#session, mirror, options?.signal, () => {
+        const absent = changes.flatMap(([path, data]) =>
+          data === undefined && !this.#isThere(path) ? path : [],
+        )
+        const fits = changes.length + absent.length <= MULTI_OPERATIONS_MAX - OTHER_OPERATIONS_MAX
+        unchecked = mayCheck && fits ? [] : absent
+        return this.#plan(changes, mayCheck && fits ? absent : [])
+      })
+    for (;;) {
+      const results = await attempt(true).catch((error: unknown) => {
+        const hasRemoval = changes.some(([, data]) => data === undefined)
+        if (!hasRemoval || !REFUSALS.includes(codeOf(error))) throw error
+        return attempt(false)
+      })
+      // Without the checks, another process can add a value just before the change, which is repeated then.
+      const own = results.find((result) => 'stat' in result)?.stat.mzxid ?? Infinity
+      const isEarlier = (path: string): boolean =>
+        (this.#session.local.existsSync(path)?.czxid ?? Infinity) < own
+      if (!unchecked.some(isEarlier)) return
     }
-    // The checks do not fit or are refused. So another process can add a value unnoticed, and the change is repeated then.
-    do await attempt(false)
-    while (removals.some((path) => this.#isThere(path)))
   }
 
   /**
    * Returns the operations of a `change`. Each fails if its znode has come or gone since.
    *
-   * @param checksAbsent A value that is to be removed and does not exist is checked too.
+   * @param absent The values that must still be absent.
    */
-  #plan(changes: readonly Change[], checksAbsent: boolean): Op[] {
-    const ops = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
-    // A change without a write takes effect at the moment of this plan.
-    if (checksAbsent && ops.length > 0) {
-      for (const [path, data] of changes)
-        if (data === undefined && !this.#isThere(path)) ops.push(...checkAbsent(path))
-    }
+  #plan(changes: readonly Change[], absent: readonly string[]): Op[] {
+    const writes = changes.flatMap(([path, data]) => this.#operation(path, data) ?? [])
+    const ops = [...writes, ...absent.flatMap(checkAbsent)]
     if (!this.#hasReady) return ops
     return [...checkAbsent(this.#at(WRITING)), ...this.#completenessChecks(), ...ops]
   }
@@ -262,6 +267,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
         this.#replaceIn(session, mirror, new Map(encoded), signal),
       ),
     )
+    // A client's write can resolve at an expiry, before its copy shows it.
+    if (this.#session.resumes && !this.#session.alive) await this.#session.patient.sync()
   }
 
   async #replaceIn(

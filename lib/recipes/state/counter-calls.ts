@@ -10,8 +10,11 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
 import { PerPath } from '../common/per-path.js'
 
-/** The sum, or why nothing was added. `overtaken`: another process has changed the number first. */
-export type Attempt = number | 'overtaken' | undefined
+/**
+ * The sum, or why nothing was added. `overtaken`: another process has changed the number first. `unqueued`: the queue of
+ * additions has not taken it.
+ */
+export type Attempt = number | 'overtaken' | 'unqueued' | undefined
 
 /** The reads and writes of one `Counter`. */
 export interface CounterZnode {

@@ -10,7 +10,6 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
-import { PERMS } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { mirrored, notReady } from '../common/mirrors.js'
 import { fetchTexts, unlessGone } from '../common/server-reads.js'
@@ -18,9 +17,10 @@ import type { Znode } from '../common/server-reads.js'
 import { createParents, replaceData } from '../common/requests.js'
 import { checkSession, quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { maskError } from '../sharing/inherited-acl.js'
 import { callCounter } from './counter-calls.js'
 import type { Addition, Attempt, CounterZnode } from './counter-calls.js'
-import { addThroughQueue, fetchIsShared, inOwnTurn, isShared } from './shared-number.js'
+import { addThroughQueue, fetchIsShared, isShared, writersOf } from './shared-number.js'
 import type { Count } from './shared-number.js'
 
 /** An empty string counts as 0, because another program may create the znode without data. */
@@ -32,8 +32,8 @@ const dropped = new FinalizationRegistry<Mirror>((mirror) => mirror.release())
 /**
  * Guarantees: each `add` counts exactly once, also under contention and after crashes. It is a compare-and-set,
  * and each write has one known outcome. So a caller need not guess whether the addition was counted, as with
- * Curator's `succeeded()`. The outcome is unknown (`OUTCOME_UNKNOWN`) only if `signal` was aborted, or the session or
- * the replica has ended.
+ * Curator's `succeeded()`. The outcome is unknown (`OUTCOME_UNKNOWN`) only if `signal` was aborted, the session or
+ * the replica has ended, or a server that checks only versions has let the write hit a new znode.
  *
  * Concurrent calls of one session share a write. Processes that add at the same time use a queue below `/counters` and take turns.
  *
@@ -47,10 +47,10 @@ export class Counter {
   readonly #session: Coordinator
   readonly #znode: CounterZnode
   #mirror: Mirror | undefined
-  /** On a client: the czxid at the latest read. It names the queue of additions. */
-  #czxid: number | undefined
-  /** On a client: the stat with which the znode was last known to be writable for everybody. */
-  #open: Stat | undefined
+  /** On a client: the stat at the latest read. It names the queue of additions. */
+  #seen: Stat | undefined
+  /** On a client: the latest answer about the znode's ACL. */
+  #asked: { readonly acl: readonly Acl[]; readonly stat: Stat } | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
@@ -159,24 +159,25 @@ export class Counter {
     const count = fetched ?? this.#read()
     const { stat } = count
     if (stat === null) return this.#addAlone(count, choose)
-    const { czxid } = stat
-    if (last !== 'overtaken' && !(fetched?.isShared ?? isShared({ session, czxid })))
+    const isWanted = last === 'overtaken' || (fetched?.isShared ?? isShared(session, stat))
+    if (!isWanted || last === 'unqueued') return this.#addAlone(count, choose)
+    const acl = await this.#aclOf(stat, first)
+    if (acl === undefined) return undefined
+    const writers = writersOf(acl)
+    // A client without the permission ADMIN cannot copy an ACL with passwords.
+    if (writers !== undefined && (writers.length === 0 || maskError(this.path, writers)))
       return this.#addAlone(count, choose)
-    if (!(await this.#isOpen(stat, first))) {
-      const add = async (): Promise<Attempt> =>
-        this.#addAlone(session.hasWholeTree ? this.#read() : await this.#fetch(first), choose)
-      return inOwnTurn({ session, czxid }, first, add)
-    }
     const { amount, signal } = checked(count.value, choose)
     const tally = {
       session,
       path: this.path,
-      czxid,
+      czxid: stat.czxid,
       aversion: stat.aversion,
+      writers,
       read: () => this.#read(),
       parse: (found: Znode<string> | undefined) => this.#parse(found),
     }
-    return addThroughQueue(tally, amount, signal)
+    return (await addThroughQueue(tally, amount, signal)) ?? 'unqueued'
   }
 
   async #addAlone({ value, stat }: Count, choose: (value: number) => Addition): Promise<Attempt> {
@@ -187,18 +188,14 @@ export class Counter {
     return written === undefined ? 'overtaken' : sum
   }
 
-  /** True if everybody may write the znode while it has that stat. Only then may one process add for another. */
-  async #isOpen({ czxid, aversion }: Stat, signal: AbortSignal | undefined): Promise<boolean> {
-    const { scope, hasWholeTree } = this.#session
-    if (hasWholeTree)
-      return letsAllWrite(scope.core.localState.tree.get(scope.toTreePath(this.path))?.acl ?? [])
-    if (this.#open?.czxid === czxid && this.#open.aversion === aversion) return true
-    const found = await this.#session.patient.getACL(this.path, { signal }).catch(unlessGone)
+  /** Returns the ACL that the znode has with that stat; `undefined` if it has changed since. */
+  async #aclOf(stat: Stat, signal: AbortSignal | undefined): Promise<readonly Acl[] | undefined> {
+    const { scope, hasWholeTree, patient } = this.#session
+    if (hasWholeTree) return scope.core.localState.tree.get(scope.toTreePath(this.path))?.acl
+    if (!hasSameAcl(this.#asked?.stat, stat))
+      this.#asked = await patient.getACL(this.path, { signal }).catch(unlessGone)
     signal?.throwIfAborted()
-    if (found?.stat.czxid !== czxid || found.stat.aversion !== aversion) return false
-    const isOpen = letsAllWrite(found.acl)
-    if (isOpen) this.#open = found.stat
-    return isOpen
+    return hasSameAcl(this.#asked?.stat, stat) ? this.#asked?.acl : undefined
   }
 
   async #create(value: number, signal: AbortSignal | undefined): Promise<boolean> {
@@ -223,14 +220,15 @@ export class Counter {
   async #fetch(signal: AbortSignal | undefined): Promise<Count & { readonly isShared: boolean }> {
     const session = this.#session
     for (;;) {
-      const czxid = this.#czxid
+      const seen = this.#seen
       const [[found], isShared] = await Promise.all([
         fetchTexts(session, [this.path], signal),
-        czxid !== undefined && fetchIsShared({ session, czxid }, signal),
+        seen !== undefined && fetchIsShared(session, seen, signal),
       ])
       signal?.throwIfAborted()
-      this.#czxid = found?.stat.czxid
-      if (found === undefined || this.#czxid === czxid) return { ...this.#parse(found), isShared }
+      this.#seen = found?.stat
+      if (found === undefined || hasSameAcl(seen, found.stat))
+        return { ...this.#parse(found), isShared }
     }
   }
 
@@ -247,8 +245,8 @@ export class Counter {
   }
 }
 
-function letsAllWrite(acl: readonly Acl[]): boolean {
-  return acl.some(({ scheme, perms }) => scheme === 'world' && (perms & PERMS.WRITE) !== 0)
+function hasSameAcl(left: Stat | undefined, right: Stat): boolean {
+  return left?.czxid === right.czxid && left.aversion === right.aversion
 }
 
 /** Chooses what to add to the value. */

@@ -5,7 +5,8 @@
  * never. So each process writes its addition into a queue. The first process in the queue applies all queued additions:
  * one transaction sets the number and writes each sum into the queue.
  *
- * Everybody may write to the queue. So if an ACL protects the number, no process adds for another. They only take turns.
+ * Nobody may add for a session that must not write the number. So a number that an ACL protects has another queue, whose
+ * ACL admits only its writers. Anybody can create a znode of that name, so each process checks that ACL.
  *
  * A replica watches the whole queue. A client watches only its own addition and the one before it, because a thousand
  * clients would otherwise each read every addition.
@@ -16,6 +17,8 @@ import { checkUnchanged, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Clock } from '../../app/session/port.js'
+import type { Acl } from '../../core/protocol/acl.js'
+import { PERMS } from '../../core/protocol/acl.js'
 import { roomBytesOf } from '../common/multis.js'
 import { abortable } from '../common/requests.js'
 import { contendersAmong, contendersOf } from '../common/contenders.js'
@@ -23,10 +26,9 @@ import { enter, leave } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { fetchChildren, fetchTexts } from '../common/server-reads.js'
+import { fetchChildren, fetchTexts, unlessGone } from '../common/server-reads.js'
 import type { Znode } from '../common/server-reads.js'
 import { LABEL } from '../common/znode-names.js'
-import { Lock } from '../locks/lock.js'
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
 const PATIENCE_ROUNDS = 3
@@ -38,8 +40,6 @@ const ROUND_TRIP_MS_MAX = 50
 const ADDITIONS_MAX = 500
 /** More than the bytes that one addition takes in that transaction, without a chroot. */
 const ADDITION_BYTES = 128
-/** A process waits this long for its turn at a protected number, because the process before it may be blocked. */
-const TURN_MS = 1000
 /**
  * Each queued addition is a znode that holds the amount. The process that applies the addition overwrites the amount
  * with `=` and the sum. If the sum is not a safe integer, it writes `!` and the current value instead.
@@ -62,8 +62,10 @@ export interface SharedNumber {
   readonly path: string
   /** The czxid of the counter's znode. It distinguishes the counter from a later one at the same path. */
   readonly czxid: number
-  /** The version of the ACL by which everybody may write that znode. */
+  /** The version of that znode's ACL. */
   readonly aversion: number
+  /** Those who may write that znode, with all permissions; `undefined` if everybody may. */
+  readonly writers: readonly Acl[] | undefined
   /** Only for a replica. */
   readonly read: () => Count
   readonly parse: (found: Znode<string> | undefined) => Count
@@ -74,56 +76,65 @@ interface Queued {
   readonly n: number
 }
 
+type AclVersion = Pick<SharedNumber, 'czxid' | 'aversion'>
+
 /** True if other processes are adding to the number now, as far as this process sees. */
-export function isShared({ session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>): boolean {
-  const queue = queueOf(czxid)
-  if (session.local.existsSync(queue) === null) return false
-  return hasOthers(session, session.local.getChildrenSync(queue).children)
+export function isShared(session: Coordinator, znode: AclVersion): boolean {
+  const { local } = session
+  try {
+    return queuesOf(znode).some(
+      (queue) =>
+        local.existsSync(queue) !== null &&
+        hasOthers(session, local.getChildrenSync(queue).children),
+    )
+  } catch (error) {
+    return falseIfForbidden(error)
+  }
 }
 
-/** Like `isShared`, for a client. False if it may not read the queue. */
-export async function fetchIsShared(
-  { session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>,
+/** Like `isShared`, for a client. */
+export function fetchIsShared(
+  session: Coordinator,
+  znode: AclVersion,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
-  try {
-    return hasOthers(session, await fetchChildren(session, queueOf(czxid), signal))
-  } catch (error) {
-    if (codeOf(error) !== 'NO_AUTH') throw error
-    return false
-  }
+  const listings = queuesOf(znode).map((queue) => fetchChildren(session, queue, signal))
+  return Promise.all(listings).then((names) => hasOthers(session, names.flat()), falseIfForbidden)
+}
+
+function falseIfForbidden(error: unknown): false {
+  if (codeOf(error) !== 'NO_AUTH') throw error
+  return false
+}
+
+/** Returns the value of `SharedNumber.writers` for a number with that ACL. */
+export function writersOf(acl: readonly Acl[]): Acl[] | undefined {
+  const writers = acl.filter(({ perms }) => (perms & PERMS.WRITE) !== 0)
+  if (writers.some(({ scheme }) => scheme === 'world')) return undefined
+  return writers.map((writer) => ({ ...writer, perms: PERMS.ALL }))
+}
+
+/** True if only writers of the number have ever had a permission on its queue. The caller's addition keeps that znode. */
+async function isQueueTrusted(tally: SharedNumber): Promise<boolean> {
+  const { session, writers } = tally
+  if (writers === undefined) return true
+  const found = await session.patient
+    .getACL(queueOf(tally))
+    .catch(unlessGone)
+    .catch(falseIfForbidden)
+  if (!found || found.stat.aversion !== 0) return false
+  return found.acl.every(({ scheme, id }) =>
+    writers.some((one) => one.scheme === scheme && one.id === id),
+  )
 }
 
 function hasOthers({ id }: Coordinator, names: readonly string[]): boolean {
   return names.some((name) => !name.startsWith(`${id}-`))
 }
 
-/** Runs `add` when no other process does, or after a while. */
-export async function inOwnTurn<T>(
-  { session, czxid }: Pick<SharedNumber, 'session' | 'czxid'>,
-  signal: AbortSignal | undefined,
-  add: () => Promise<T>,
-): Promise<T> {
-  const waiting = new AbortController()
-  const timer = session.clock.setTimer(TURN_MS, () => waiting.abort())
-  const stop = signal && onAbort(signal, () => waiting.abort())
-  // The turn is only a matter of fairness. So after any error the write decides.
-  const turn = await new Lock(session, queueOf(czxid))
-    .acquire({ signal: waiting.signal })
-    .catch(() => undefined)
-  session.clock.clearTimer(timer)
-  stop?.()
-  try {
-    signal?.throwIfAborted()
-    return await add()
-  } finally {
-    turn?.release().catch(() => undefined)
-  }
-}
-
 /**
- * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or has another ACL, the sum was not a safe
- *   integer, or the session may not write to the queue.
+ * @returns The sum; `undefined` if nothing was added, because the number's znode is gone or has another ACL, the sum was
+ *   not a safe integer, or the session cannot use the queue.
  * @throws ZooKeeperError `OUTCOME_UNKNOWN` if the call is aborted, the session is closed or its end is learned from a
  *   snapshot, or the addition's znode is deleted. Another process may have applied the addition.
  */
@@ -156,8 +167,8 @@ export async function addThroughQueue(
 }
 
 async function add(tally: SharedNumber, n: number): Promise<number | undefined> {
-  const { session, czxid } = tally
-  const queue = queueOf(czxid)
+  const { session } = tally
+  const queue = queueOf(tally)
   // The answer is deleted with the session. This watch keeps it, in case the session ends before the answer is read.
   const answers = new Map<string, string>()
   const alarm = new Alarm(session.clock)
@@ -177,9 +188,11 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
   let own: string | undefined
   try {
     const sentMs = session.clock.mono()
-    own = await writeAddition(session, queue, n)
+    own = await writeAddition(tally, n)
     if (own === undefined) return undefined
     const roundTripMs = Math.min(session.clock.mono() - sentMs, ROUND_TRIP_MS_MAX)
+    // No process applies the additions in such a queue.
+    if (!(await isQueueTrusted(tally))) return undefined
     const wait = session.hasWholeTree ? awaitSum : awaitSumAsClient
     return await wait(tally, own, PATIENCE_ROUNDS * roundTripMs, alarm)
   } catch (error) {
@@ -215,7 +228,7 @@ async function awaitSum(
   patienceMs: number,
   alarm: Alarm,
 ): Promise<number | undefined> {
-  const { session, czxid, read } = tally
+  const { session, read } = tally
   const startMs = session.clock.mono()
   for (;;) {
     try {
@@ -226,10 +239,10 @@ async function awaitSum(
         if (await withdraw(session, own)) return undefined
         continue
       }
-      const before = additionsIn(session, queueOf(czxid)).findIndex(({ path }) => path === own)
+      const before = additionsIn(session, queueOf(tally)).findIndex(({ path }) => path === own)
       const restMs = before * patienceMs - (session.clock.mono() - startMs)
       if (restMs > 0) await alarm.wait(Math.ceil(restMs))
-      else await addAll(tally, additionsIn(session, queueOf(czxid)), value, stat)
+      else await addAll(tally, additionsIn(session, queueOf(tally)), value, stat)
     } catch (error) {
       // CONNECTION_LOSS: the replica has diverged. The sync waits for its repair.
       if (codeOf(error) !== 'CONNECTION_LOSS') throw error
@@ -245,13 +258,13 @@ async function awaitSumAsClient(
   patienceMs: number,
   alarm: Alarm,
 ): Promise<number | undefined> {
-  const { session, czxid } = tally
+  const { session } = tally
   const startMs = session.clock.mono()
   const stop = alarm.watch(session, own)
   try {
     for (;;) {
       // This read also waits until the copy has `own`.
-      const queued = await fetchQueue(session, queueOf(czxid))
+      const queued = await fetchQueue(session, queueOf(tally))
       const before = queued.indexOf(own)
       const untilMs = startMs + before * patienceMs * CLIENT_PATIENCE
       const hasTurn = await awaitTurn(session, own, queued[before - 1], untilMs, alarm)
@@ -372,18 +385,21 @@ function sumIn(answer: string): number | undefined {
   return answer.startsWith(SUM) ? Number(answer.slice(SUM.length)) : undefined
 }
 
-function queueOf(czxid: number): string {
-  return `/counters/${czxid}`
+/** Returns the queue for a number that everybody may write, and the one for a protected number. */
+function queuesOf({ czxid, aversion }: AclVersion): readonly [string, string] {
+  return [`/counters/${czxid}`, `/counters/${czxid}-${aversion}`]
+}
+
+function queueOf(tally: SharedNumber): string {
+  return queuesOf(tally)[tally.writers === undefined ? 0 : 1]
 }
 
 /** Queues the addition of `n`. Returns the path of its znode; `undefined` if an ACL or a quota forbids the create. */
-async function writeAddition(
-  session: Coordinator,
-  queue: string,
-  n: number,
-): Promise<string | undefined> {
+async function writeAddition(tally: SharedNumber, n: number): Promise<string | undefined> {
+  const { session, writers: acl } = tally
   try {
-    const options = { session, path: queue, label: LABEL.addition, data: String(n), isOnce: true }
+    const path = queueOf(tally)
+    const options = { session, path, label: LABEL.addition, data: String(n), acl, isOnce: true }
     return (await enter(options, undefined)).path
   } catch (error) {
     if (codeOf(error) === 'NO_AUTH' || codeOf(error) === 'QUOTA_EXCEEDED') return undefined

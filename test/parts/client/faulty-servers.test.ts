@@ -7,6 +7,8 @@ import type { Client } from '../../../lib/client/index.js'
 import type { Network } from '../../../lib/client/link/network.js'
 import { op } from '../../../lib/index.js'
 import { Cache, Store } from '../../../lib/recipes/index.js'
+import { ConfigSet } from '../../../lib/recipes/state/config-set.js'
+import { Counter } from '../../../lib/recipes/state/counter.js'
 import { FrameCutter } from '../../../lib/shell/jute/frames.js'
 import { WIRE_ERROR, XID } from '../../../lib/shell/jute/opcodes.js'
 import { decodeReply, decodeReplyHeader } from '../../../lib/shell/jute/replies.js'
@@ -22,7 +24,11 @@ import type { Scene } from './simulated.js'
 type Forge = (reply: Reply, kind: RequestKind) => Uint8Array | undefined
 
 /** Opens a further client, whose answers pass through `forge`. */
-function connectThrough({ machine, gateways }: Scene, forge: Forge): Promise<Client> {
+function connectThrough(
+  { machine, gateways }: Scene,
+  forge: Forge,
+  hasEvents = true,
+): Promise<Client> {
   const network: Network = {
     resolve: (host, done) => machine.resolve(host, done),
     dial(target, listener) {
@@ -30,6 +36,8 @@ function connectThrough({ machine, gateways }: Scene, forge: Forge): Promise<Cli
       const kinds = new Map<number, RequestKind>()
       const forged = (frame: Uint8Array): Uint8Array | undefined => {
         const kind = kinds.size > 0 ? kinds.get(decodeReplyHeader(frame).xid) : undefined
+        if (!hasEvents && kinds.size > 0 && decodeReplyHeader(frame).xid === XID.notification)
+          return new Uint8Array(0)
         return kind && forge(decodeReply(frame, kind), kind)
       }
       const onData = (chunk: Uint8Array): void => {
@@ -216,3 +224,49 @@ test.serial('a refused watch is reported, and a store still gives right sums', a
   t.is(await new Store(client, '/store').add('n'), 2)
   t.regex((await warning)[0].message, /refused the watch on \/store with MARSHALLING_ERROR/)
 })
+
+test.serial(
+  'without watches, a client gets whole states of a busy ConfigSet and Store',
+  async (t) => {
+    const scene = await simulated(t)
+    const { world, machine, other } = scene
+    const refuse: Forge = (reply, kind) =>
+      kind === 'addWatch' ? encodeReply({ ...reply, err: WIRE_ERROR.MARSHALLING_ERROR }) : undefined
+    const client = await connectThrough(scene, refuse, false)
+    machine.delayMs = { up: 20, down: 20 }
+    let end = Infinity
+    const repeat = async (step: (n: number) => Promise<unknown>): Promise<void> => {
+      for (let n = 1; world.now < end; n++) await Promise.all([step(n), world.advance(20)])
+    }
+    const [names, values] = [new ConfigSet(other, '/names'), new ConfigSet(other, '/values')]
+    await Promise.all([names.change({ n: 0, k0: true }), values.change({ a: 0, b: 0 })])
+    const writers = [
+      repeat((n) => names.change({ n, [`k${n}`]: true, [`k${n - 1}`]: undefined })),
+      repeat((n) => values.change({ a: n, b: n })),
+      repeat(() => new Store(other, '/store').add('near')),
+      repeat(() => new Counter(client, '/counter').add(1)),
+    ]
+    const named = new ConfigSet(client, '/names').ready()
+    const { a, b } = await new ConfigSet(client, '/values').ready()
+    t.is(a, b)
+    t.is(await new Store(client, '/store').add('far'), 1)
+    end = world.now + 3000
+    const found = await named
+    t.true(found[`k${Number(found['n'])}`])
+    await Promise.all(writers)
+  },
+)
+
+test.serial(
+  'a client stays connected if a gateway has no room for a watch after a move',
+  async (t) => {
+    const scene = await simulated(t)
+    const client = await connectThrough(scene, (reply, kind) =>
+      kind === 'addWatch' ? throttled(reply) : undefined,
+    )
+    scene.machine.cut()
+    await scene.world.until(() => client.state !== 'connected')
+    await t.throwsAsync(client.addWatch('/a', 'persistent', () => undefined))
+    t.is(await client.create('/a'), '/a')
+  },
+)

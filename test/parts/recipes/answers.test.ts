@@ -163,6 +163,30 @@ test('a subscriber hears of a restore, and gets the messages after it', async (t
   t.deepEqual(got, [1, 2, 3, 'gap', 4])
 })
 
+test('a subscriber hears of a restore also if the topic has reached its old count again', async (t) => {
+  const given = await simulated(t, { resume: true })
+  const { world, gateways, machine, client, other } = given
+  const { got, ready } = collect(new Topic(client, '/events'))
+  await ready
+  const backup = backupOf(world)
+  for (const message of [1, 2]) await new Topic(other, '/events').publish(message)
+  await world.until(() => got.length === 2)
+  machine.isolate()
+  await restore(world, backup)
+  for (const each of [1, 2, 3]) await world.restart(each)
+  const topic = new Topic(await world.join(1), '/events')
+  const second = await new ClientMachine(gateways, 'second').connect()
+  const messages = await new Topic(second, '/events').subscribe().ready()
+  await topic.publish('lost')
+  await messages.return()
+  await world.advance(5000)
+  machine.heal()
+  await world.advance(12_000)
+  await topic.publish(3)
+  await world.advance(1000)
+  t.deepEqual(got, [1, 2, 'gap', 3])
+})
+
 test('a subscriber gets no message from behind a gap before it hears of the gap', async (t) => {
   const { world, gateways, machine, client, other } = await simulated(t, { resume: true })
   const second = await new ClientMachine(gateways, 'two').connect()
@@ -215,6 +239,66 @@ test('a change still works if it cannot check its absent values', async (t) => {
   t.deepEqual(set.values, { plan: 'b' })
 })
 
+test('the changes of a session keep their order, also if the later one only removes', async (t) => {
+  const { other } = await simulated(t)
+  const set = new ConfigSet(other, '/prices')
+  await set.change({ a: 0 })
+  await Promise.all([set.change({ b: 1 }), set.change({ b: undefined })])
+  t.deepEqual(set.values, { a: 0 })
+})
+
+test('a change without checks is not repeated because of a later one', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  const [near, far] = [new ConfigSet(other, '/prices'), new ConfigSet(client, '/prices')]
+  await near.change({ plan: 'none' })
+  let [applied, isDone] = [0, false]
+  near.on('change', ({ plan }) => (applied += plan === 'regular' ? 1 : 0))
+  const sell = async (): Promise<void> => {
+    for (let n = 0; !isDone; n++)
+      await Promise.all([near.change({ plan: 'sale', k0: n }), world.advance(20)])
+  }
+  const selling = sell()
+  machine.delayMs = { up: 40, down: 40 }
+  const absent = Object.fromEntries(Array.from({ length: 600 }, (_, n) => [`k${n}`, undefined]))
+  await far.change({ plan: 'regular', ...absent })
+  isDone = true
+  await selling
+  t.is(applied, 1)
+})
+
+test('`replace` resolves with its values in the copy, wherever an expiry comes', async (t) => {
+  for (const at of [850, 1050, 1250]) {
+    const { world, machine, client } = await simulated(t, { resume: true })
+    const set = new ConfigSet(client, '/prices', { ready: true })
+    await set.replace({ a: 1 })
+    machine.delayMs = { up: 100, down: 100 }
+    const replacing = set.replace({ a: 2 }).then(() => set.values)
+    await world.advance(at)
+    machine.isolate()
+    await world.advance(2 * TIMEOUT_MS)
+    machine.heal()
+    t.deepEqual(await replacing, { a: 2 })
+  }
+})
+
+test('all writers of a protected counter get their sums, also a distant one', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { auth: 'owner:password' })
+  await other.addAuth('digest', 'owner:password')
+  await other.create('/invoices', '0', { acl: OWNERS })
+  let isDone = false
+  const near = async (): Promise<number> => {
+    for (let count = 1; ; count++) {
+      await Promise.all([new Counter(other, '/invoices').add(1), world.advance(20)])
+      if (isDone) return count
+    }
+  }
+  const counting = near()
+  machine.delayMs = { up: 300, down: 300 }
+  await new Counter(client, '/invoices').add(1000)
+  isDone = true
+  t.is(1000 + (await counting), new Counter(other, '/invoices').value)
+})
+
 test('nobody adds to a protected counter for a session that may only read', async (t) => {
   const {
     world,
@@ -228,14 +312,20 @@ test('nobody adds to a protected counter for a session that may only read', asyn
     while (world.now < end) sums[index]!.push(await new Counter(session, '/invoices').add(1))
   })
   await world.advance(100)
-  await reader.createPath(`/counters/${stat.czxid}/${reader.id}-add-`, '1000000', {
-    sequential: true,
-  })
+  const forge = (queue: string): Promise<unknown> =>
+    reader.createPath(`/counters/${queue}/${reader.id}-add-`, '1000000', { sequential: true })
+  await forge(`${stat.czxid}`)
   for (let n = 0; n < 5; n++)
     t.is(await codeOf(new Counter(reader, '/invoices').add(1_000_000)), 'NO_AUTH')
   await Promise.all(owners)
   t.is(await new Counter(reader, '/invoices').ready(), sums.flat().length)
   t.true(sums.every(({ length }) => length > sums.flat().length / 3))
+
+  // The reader creates the writers' queue before they do.
+  await world.until(() => first.existsSync(`/counters/${stat.czxid}-0`) === null)
+  await forge(`${stat.czxid}-0`)
+  await first.sync()
+  t.is(await new Counter(first, '/invoices').add(1), sums.flat().length + 1)
 })
 
 test('`ready` does not resolve with old values if the session expires before the copy is read', async (t) => {
@@ -326,6 +416,39 @@ test('a distant client gets permits beside processes that want all of them', asy
   for (let n = 0; n < 2; n++) await new RateLimiter(client, '/rate', rate).acquire()
   t.true(world.now < end)
   await Promise.all(near)
+})
+
+test('a limiter that has asked for priority can still replace its log', async (t) => {
+  const { world, sessions } = await scene(t)
+  const end = world.now + 10_000
+  const rivals = [...sessions, ...sessions].map(async (session) => {
+    const limiter = new RateLimiter(session, '/rate', { limit: 1, interval: 1000 })
+    while (world.now < end) await limiter.acquire()
+  })
+  await world.advance(3000)
+  await new RateLimiter(sessions[0], '/rate', { limit: 1, interval: 2000 }).acquire()
+  await Promise.all(rivals)
+  await world.advance(20_000)
+  t.deepEqual(
+    namesIn(sessions[0], '/zookeeper').filter((name) => name.includes('permits')),
+    [],
+  )
+})
+
+test('a reader that is cut off does not keep a store from being compacted', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { sessionTimeout: 20_000 })
+  const [near, far] = [new Store(other, '/store'), new Store(client, '/store')]
+  await far.ready()
+  machine.delayMs = { up: 150, down: 150 }
+  const isHeld = (): boolean =>
+    other.existsSync('/store/store-compacting')?.ephemeralOwner === client.id
+  const write = (): Promise<unknown> =>
+    Promise.all([near.set('page', 'x'.repeat(400_000)), world.advance(100)])
+  while (!isHeld()) await write()
+  machine.isolate()
+  for (let n = 0; n < 40; n++) await write()
+  t.false(isHeld())
+  far.close()
 })
 
 test('a lock that a client aborts at any step leaves no znode', async (t) => {
