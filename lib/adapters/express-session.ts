@@ -3,7 +3,7 @@
 import type { EventEmitter } from 'node:events'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
 import { toJson } from '../recipes/common/requests.js'
-import type { StoreEntry } from '../recipes/sharing/store.js'
+import type { Store, StoreEntry } from '../recipes/sharing/store.js'
 import { dateOf } from '../recipes/common/time.js'
 import { checkDuration, checkOptions } from '../app/api/arguments.js'
 import { attempt } from '../app/api/deferred.js'
@@ -22,6 +22,13 @@ interface Login {
   readonly cookie?: { expires?: Date | string | null | undefined }
 }
 
+/** The last of the saves of one login that run in this process. */
+interface Save {
+  copy: Login
+  ttl: number
+  done?: Promise<void>
+}
+
 type Callback<R = void> = (error: Error | null, result?: R) => void
 
 /** What express-session's `Store` gives to its subclasses. */
@@ -38,10 +45,16 @@ const DAY_MS = 86_400_000
 const TOUCH_SHARE = 0.01
 const TOUCH_MS = 60_000
 
-/** Pass it as the option `store`. Each read sees all that any process has saved or destroyed before. */
+/**
+ * Pass it as the option `store`. Each read sees all that any process has saved or destroyed before. A logout is final: an
+ * object that has been in the store is saved only while its login exists.
+ */
 export class SessionStore extends Base {
   readonly #backend: Backend<Login>
   readonly #ttlMs: number
+  /** The id of each object that was read from this store, or that a request has saved in it. */
+  readonly #storedIds = new WeakMap<Login, string>()
+  readonly #saves = new Map<string, Save>()
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid. */
   constructor(session: SessionSource, path: string, options?: SessionStoreOptions) {
@@ -53,7 +66,11 @@ export class SessionStore extends Base {
   }
 
   get(id: string, callback: Callback<Foreign>): void {
-    const reading = this.#backend.runFresh(({ store }) => loginOf(store.entry(id)))
+    const reading = this.#backend.runFresh(async ({ store }) => {
+      // An earlier save may need a second write.
+      await this.#saves.get(id)?.done?.catch(() => undefined)
+      return this.#read(store, id)
+    })
     callBack(reading, callback)
   }
 
@@ -61,11 +78,18 @@ export class SessionStore extends Base {
     // The copy is taken now, because the request goes on changing its object.
     const saving = attempt(() => {
       const [copy, ttlMs] = [JSON.parse(toJson(login)) as Login, this.#ttlOf(login)]
-      return this.#backend.run(async ({ store }) => {
-        await (ttlMs <= 0 ? store.delete(id) : store.set(id, copy, { ttl: storeTtlOf(ttlMs) }))
-      })
+      if (ttlMs > 0) return this.#save(id, login, copy, storeTtlOf(ttlMs))
+      return this.#backend.run(async ({ store }) => void (await store.delete(id)))
     })
     callBack(saving, callback)
+  }
+
+  /** express-session calls it with the result of `get`, and gives the new object to the request. */
+  override createSession(request: Foreign, login: Foreign): Foreign {
+    const made = super.createSession(request, login) as Login
+    const id = this.#storedIds.get(login as Login)
+    if (id !== undefined) this.#storedIds.set(made, id)
+    return made
   }
 
   /** Moves only the expiry. So it undoes no change of a concurrent request, and no logout. */
@@ -86,7 +110,7 @@ export class SessionStore extends Base {
   /** Gives an object with the logins by their ids. */
   all(callback: Callback<Record<string, Foreign>>): void {
     const reading = this.#backend.runFresh(({ store }) => {
-      const entries = Array.from(store.keys(), (id) => [id, loginOf(store.entry(id))] as const)
+      const entries = Array.from(store.keys(), (id) => [id, this.#read(store, id)] as const)
       return Object.fromEntries(entries.filter(([, login]) => login !== null))
     })
     callBack(reading, callback)
@@ -102,9 +126,53 @@ export class SessionStore extends Base {
     callBack(clearing, callback)
   }
 
-  #ttlOf({ cookie }: Login): number {
-    return cookie?.expires ? dateOf(cookie.expires as string).getTime() - libraryNow() : this.#ttlMs
+  #read(store: Store<Login>, id: string): Login | null {
+    const login = loginOf(store.entry(id))
+    if (login !== null) this.#storedIds.set(login, id)
+    return login
   }
+
+  async #save(id: string, login: Login, copy: Login, ttl: number): Promise<void> {
+    const isStored = this.#storedIds.get(login) === id
+    // A program may use an object of its own for a new login again. A request's object has its id.
+    const isFirst = !isStored && 'req' in login && 'id' in login && login.id === id
+    if (isFirst) this.#storedIds.set(login, id)
+    const save: Save = Object.assign(this.#saves.get(id) ?? {}, { copy, ttl })
+    const done = this.#backend.run(async ({ store }) => {
+      await (isStored ? replace(store, id, save) : store.set(id, copy, { ttl }))
+    })
+    save.done = done
+    this.#saves.set(id, save)
+    try {
+      await done
+    } catch (error) {
+      if (isFirst) this.#storedIds.delete(login)
+      throw error
+    } finally {
+      if (save.done === done) this.#saves.delete(id)
+    }
+  }
+
+  /** An invalid date counts as none, as it does in JSON. */
+  #ttlOf({ cookie }: Login): number {
+    const expiresAt = cookie?.expires ? dateOf(cookie.expires as string).getTime() : NaN
+    return Number.isNaN(expiresAt) ? this.#ttlMs : expiresAt - libraryNow()
+  }
+}
+
+/**
+ * Writes the login only if it exists. The first try can fail because this process lags. The second fails only if another
+ * write came during this call, and that write counts as the later one. Each try takes the newest copy of this process, so
+ * its saves keep their order.
+ */
+async function replace(store: Store<Login>, id: string, save: Save): Promise<void> {
+  const tryOnce = async (): Promise<boolean> => {
+    const ifVersion = store.entry(id)?.version
+    return ifVersion !== undefined && store.set(id, save.copy, { ttl: save.ttl, ifVersion })
+  }
+  if (!store.has(id)) await store.ready()
+  else if (await tryOnce()) return
+  await tryOnce()
 }
 
 /** Returns a copy that the request may change. */
