@@ -1,0 +1,158 @@
+/** The keys of a cache. If a write fails, the key's old value is deleted, because its program has a newer one. */
+import { codeOf, isError, reasonOf } from '../core/base/kind.js'
+import { sleep } from '../recipes/common/time.js'
+import type { Store } from '../recipes/sharing/store.js'
+import { warn } from '../app/api/warning.js'
+import { Backend } from './backend.js'
+import type { BackendOptions, Opened } from './backend.js'
+import { libraryNow } from './peer.js'
+import type { SessionSource } from './place.js'
+
+/** Beyond this many stale keys, only those of the local copy are noted. So an outage cannot fill the memory. */
+const STALE_MAX = 1000
+const RETRY_MS = 100
+const WARNING_PAUSE_MS = 60_000
+
+export class KeyvCache {
+  readonly #source: SessionSource
+  readonly #path: string
+  readonly #backend: Backend<unknown>
+  readonly #isFresh: boolean
+  /** The last write of each key, while it runs. */
+  readonly #writing = new Map<string, Promise<boolean>>()
+  /** Keys whose old value must still be deleted. They count as absent in this process. */
+  readonly #stale = new Set<string>()
+  /** Is set when this process has read the store. */
+  #store: Store<unknown> | undefined
+  #isDeleting = false
+  #quietUntil = 0
+
+  constructor(
+    source: SessionSource,
+    path: string,
+    options: BackendOptions & { readonly evict: boolean; readonly sync: boolean },
+  ) {
+    this.#backend = new Backend(source, path, options, options.evict)
+    this.#source = source
+    this.#path = path
+    this.#isFresh = options.sync
+  }
+
+  get(keys: readonly string[]): Promise<unknown[]> {
+    return this.#read((store) =>
+      keys.map((key) => (this.#stale.has(key) ? undefined : store.get(key))),
+    )
+  }
+
+  entries(): Promise<[string, unknown][]> {
+    return this.#read((store) => [...store.entries()].filter(([key]) => !this.#stale.has(key)))
+  }
+
+  async set(key: string, value: unknown, ttl: number): Promise<boolean> {
+    try {
+      return await this.#write(key, (store) => store.set(key, value, { ttl }))
+    } catch (error) {
+      this.#warn(error)
+      // After a timeout, the caller must not wait for a second one. A later write replaces the old value itself.
+      if (!isTimeout(error))
+        await (this.#writing.get(key)?.catch(() => false) ?? this.#deleteOld(key))
+      throw error
+    }
+  }
+
+  async delete(key: string): Promise<boolean> {
+    try {
+      return await this.#write(key, (store) => store.delete(key))
+    } catch (error) {
+      this.#warn(error)
+      throw error
+    }
+  }
+
+  /** Deletes the keys that match. */
+  async clear(matches: (key: string) => boolean): Promise<void> {
+    try {
+      await this.#backend.runFresh(({ store }) => {
+        this.#store = store
+        return Promise.all([...store.keys()].filter(matches).map((key) => store.delete(key)))
+      })
+    } catch (error) {
+      this.#warn(error)
+      if (isTimeout(error))
+        for (const key of this.#peek((store) => [...store.keys()]) ?? [])
+          if (matches(key)) this.#noteStale(key)
+      throw error
+    }
+  }
+
+  #read<R>(work: (store: Store<unknown>) => R): Promise<R> {
+    const run = ({ store }: Opened<unknown>): R => work((this.#store = store))
+    return this.#isFresh ? this.#backend.runFresh(run) : this.#backend.run(run)
+  }
+
+  /** Reads the local copy without waiting. A client may have none. */
+  #peek<R>(work: (store: Store<unknown>) => R): R | undefined {
+    try {
+      return this.#store && work(this.#store)
+    } catch {
+      return undefined
+    }
+  }
+
+  async #write(key: string, work: (store: Store<unknown>) => Promise<boolean>): Promise<boolean> {
+    const writing = this.#backend.run(({ store }) => work((this.#store = store)))
+    this.#writing.set(key, writing)
+    try {
+      const result = await writing
+      this.#stale.delete(key)
+      return result
+    } catch (error) {
+      if (isTimeout(error)) this.#noteStale(key)
+      throw error
+    } finally {
+      if (this.#writing.get(key) === writing) this.#writing.delete(key)
+    }
+  }
+
+  /** Never rejects. Only a timeout leaves the key stale: after another error, a repetition would fail too. */
+  async #deleteOld(key: string): Promise<void> {
+    try {
+      await this.#write(key, (store) => store.delete(key))
+    } catch (error) {
+      if (!isTimeout(error)) this.#stale.delete(key)
+    }
+  }
+
+  #noteStale(key: string): void {
+    if (this.#stale.size >= STALE_MAX && this.#peek((store) => store.has(key)) !== true) return
+    this.#stale.add(key)
+    if (!this.#isDeleting) void this.#deleteStale()
+  }
+
+  /** Tries until the outage or the session has ended. */
+  async #deleteStale(): Promise<void> {
+    this.#isDeleting = true
+    const session = await this.#source
+    while (this.#stale.size > 0) {
+      await sleep(session, RETRY_MS, undefined)
+      const keys = [...this.#stale].filter((key) => !this.#writing.has(key))
+      await Promise.all(keys.slice(0, STALE_MAX).map((key) => this.#deleteOld(key)))
+    }
+    this.#isDeleting = false
+  }
+
+  /** Keyv 5 reports a failed write only to a listener for `error`. */
+  #warn(error: unknown): void {
+    if (libraryNow() < this.#quietUntil) return
+    this.#quietUntil = libraryNow() + WARNING_PAUSE_MS
+    // That error names the key, which may be a secret.
+    const reason = codeOf(error) === 'QUOTA_EXCEEDED' ? 'it is full' : reasonOf(error)
+    warn(
+      `a write to the cache ${this.#path} has failed: ${reason}. This warning comes at most once a minute`,
+    )
+  }
+}
+
+function isTimeout(error: unknown): boolean {
+  return isError(error) && error.name === 'TimeoutError'
+}
