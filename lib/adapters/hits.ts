@@ -20,6 +20,8 @@ const PLAIN_UNITS_MAX = 200
 
 export class Hits {
   readonly #backend: Backend<number>
+  /** The number of running calls that lower a count. Memory does not show them yet. */
+  #lowering = 0
 
   constructor(session: SessionSource, path: string, options: BackendOptions | undefined) {
     checkOptions(options, ['maxKeys', 'timeout'])
@@ -31,16 +33,19 @@ export class Hits {
     return this.#backend.run(async ({ store }) => {
       const own = storedKeyOf(key)
       const known = windowOf(store, own)
-      if (known !== undefined && known.count >= ceiling) return { ...known, count: known.count + 1 }
+      if (known !== undefined && known.count >= ceiling && this.#lowering === 0)
+        return { ...known, count: known.count + 1 }
       const count = await store.add(own, 1, { ttl: storeTtlOf(windowMs) })
       return { count: Math.max(count, 1), leftMs: windowOf(store, own)?.leftMs ?? 0 }
     })
   }
 
-  /** Takes one hit back, if the key has one. */
+  /** Takes one hit back, if the key has one. The libraries do not await that, so the key's next hit must not overtake it. */
   subtract(key: string): Promise<Window | undefined> {
-    return this.#backend.runFresh(async ({ store }) => {
+    return this.#lower(async (store) => {
       const own = storedKeyOf(key)
+      // This process may lack a hit of another one.
+      if (!windowOf(store, own)?.count) await store.ready()
       const known = windowOf(store, own)
       if (known === undefined || known.count === 0) return known
       // A compare-and-set would keep losing against the hits of a busy key.
@@ -61,11 +66,20 @@ export class Hits {
   }
 
   async reset(key: string): Promise<void> {
-    await this.#backend.run(({ store }) => store.delete(storedKeyOf(key)))
+    await this.#lower((store) => store.delete(storedKeyOf(key)))
   }
 
   resetAll(): Promise<void> {
-    return this.#backend.run(({ store }) => store.clear())
+    return this.#lower((store) => store.clear())
+  }
+
+  async #lower<R>(work: (store: Store<number>) => Promise<R>): Promise<R> {
+    this.#lowering += 1
+    try {
+      return await this.#backend.run(({ store }) => work(store))
+    } finally {
+      this.#lowering -= 1
+    }
   }
 }
 
