@@ -29,18 +29,25 @@ interface Settings {
   readonly ban?: number
   readonly continueExceeding?: boolean
   readonly exponentialBackoff?: boolean
-  readonly routeInfo?: { readonly method?: unknown; readonly url?: unknown }
+  readonly routeInfo?: {
+    readonly method?: unknown
+    readonly url?: unknown
+    readonly constraints?: object
+  }
 }
 
 class RouteStore implements FastifyStore {
   readonly #hits: Hits
   readonly #settings: Settings
   readonly #prefix: string
+  /** True if a refused hit can matter later: a refund may take it back, or the next request may have a greater maximum. */
+  #countsAll: boolean
 
   constructor(hits: Hits, settings: Settings) {
     this.#hits = hits
     this.#settings = settings
     this.#prefix = JSON.stringify(nameOf(settings))
+    this.#countsAll = typeof settings.max === 'function'
   }
 
   incr(key: string, callback: Callback, timeWindow: number, max: number): void {
@@ -52,6 +59,7 @@ class RouteStore implements FastifyStore {
   }
 
   decr(key: string, callback: Callback): void {
+    this.#countsAll = true
     callBack(this.#hits.subtract(this.#prefix + key).then(countOf), callback)
   }
 
@@ -62,7 +70,9 @@ class RouteStore implements FastifyStore {
   async #add(key: string, windowMs: number, max: number): Promise<Window> {
     const { ban = -1, continueExceeding = false, exponentialBackoff = false } = this.#settings
     const prolongs = continueExceeding || exponentialBackoff
-    const window = await this.#hits.add(key, windowMs, prolongs ? Infinity : max + Math.max(ban, 0))
+    // The first banned hit is written, so that `read` shows the ban.
+    const ceiling = prolongs || this.#countsAll ? Infinity : max + ban + 1
+    const window = await this.#hits.add(key, windowMs, ceiling)
     const { count } = window
     if (!prolongs || count <= max) return window
     const factor = continueExceeding ? 1 : 2 ** (count - max - 1)
@@ -93,7 +103,11 @@ export function createStore(
 /** A name that all processes give to the same limit. One from `fastify.rateLimit(options)` has no route. */
 function nameOf({ routeInfo, max, timeWindow }: Settings): unknown[] {
   if (routeInfo === undefined) return []
-  return routeInfo.url === undefined ? [max, timeWindow] : [routeInfo.method, routeInfo.url]
+  const { method, url, constraints = {} } = routeInfo
+  // A constraint may be a regular expression, which JSON lacks.
+  return url === undefined
+    ? [max, timeWindow]
+    : [method, url, ...Object.entries(constraints).map(String)]
 }
 
 function countOf(window: Window | undefined): Count {

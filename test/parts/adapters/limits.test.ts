@@ -1,0 +1,58 @@
+/** The stores for rate limits: calls that nobody awaits, and hits beyond the limit that matter later. */
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
+import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
+import type { FastifyStore } from '../../../lib/adapters/fastify-rate-limit.js'
+import { scene } from '../recipes/support.js'
+
+const HOUR_MS = 3_600_000
+
+async function fastifyStore(t: ExecutionContext): Promise<FastifyStore> {
+  const { sessions } = await scene(t)
+  return new (createStore(sessions[0], '/limits'))({})
+}
+
+/** Makes the calls in turn, and returns the count after the last. */
+async function countAfter(store: FastifyStore, calls: string, max = 1): Promise<unknown> {
+  let current: unknown
+  for (const name of calls.split(' ') as ('incr' | 'decr' | 'read')[]) {
+    current = await new Promise((resolve) => {
+      store[name]('key', (error, count) => resolve(error ?? count?.current), HOUR_MS, max)
+    })
+  }
+  return current
+}
+
+for (const method of ['decrement', 'resetKey', 'resetAll'] as const) {
+  test(`the next hit does not overtake ${method}`, async (t) => {
+    const store = new RateLimitStore((await scene(t)).sessions[0], '/limits')
+    store.init({ windowMs: HOUR_MS, limit: 1 })
+    await store.increment('key')
+    const [, hits] = await Promise.all([store[method]('key'), store.increment('key')])
+    t.is(hits.totalHits, 1)
+  })
+}
+
+test('routes that differ only in their constraints have their own counts', async (t) => {
+  const store = await fastifyStore(t)
+  for (const constraints of [undefined, { host: 'a' }, { host: /b/ }, { host: /c/ }]) {
+    const route = store.child({ routeInfo: { method: 'GET', url: '/', constraints } })
+    t.is(await countAfter(route, 'incr'), 1)
+  }
+})
+
+test('a read shows a ban, and further hits are not written', async (t) => {
+  const store = (await fastifyStore(t)).child({ ban: 1 })
+  t.is(await countAfter(store, 'incr incr incr incr incr read'), 3)
+})
+
+test('refunds of refused hits free no place', async (t) => {
+  t.is(await countAfter(await fastifyStore(t), 'incr decr incr incr decr incr decr'), 1)
+})
+
+test('a hit that one maximum has refused counts for a greater one', async (t) => {
+  const store = (await fastifyStore(t)).child({ max: () => 1 })
+  await countAfter(store, 'incr incr incr')
+  t.is(await countAfter(store, 'incr', 5), 4)
+})
