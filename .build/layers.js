@@ -40,7 +40,7 @@ export const LAYERS = {
   },
   client: {
     packages: [NODE],
-    only: ['shell/tls', 'shell/jute', 'shell/time', 'core/tree', ...API],
+    only: ['shell/tls', 'shell/jute', 'shell/memory', 'shell/time', 'core/tree', ...API],
   },
   gateway: {
     packages: [NODE, 'debug'],

@@ -1,13 +1,12 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/express-rate-limit`: one count of hits for all processes. */
 import { dateOf } from '../recipes/common/time.js'
-import type { BackendOptions } from './backend.js'
 import { Hits } from './hits.js'
-import type { Window } from './hits.js'
+import type { HitsOptions, Window } from './hits.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './place.js'
 
-export type RateLimitStoreOptions = BackendOptions
+export type RateLimitStoreOptions = HitsOptions
 
 export interface ClientHits {
   totalHits: number

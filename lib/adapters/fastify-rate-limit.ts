@@ -1,12 +1,11 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/fastify-rate-limit`: one count of hits for all processes. */
 import { callBack, storeTtlOf } from './backend.js'
-import type { BackendOptions } from './backend.js'
 import { Hits } from './hits.js'
-import type { Window } from './hits.js'
+import type { HitsOptions, Window } from './hits.js'
 import type { SessionSource } from './place.js'
 
-export type FastifyStoreOptions = BackendOptions
+export type FastifyStoreOptions = HitsOptions
 
 export interface Count {
   current: number

@@ -4,10 +4,15 @@
  */
 import { createHash } from 'node:crypto'
 import type { Store } from '../recipes/sharing/store.js'
-import { checkOptions } from '../app/api/arguments.js'
+import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
 import type { BackendOptions } from './backend.js'
 import type { SessionSource } from './place.js'
+
+export interface HitsOptions extends BackendOptions {
+  /** At `maxKeys` or at the limit of memory, the oldest keys are forgotten. Default: a new key gets an error. */
+  readonly evict?: boolean | undefined
+}
 
 export interface Window {
   readonly count: number
@@ -23,9 +28,10 @@ export class Hits {
   /** The number of running calls that lower a count. Memory does not show them yet. */
   #lowering = 0
 
-  constructor(session: SessionSource, path: string, options: BackendOptions | undefined) {
-    checkOptions(options, ['maxKeys', 'timeout'])
-    this.#backend = new Backend(session, path, options)
+  constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
+    checkOptions(options, ['maxKeys', 'timeout', 'evict'])
+    checkBoolean('evict', options?.evict)
+    this.#backend = new Backend(session, path, options, options?.evict)
   }
 
   /** @param ceiling From this count on, further hits change nothing for the caller. They are answered from memory. */

@@ -1,9 +1,9 @@
 /** The keys of a cache. If a write fails, the key's old value is deleted, because its program has a newer one. */
-import { codeOf, isError, reasonOf } from '../core/base/kind.js'
+import { codeOf, reasonOf } from '../core/base/kind.js'
 import { sleep } from '../recipes/common/time.js'
 import type { Store } from '../recipes/sharing/store.js'
 import { warn } from '../app/api/warning.js'
-import { Backend } from './backend.js'
+import { Backend, isTimeout } from './backend.js'
 import type { BackendOptions, Opened } from './backend.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './place.js'
@@ -153,6 +153,3 @@ export class KeyvCache {
   }
 }
 
-function isTimeout(error: unknown): boolean {
-  return isError(error) && error.name === 'TimeoutError'
-}

@@ -40,3 +40,17 @@ function callbacksOf(signal: AbortSignal): AbortCallbacks {
   signal.addEventListener('abort', listener, { once: true })
   return made
 }
+
+const withdrawing = new WeakSet<AbortSignal>()
+
+/** Makes a signal whose requests stay in their session while there is no leader. So an abort can still withdraw them. */
+export class Withdrawal extends AbortController {
+  constructor() {
+    super()
+    withdrawing.add(this.signal)
+  }
+}
+
+export function isWithdrawal(signal: AbortSignal | undefined): boolean {
+  return signal !== undefined && withdrawing.has(signal)
+}

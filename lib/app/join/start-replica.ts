@@ -1,5 +1,5 @@
 /** Starts the replica of this process. */
-import { heapRoomBytes } from '../../shell/host/heap-room.js'
+import { heapRoomBytes } from '../../shell/memory/heap-room.js'
 import { ReplicaThread } from '../../shell/thread/thread.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { subscribedKinds } from '../view/replica-traces.js'

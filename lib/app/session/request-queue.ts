@@ -55,6 +55,8 @@ export interface Entry {
   readonly request: PendingRequest
   readonly reads: WaitingRead[]
   isUnsent: boolean
+  /** True if the request is not sent while there is no leader. */
+  readonly needsLeader: boolean
   /** The neighbours of an unsent entry. Any of thousands of requests can be withdrawn in constant time. */
   previous: Entry | undefined
   next: Entry | undefined
@@ -97,11 +99,12 @@ export class RequestQueue {
     return this.#lastCxid - this.#sent.length + 1
   }
 
-  push(request: PendingRequest): Entry {
+  push(request: PendingRequest, needsLeader = false): Entry {
     return this.#append({
       request,
       reads: [],
       isUnsent: true,
+      needsLeader,
       previous: undefined,
       next: undefined,
     })
@@ -135,11 +138,13 @@ export class RequestQueue {
    * @param attached zxid of the txn that created the session in this View or attached it to this View.
    * @param sentMax The greatest number of requests that are sent and not settled.
    */
-  take(session: SessionId, attached: Zxid, sentMax: number = Infinity): SessionRequest[] {
+  take(session: SessionId, attached: Zxid, sentMax: number = Infinity, hasLeader = true): SessionRequest[] {
     const settled = this.#lastSettledCxid
     const owner = attached === session ? undefined : attached
     const requests: SessionRequest[] = []
-    for (let next; (next = this.takeNext(sentMax)) !== undefined;) {
+    while (hasLeader || this.#firstUnsent?.needsLeader === false) {
+      const next = this.takeNext(sentMax)
+      if (next === undefined) break
       const { body, auth } = next
       const cxid = this.#lastCxid
       requests.push({ kind: 'request', session, cxid, settled, body, auth, attached: owner })

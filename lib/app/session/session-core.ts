@@ -17,6 +17,7 @@ import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { SessionRecord } from '../../core/tree/record.js'
+import { isWithdrawal } from '../api/abort.js'
 import { Deferred, handled, rejection, settled } from '../api/deferred.js'
 import { contextOf, isTracing, traced } from '../api/diagnostics.js'
 import type { RequestTrace } from '../api/diagnostics.js'
@@ -332,7 +333,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   takeRequests(): SessionRequest[] {
     const isInDoubt = this.#heir !== undefined && this.#refusal === undefined && !this.#hasLease
     if (this.#id === 0 || isInDoubt) return []
-    return this.#queue.take(this.#id, this.#id, REQUESTS_PER_SESSION_MAX)
+    return this.#queue.take(this.#id, this.#id, REQUESTS_PER_SESSION_MAX, this.#host.isEstablished)
   }
 
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
@@ -368,6 +369,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
     this.syncRefusal = this.#refusal
+    if (this.#ended === 'expired') this.#host.blocks.onExpiry(this.timeoutMs, this.leaseUntil)
     if (this.#ended === 'expired' && this.#heir !== undefined)
       this.#bequeath(this.#heir, pendingError)
     this.#reportLapse()
@@ -450,6 +452,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     const auth = this.auth.length === 0 ? undefined : this.auth
     const entry: Entry = queue.push(
       new Submission(body, bytes, auth, answer, convert, owner, trace, this.localState),
+      isWithdrawal(signal),
     )
     this.#host.flushLater(this)
     return answer.promise

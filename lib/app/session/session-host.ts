@@ -6,6 +6,7 @@ import type { Outcome, SessionId, SessionRequest } from '../../core/protocol/req
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { SessionRecord } from '../../core/tree/record.js'
+import type { BlockMeter } from './block-meter.js'
 import type { Jobs } from './jobs.js'
 import type { Moment } from '../api/lease.js'
 import type { LocalState } from './local-state.js'
@@ -77,6 +78,8 @@ export interface ViewSession {
 /** The parts of a View that its sessions use. */
 export interface SessionHost {
   readonly clock: Clock
+  /** The clock of the timers that keep the sessions alive. */
+  readonly blocks: BlockMeter
   readonly localState: LocalState
   /** True if a leader serves and everything committed is applied. */
   readonly isEstablished: boolean

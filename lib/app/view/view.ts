@@ -19,6 +19,7 @@ import type { SnapshotTail } from '../../core/tree/record.js'
 import type { Positioned } from '../../core/tree/tree.js'
 import { Deferred } from '../api/deferred.js'
 import { checkBoolean, checkDuration, checkOptions, checkSignal } from '../api/arguments.js'
+import { BlockMeter } from '../session/block-meter.js'
 import type { ReplicaHandle, DiskRetry, SessionOptions, Status } from '../session/handle.js'
 import {
   SESSION_TIMEOUT_MS_DEFAULT,
@@ -78,6 +79,7 @@ export interface SessionOwner {
 }
 
 export class View implements SessionHost {
+  readonly blocks: BlockMeter
   readonly clock: Clock
   readonly localState: LocalState = new LocalState()
   readonly isReadOnly: boolean
@@ -124,7 +126,8 @@ export class View implements SessionHost {
       (outbox) => this.#collect(outbox),
       (error) => this.#failWith(error),
     )
-    this.#heartbeats = new Heartbeats(options.clock, this.#sessions.own, (heartbeat, sessions) => {
+    this.blocks = new BlockMeter(options.clock)
+    this.#heartbeats = new Heartbeats(this.blocks, this.#sessions.own, (heartbeat, sessions) => {
       this.#outbox.push({ kind: 'heartbeat', heartbeat, sessions })
       // Keys are removed only now, because most watches are set again soon after they have fired.
       this.#tellWatches(this.#watchKeys.take())
@@ -435,7 +438,10 @@ export class View implements SessionHost {
       // Heartbeats that were sent without a leader are lost, so a new leader needs one at once.
       if (status.established) this.#heartbeats.sendSoon()
       else for (const core of this.#sessions.own.values()) core.failReads()
-      for (const core of this.#sessions.own.values()) core.refresh()
+      for (const core of this.#sessions.own.values()) {
+        core.refresh()
+        this.#unsent.add(core)
+      }
       this.flushLater()
     }
     this.#options.onStatus?.(status)

@@ -81,7 +81,7 @@ export class ClientCore extends SessionCore {
     const { settings, clock, copy, watches } = this.#host
     this.#caller = caller
     this.#lostMono = clock.mono()
-    const link = new Link(settings, {
+    const link = new Link({ ...settings, clock: this.#host.blocks }, {
       onConnected: () => this.#onConnected(),
       onDisconnected: (reason) => this.#onDisconnected(reason),
       onEnd: (why, error) => this.#onEnd(why, error),

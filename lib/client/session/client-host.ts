@@ -1,4 +1,5 @@
 /** What the sessions of one client share, from one expiry to the next. For them it takes the place of a View. */
+import { BlockMeter } from '../../app/session/block-meter.js'
 import { Jobs } from '../../app/session/jobs.js'
 import { LocalState } from '../../app/session/local-state.js'
 import type { Clock } from '../../app/session/port.js'
@@ -11,6 +12,8 @@ import { ClientWatches } from './client-watches.js'
 export interface ClientSettings extends LinkOptions {
   /** Empty for none. */
   readonly chroot: string
+  /** The bytes of the heap that copies can take. Default: no limit. */
+  readonly heapBytes?: number | undefined
   readonly credentials: readonly Credential[]
 }
 
@@ -26,6 +29,7 @@ export class ClientHost implements SessionHost {
   /** Replaced when a server has accepted a further credential. */
   settings: ClientSettings
   readonly clock: Clock
+  readonly blocks: BlockMeter
   readonly watches: ClientWatches = new ClientWatches()
   readonly localState: LocalState = new LocalState(this.watches)
   readonly copy: Copy
@@ -43,8 +47,10 @@ export class ClientHost implements SessionHost {
   constructor(settings: ClientSettings, jobs: Jobs = new Jobs()) {
     this.settings = settings
     this.clock = settings.clock
+    this.blocks = new BlockMeter(settings.clock)
     this.copy = new Copy(settings.clock)
     this.jobs = jobs
+    this.localState.heapBytes = settings.heapBytes ?? Infinity
   }
 
   get isEstablished(): boolean {

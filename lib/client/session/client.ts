@@ -239,12 +239,12 @@ export class Client extends Coordinator {
     const namespace = this.#namespace
     addWatch(namespace, path, mode, listener)
     for (;;) {
-      const core = this.#core
+      const { link } = this.#core
       const err = await this.#host.watches.confirmed(namespace.toTreePath(path), mode)
       if (err === 0) return
       namespace.checkOpen()
-      if (err === WIRE_ERROR.THROTTLED_OP && !core.link.server.isGateway) continue
-      if (err !== WIRE_ERROR.CONNECTION_LOSS || core === this.#core)
+      if (err === WIRE_ERROR.THROTTLED_OP && !link.server.isGateway) continue
+      if (err !== WIRE_ERROR.CONNECTION_LOSS || link === this.#core.link)
         throw serverError(`addWatch ${path}`, err, path)
     }
   }

@@ -11,6 +11,7 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import type { Clock } from '../../app/session/port.js'
+import { heapRoomBytes } from '../../shell/memory/heap-room.js'
 import { performance, setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import { parseConnectString } from '../link/connect-string.js'
@@ -41,6 +42,7 @@ export interface Surroundings {
   readonly clock: Clock
   readonly network: Network
   readonly random: Pick<Random, 'next'>
+  readonly heapBytes?: number | undefined
 }
 
 /** The client's own requests must fit: a read of the longest path, and the creation of receipts. */
@@ -65,7 +67,7 @@ export async function connect(servers: string, options?: ConnectOptions): Promis
   const network = await networkOf(options?.tls)
   // The seed only spreads clients over the servers.
   const random = new Random((process.pid + Math.floor(performance.now() * 1000)) >>> 0)
-  return connectIn({ clock: CLOCK, network, random }, servers, options)
+  return connectIn({ clock: CLOCK, network, random, heapBytes: heapRoomBytes() }, servers, options)
 }
 
 /** Like `connect`. The simulated world passes its own surroundings. */

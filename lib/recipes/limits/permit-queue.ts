@@ -264,6 +264,9 @@ function hasChanged(session: Coordinator, path: string, mzxid: number | undefine
   }
 }
 
+/** A timer of Node.js cannot wait for a year. After this time the caller looks again. */
+const PAUSE_MS_MAX = 86_400_000
+
 interface Pause {
   readonly ended: Promise<void>
   readonly end: () => void
@@ -276,7 +279,7 @@ function pause(session: Coordinator, ms: number): Pause {
     const check = (): void => {
       if (session.endReason !== undefined) end()
     }
-    const timer = session.clock.setTimer(Math.ceil(ms), () => end())
+    const timer = session.clock.setTimer(Math.min(Math.ceil(ms), PAUSE_MS_MAX), () => end())
     const stop = onAliveChange(session, check)
     end = () => {
       session.clock.clearTimer(timer)

@@ -3,19 +3,13 @@
  * of a process, permit-stock.ts takes their permits, permit-window.ts decides which permits count, and permit-znodes.ts
  * stores them. The points of `consume` are counted for each key, apart from those permits (shared-keys.ts).
  */
-import {
-  badArguments,
-  checkDuration,
-  checkOptions,
-  checkPath,
-  checkRequestOptions,
-  checkSignal,
-  describe,
-} from '../../app/api/arguments.js'
-import type { RequestOptions } from '../../app/api/arguments.js'
+import { badArguments, checkBoolean, checkDuration, checkOptions, checkPath, describe } from '../../app/api/arguments.js'
+
 import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkSession } from '../common/endings.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { judge } from '../sharing/key-points.js'
 import type { Consumption } from '../sharing/key-points.js'
 import type { Command } from '../sharing/key-table.js'
@@ -26,7 +20,8 @@ import { PermitQueue } from './permit-queue.js'
 import type { Rate } from './permit-znodes.js'
 import { SharedKeys, checkKey } from '../sharing/shared-keys.js'
 
-const INTERVAL_MS_MAX = 86_400_000
+/** A leap year. */
+const INTERVAL_MS_MAX = 366 * 86_400_000
 
 /**
  * The queues that have calls or permits. Limiters with equal arguments share one, because a program may create a
@@ -39,6 +34,8 @@ export interface RateLimiterOptions {
   readonly limit: number
   /** The length of the interval in ms. */
   readonly interval: number
+  /** If the keys of `consume` have no more room, the oldest ones are forgotten. Default: a new key rejects. */
+  readonly evict?: boolean | undefined
 }
 
 /**
@@ -52,6 +49,7 @@ export class RateLimiter {
   readonly path: string
   readonly #session: Coordinator
   readonly #rate: Rate
+  readonly #evicts: boolean
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
   #shared: SharedKeys | undefined
@@ -66,8 +64,9 @@ export class RateLimiter {
   constructor(session: Coordinator, path: string, options: RateLimiterOptions) {
     checkSession(session)
     checkPath(path)
-    checkOptions(options, ['limit', 'interval'])
-    const { limit, interval } = options ?? {}
+    checkOptions(options, ['limit', 'interval', 'evict'])
+    const { limit, interval, evict } = options ?? {}
+    checkBoolean('evict', evict)
     if (!Number.isSafeInteger(limit) || limit < 1) {
       throw badArguments(`option 'limit' must be a positive integer, not ${describe(limit)}`)
     }
@@ -75,18 +74,19 @@ export class RateLimiter {
     this.path = path
     this.#session = session
     this.#rate = { path, limit, intervalMs: interval }
+    this.#evicts = evict === true
   }
 
   /**
    * Waits for a permit. The calls of one process get permits in their order. If the session expires, the calls continue
    * in the next one.
    */
-  acquire(options?: RequestOptions): Promise<void> {
+  acquire(options?: TimeoutOptions): Promise<void> {
     return this.#call(options, (queue, signal) => queue.acquire(signal))
   }
 
   /** Takes a permit if one is free now. Sends no request if none is free, or if this process holds one. */
-  tryAcquire(options?: RequestOptions): Promise<boolean> {
+  tryAcquire(options?: TimeoutOptions): Promise<boolean> {
     return this.#call(options, (queue, signal) => queue.tryAcquire(signal))
   }
 
@@ -95,7 +95,7 @@ export class RateLimiter {
    * any `interval`, for all processes together. A refused call takes no points, and sends no request if memory shows that
    * they do not fit.
    */
-  consume(key: string, points = 1, options?: RequestOptions): Promise<Consumption> {
+  consume(key: string, points = 1, options?: TimeoutOptions): Promise<Consumption> {
     return attempt(() => {
       checkCall(key, points, options)
       const { limit, intervalMs } = this.#rate
@@ -104,24 +104,23 @@ export class RateLimiter {
       const { writes, copy } = this.#keys()
       if (points === 0 || points > limit) {
         if (copy.isLoaded) return Promise.resolve(this.#judge(key, points))
-        return writes.submit(SYNC, () => this.#judge(key, points), signal)
+        return writes.submit(SYNC, () => this.#judge(key, points), options)
       }
       const command: Command = ['take', key, points, limit, Math.ceil(intervalMs)]
       const refusal = writes.refusalOf(command)
       if (refusal !== undefined) return Promise.resolve(refusal)
-      return writes.submit(command, (result) => ({ ...(result as Consumption) }), signal)
+      const settings = { signal, timeout: options?.timeout, evicts: this.#evicts }
+      return writes.submit(command, (result) => ({ ...(result as Consumption) }), settings)
     })
   }
 
   /** Resolves when `peek` shows all points that any process had consumed before this call. A client needs it for `peek`. */
-  ready(options?: RequestOptions): Promise<this> {
+  ready(options?: TimeoutOptions): Promise<this> {
     return attempt(() => {
-      checkRequestOptions(options)
-      const signal = options?.signal
-      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+      checkTimeoutOptions(options)
       const { writes, readers } = this.#keys()
       if (!this.#session.hasWholeTree && this.#claim === undefined) this.#claim = readers.add()
-      return writes.submit(SYNC, () => this, signal)
+      return writes.submit(SYNC, () => this, options)
     })
   }
 
@@ -133,21 +132,19 @@ export class RateLimiter {
   }
 
   /** Gives back the points that the key has consumed last. */
-  refund(key: string, points = 1, options?: RequestOptions): Promise<void> {
+  refund(key: string, points = 1, options?: TimeoutOptions): Promise<void> {
     return this.#release(['refund', key, points], points, options)
   }
 
   /** Gives the key its whole limit again. */
-  reset(key: string, options?: RequestOptions): Promise<void> {
+  reset(key: string, options?: TimeoutOptions): Promise<void> {
     return this.#release(['delete', key, 0], 0, options)
   }
 
-  #release(command: Command, points: number, options: RequestOptions | undefined): Promise<void> {
+  #release(command: Command, points: number, options: TimeoutOptions | undefined): Promise<void> {
     return attempt(() => {
       checkCall(command[1], points, options)
-      const signal = options?.signal
-      if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-      return this.#keys().writes.submit(command, () => undefined, signal)
+      return this.#keys().writes.submit(command, () => undefined, options)
     })
   }
 
@@ -164,15 +161,15 @@ export class RateLimiter {
   }
 
   #call<T>(
-    options: RequestOptions | undefined,
+    options: TimeoutOptions | undefined,
     add: (queue: PermitQueue, signal: AbortSignal | undefined) => Promise<T>,
   ): Promise<T> {
     return attempt(() => {
-      checkOptions(options, ['signal'])
+      checkTimeoutOptions(options)
       const signal = options?.signal
-      checkSignal(signal)
       if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-      return add(this.#busyQueue(), signal)
+      const place = { session: this.#session, path: this.path }
+      return withTimeout(place, options, (stop) => add(this.#busyQueue(), stop))
     })
   }
 
@@ -186,9 +183,9 @@ export class RateLimiter {
   }
 }
 
-function checkCall(key: string, points: number, options: RequestOptions | undefined): void {
+function checkCall(key: string, points: number, options: TimeoutOptions | undefined): void {
   checkKey(key)
-  checkRequestOptions(options)
+  checkTimeoutOptions(options)
   if (Number.isSafeInteger(points) && points >= 0) return
   throw badArguments(`points must be an integer of at least 0, not ${describe(points)}`)
 }

@@ -3,6 +3,8 @@ import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { handled } from '../../app/api/deferred.js'
 import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import { abortable } from '../common/requests.js'
+import type { LateResults } from './late-results.js'
 import { Company } from './queue-company.js'
 import { claimItem } from './queue-index.js'
 import type { Claim } from './queue-index.js'
@@ -43,6 +45,7 @@ export interface ConsumePlan {
   readonly concurrency: number
   readonly timeoutMs: number | undefined
   readonly rules: RetryRules | undefined
+  readonly late: LateResults
   /** True if the call goes on in the next session. */
   readonly resumes: boolean
   /** When one of these is aborted, no further item begins. */
@@ -164,12 +167,17 @@ export class Consumption {
   /** @returns true if the consumer has resolved. */
   async #process(item: QueueItem<Coordinator>, isAlone: boolean): Promise<boolean> {
     const retries = this.#retries
+    const { late } = this.#plan
+    if (late.takeSuccess(item.place)) return true
     if (retries !== undefined && !(await retries.prepare(item, isAlone))) return false
     if (!item.held) return false
     try {
       await this.#callConsumer(item)
+      const lapse = item.lapse()
+      if (lapse !== undefined) await this.#unlessEnding(late.onResolved(item.place, lapse))
       return true
     } catch (error) {
+      if (item.lapse() !== undefined) await this.#unlessEnding(late.onFailed(item.place))
       if (retries !== undefined) {
         await retries.fail(item, error)
         return false
@@ -181,6 +189,11 @@ export class Consumption {
       await item.requeue()
       throw error
     }
+  }
+
+  /** Without a leader, the end of `consume` must not wait for that write. */
+  #unlessEnding(writing: Promise<void>): Promise<void> {
+    return abortable(writing, this.#ending.signal, () => undefined).catch(() => undefined)
   }
 
   /** After the timeout it rejects without waiting for the consumer, because that may never end. */
@@ -195,8 +208,8 @@ export class Consumption {
         item.interrupt(error)
       })
       // The timer must not keep a process alive that has closed its session.
-      onAbort(item.lost, () => {
-        if (codeOf(item.lost.reason) === 'SESSION_CLOSED') clock.clearTimer(timer)
+      item.onLost((reason) => {
+        if (codeOf(reason) === 'SESSION_CLOSED') clock.clearTimer(timer)
       })
       const call = async (): Promise<void> => consumer(item.data, item)
       void call()

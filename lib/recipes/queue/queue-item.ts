@@ -24,6 +24,8 @@ export interface LockedPlace {
   /** The czxid of the lock. */
   readonly token: number
   readonly mark: Mark
+  /** The czxid of the item. */
+  readonly czxid: number
   /** The number of times that a consumer has failed with the item. */
   readonly failures: number
   /** The time in ms between the latest failure and the moment when this process locked the item. */
@@ -32,12 +34,24 @@ export interface LockedPlace {
   readonly stored?: Buffer | undefined
 }
 
+/** Why a consumer may have resolved without doing its work, after its item was lost. */
+export interface Lapse {
+  /** It could see the loss. */
+  readonly mayHaveStopped: boolean
+  /** It has read its token, which a later taker makes worthless. */
+  readonly mayBeFenced: boolean
+}
+
 export class QueueItem<S extends Coordinator = DefaultSession> {
   readonly data: Buffer
   /** Used only by `Queue`. */
   readonly place: LockedPlace
   readonly #ownership: Ownership
   #stopping: AbortController | undefined
+  /** True if the ownership has ended while its session was not alive. */
+  #hasLapsed = false
+  /** What the consumer has done to find out about a loss. */
+  readonly #uses = { knowsLoss: false, signal: false, session: false, token: false }
 
   /** Called only by `Queue`. */
   constructor(data: Buffer, place: LockedPlace, onEnd: () => void) {
@@ -45,6 +59,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.place = place
     const { claim, lock, token, mark } = place
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
+      this.#hasLapsed = !claim.session.alive
       mark.remove()
       claim.giveBack()
       onEnd()
@@ -59,11 +74,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
   get session(): S {
+    this.#uses.session = true
     return this.place.claim.session as S
   }
 
   /** Fencing token. If another process locks the item later, its token is greater. */
   get token(): number {
+    this.#uses.token = true
     return this.place.token
   }
 
@@ -77,11 +94,14 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /** True while no other process can have the item. Once false, it stays false, even if the session survives. */
   get held(): boolean {
-    return this.#ownership.held
+    const { held } = this.#ownership
+    this.#uses.knowsLoss ||= !held
+    return held
   }
 
   /** Aborted when the item is lost. */
   get lost(): AbortSignal {
+    this.#uses.signal = true
     return this.#ownership.lost
   }
 
@@ -94,6 +114,20 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   storedData(): Buffer {
     const { stored, claim } = this.place
     return stored ?? claim.session.local.getDataSync(this.path).data
+  }
+
+  /** Calls `callback` when the item is lost. Used only by `Queue`. */
+  onLost(callback: (reason: unknown) => void): void {
+    const { lost } = this.#ownership
+    onAbort(lost, () => callback(lost.reason))
+  }
+
+  /** Call it as soon as the consumer has ended. Returns `undefined` unless the item was lost with its lease. Used only by `Queue`. */
+  lapse(): Lapse | undefined {
+    const { knowsLoss, signal, session, token } = this.#uses
+    const mayHaveStopped = knowsLoss || session || (signal && this.#ownership.lost.aborted)
+    const isLost = !this.#ownership.held && this.#ownership.lost.aborted && this.#hasLapsed
+    return isLost ? { mayHaveStopped, mayBeFenced: token } : undefined
   }
 
   /** Aborts `signal`. Used only by `Queue`. */
@@ -126,6 +160,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    */
   async requeue(options?: RequeueOptions): Promise<void> {
     const delayMs = requeueDelayMs(options)
+    this.#uses.knowsLoss = true
     if (options?.atEnd !== true && delayMs === 0) return this.#ownership.release()
     if (!this.held) return
     const { session, queue, item } = this.place.claim
@@ -150,7 +185,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /** Unlocks the item, unless `done` was called. */
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#ownership.release()
+    await this.requeue()
   }
 
   #controller(): AbortController {

@@ -3,13 +3,16 @@
  * begins: the persistent znode `<queue>/begun/<item>@<session>`. Every orderly end removes the mark, and a death leaves
  * it. The mark is set in the transaction of the lock and removed in that of the result, so it costs no round trip.
  *
+ * A process that outlives its session writes the mark's data again, so the version tells that it has not died.
+ *
  * A mark is not a child of its item, because a taker of an earlier release could not delete such an item.
  */
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { leave } from '../common/entry.js'
-import { fetchZnode } from '../common/server-reads.js'
+import { fetchChildren, fetchZnode, unlessGone } from '../common/server-reads.js'
 import { pathIn } from './queue-folders.js'
 import { MARKS } from '../common/znode-names.js'
 
@@ -18,6 +21,8 @@ const ALONE = 'alone'
 
 export class Mark {
   readonly path: string
+  /** Stays true after the removal, which fails if the session has expired. */
+  wasSet = false
   readonly #session: Coordinator
   #isSet = false
 
@@ -33,6 +38,7 @@ export class Mark {
   /** Returns the operation that sets the mark. The caller sends it at once. */
   set(isAlone: boolean): Op {
     this.#isSet = true
+    this.wasSet = true
     return op.create(this.path, isAlone ? ALONE : '')
   }
 
@@ -89,4 +95,32 @@ export function wasAlone(session: Coordinator, mark: string): boolean {
   } catch {
     return false
   }
+}
+
+/** Notes that the mark's process has outlived its session. */
+export async function noteSurvival(session: Coordinator, mark: string): Promise<void> {
+  const found = await fetchZnode(session, mark)
+  if (found !== undefined) await session.patient.setData(mark, found.data).catch(unlessGone)
+}
+
+/** Returns the number of marks whose processes have outlived their sessions. */
+export async function countSurvivors(session: Coordinator, marks: readonly string[]): Promise<number> {
+  const stats = marks.map((mark) => session.patient.exists(mark).catch(() => null))
+  return (await Promise.all(stats)).filter((stat) => (stat?.version ?? 0) > 0).length
+}
+
+/** True if the item has a mark besides `own` that was set after that zxid. */
+export async function hasMarkAfter(
+  session: Coordinator,
+  own: string,
+  zxid: number,
+): Promise<boolean> {
+  const [folder, ownName] = [parentOf(own), nameOf(own)]
+  await session.patient.sync()
+  const stats = (await fetchChildren(session, folder))
+    .filter((name) => name !== ownName && markedItem(name) === markedItem(ownName))
+    .map((name) => session.patient.exists(joinPath(folder, name)))
+  return (await Promise.all(stats)).some(
+    (stat) => stat !== null && stat.czxid > zxid,
+  )
 }

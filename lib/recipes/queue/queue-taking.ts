@@ -92,7 +92,8 @@ export async function lockItem(
     const history = fetched
       ? historyIn(fetched.stat, stat.ctime)
       : historyOf(session, item.path, stat.ctime)
-    const place = { claim, lock, token: stat.czxid, mark, ...history, stored: fetched?.data }
+    const { czxid } = (found ?? fetched!).stat
+    const place = { claim, lock, token: stat.czxid, mark, czxid, ...history, stored: fetched?.data }
     return new QueueItem(found?.data ?? Buffer.from(fetched!.data), place, endJob)
   } finally {
     if (!isTaken) claim.giveBack()

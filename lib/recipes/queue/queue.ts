@@ -4,26 +4,20 @@
  *
  * @see org.apache.curator.framework.recipes.queue
  */
+import { attempt } from '../../app/api/deferred.js'
 import { nameOf } from '../../core/protocol/path.js'
-import {
-  badArguments,
-  checkBoolean,
-  checkDuration,
-  checkOptions,
-  checkPath,
-  checkRequestOptions,
-  checkSignal,
-  copyData,
-  describe,
-} from '../../app/api/arguments.js'
+import { badArguments, checkBoolean, checkDuration, checkOptions, checkPath, checkRequestOptions, copyData, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { AnySession } from '../../app/session/compatible-types.js'
 import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
 import { checkSession, endless, quiet, untilDrain, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
+import { LateResults } from './late-results.js'
 import { Consumption, RunningItems } from './queue-consumption.js'
 import type { Consumer } from './queue-consumption.js'
 import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
@@ -50,7 +44,7 @@ export interface QueueOptions {
   readonly temporary?: boolean | undefined
 }
 
-export interface PutOptions extends RequestOptions {
+export interface PutOptions extends TimeoutOptions {
   /** From 0 to 9,999. Items with lower numbers are taken first. Default: 100. */
   readonly priority?: number | undefined
   /** The time in ms before the item can be taken. It then goes behind all others of its priority. Default: 0. */
@@ -113,15 +107,19 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * @returns The path of the item. A delayed item gets another path when it is due.
    */
   put(data: Data, options?: PutOptions): Promise<string> {
-    return writing(this.#session, this.path, options?.signal, this.#put(data, options))
+    return attempt(() => {
+      checkTimeoutOptions(options, ['priority', 'delay', 'signal', 'timeout'])
+      const [session, path] = [this.#session, this.path]
+      return withTimeout({ session, path }, options, (signal) =>
+        writing(session, path, signal, this.#put(data, { ...options, signal })),
+      )
+    })
   }
 
-  async #put(data: Data, options: PutOptions | undefined): Promise<string> {
-    checkOptions(options, ['priority', 'delay', 'signal'])
-    const { priority = PRIORITY_DEFAULT, delay = 0, signal } = options ?? {}
+  async #put(data: Data, options: PutOptions): Promise<string> {
+    const { priority = PRIORITY_DEFAULT, delay = 0, signal } = options
     checkPriority(priority)
     checkDuration('delay', delay, 0, DELAY_MS_MAX)
-    checkSignal(signal)
     const path = await putItem(this.#session, this.path, {
       label: itemLabel(priority, Math.ceil(delay)),
       // The item may be sent later, and the caller may change its bytes meanwhile.
@@ -170,8 +168,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
 
   /**
    * Processes items, up to `concurrency` at a time. Each is locked while the consumer processes it, and removed when the
-   * consumer has resolved. If the lock is lost meanwhile, another process has the item, and `consume` continues with the
-   * next one.
+   * consumer has resolved. If the lock is lost meanwhile, `consume` continues with the next item. The success still counts
+   * if the consumer could not see the loss, and no other process has taken the item.
    *
    * If the consumer throws or exceeds its `timeout`, the item is unlocked and `consume` rejects with that error. With the
    * option `attempts`, `consume` continues instead, and the item is tried again after a delay. It becomes a dead letter
@@ -209,6 +207,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
         concurrency,
         timeoutMs,
         rules,
+        late: new LateResults(this.#session),
         resumes,
         signals,
       }
@@ -275,10 +274,10 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     this.close()
   }
 
-  #inSessions<T>(signal: AbortSignal, attempt: (session: Coordinator) => Promise<T>): Promise<T> {
+  #inSessions<T>(signal: AbortSignal, run: (session: Coordinator) => Promise<T>): Promise<T> {
     return inSessions(this.#session, { signal }, (session) => {
       this.#taker = session
-      return attempt(session)
+      return run(session)
     })
   }
 }

@@ -20,7 +20,7 @@ import { leave } from '../common/entry.js'
 import { multiInFolders } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
-import { fetchWasAlone, wasAlone } from './queue-mark.js'
+import { countSurvivors, fetchWasAlone, wasAlone } from './queue-mark.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { isThere } from '../common/requests.js'
 
@@ -126,7 +126,7 @@ export class Retries {
     }
     mark.remove()
     if (step === 'wait') this.#keep(item, this.#restMs(place))
-    else if (step === 'bury') await this.#orRequeue(item, item.bury(deadly(deaths.length)))
+    else if (step === 'bury') await this.#buryDeadly(item, deaths)
     else await item.requeue()
     return false
   }
@@ -145,6 +145,11 @@ export class Retries {
       this.#session.clock.clearTimer(timer)
       if (isOpen) this.#unlock(lock)
     }
+  }
+
+  async #buryDeadly(item: QueueItem<Coordinator>, marks: readonly string[]): Promise<void> {
+    const survivors = await countSurvivors(this.#session, marks)
+    if (item.held) await this.#orRequeue(item, item.bury(deadly(marks.length, survivors)))
   }
 
   #isDeadly(deaths: readonly string[]): boolean {
@@ -215,9 +220,11 @@ export class Retries {
   }
 }
 
-function deadly(deaths: number): string {
-  const processes = deaths === 1 ? '1 process has' : `${deaths} processes have`
-  return `${processes} died while processing this item`
+function deadly(marks: number, survivors: number): string {
+  if (survivors === 0)
+    return `${marks === 1 ? '1 process has' : `${marks} processes have`} died while processing this item`
+  const sessions = marks === 1 ? '1 session has' : `${marks} sessions have`
+  return `${sessions} expired while processing this item. In ${survivors} of these cases the process is known to have lived on: it was blocked or cut off for longer than 'sessionTimeout'`
 }
 
 /**

@@ -5,10 +5,12 @@
  * A client collects its events, and applies them when its znodes show one moment (key-folder.ts).
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { KeyRoom } from './key-room.js'
 import { splitRuns } from './key-runs.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
@@ -46,11 +48,14 @@ export class KeyCopy {
   isLoaded: boolean
   /** They are called after each batch, for each of its changes. */
   readonly listeners: Set<OnChange> = new Set()
+  readonly room: KeyRoom
   readonly #place: KeysPlace
   readonly #clock: Clock
   /** The tree that the copy was read from; `undefined` if it must be read again. */
   #tree: object | undefined
   #readZxid = 0
+  /** Why the keys of that checkpoint have not fitted into the heap. Only a new checkpoint is worth another reading. */
+  #overflow: { readonly czxid: number | undefined; readonly error: unknown } | undefined
   /** A client's first reading is no change. */
   #hasShown: boolean
   /** What decided the session's permissions when the copy was read. */
@@ -66,6 +71,7 @@ export class KeyCopy {
 
   constructor(place: KeysPlace) {
     this.#place = place
+    this.room = new KeyRoom(place)
     this.#clock = place.session.clock
     this.#eventSession = place.session.current.id
     this.isLoaded = place.folder === undefined
@@ -241,7 +247,7 @@ export class KeyCopy {
 
   #apply(name: string, position: number): void {
     const path = joinPath(this.#place.path, name)
-    readKeysZnode<Batch>(this.#place.session, path, (batch, { ctime, czxid: zxid }, bytes) => {
+    readKeysZnode(this.#place.session, path, (batch: Batch, { ctime, czxid: zxid }, bytes) => {
       const { session, seen, done = -1, timeoutMs = 0, commands } = batch
       const version = [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
       const results = this.table.apply(splitRuns(commands), ctime, version)
@@ -253,6 +259,7 @@ export class KeyCopy {
       this.position = position
       this.logBytes += bytes + ZNODE_BYTES
     })
+    this.room.count(this.table)
   }
 
   #forgetAnswers(writer: Answer['session'], done: number): void {
@@ -263,25 +270,33 @@ export class KeyCopy {
   }
 
   #readAll(): void {
-    const { tree } = this.#place.session.scope.core.localState
-    const { folder } = this.#place
+    const { session, path, folder } = this.#place
+    const { tree } = session.scope.core.localState
     this.#steps = []
     this.isLoaded = folder === undefined
     const names = listKeysZnodes(this.#place)
-    const before = this.table
+    const head = names.findLast(({ role }) => role === 'head')
+    const first = head ?? names[0]
+    const czxid = first && session.local.existsSync(joinPath(path, first.name))?.czxid
+    if (this.#overflow !== undefined && this.#overflow.czxid === czxid) throw this.#overflow.error
+    // Only listeners need the old table, and the heap may have no room for both.
+    const before = this.listeners.size > 0 ? this.table : new KeyTable()
     this.table = new KeyTable()
     this.answers = new Map()
-    this.base = names.findLast(({ role }) => role === 'head')?.position ?? -1
+    this.base = head?.position ?? -1
     this.position = this.base
     this.logBytes = 0
     this.isCompacting = names.some(({ role }) => role === 'lock')
+    this.room.count(this.table)
     try {
       if (this.base >= 0) this.#readCheckpoint()
       for (const { name, role, position } of names) {
         if (role === 'batch' && position > this.base) this.#apply(name, position)
       }
     } catch (error) {
+      if (codeOf(error) === 'QUOTA_EXCEEDED') this.#overflow = { czxid, error }
       this.table = before
+      this.room.count(undefined)
       throw error
     }
     this.#tree = tree
@@ -295,18 +310,20 @@ export class KeyCopy {
 
   #readCheckpoint(): void {
     const { session } = this.#place
-    readKeysZnode<Head>(session, checkpointPath(this.#place, this.base), (head) => {
-      if (![head.time, head.shiftMs].every(Number.isFinite)) throw new TypeError('it has no time')
-      this.table.time = head.time
-      this.table.shiftMs = head.shiftMs
-      for (let index = 0; index < head.parts; index++) {
-        const path = checkpointPath(this.#place, this.base, index)
-        // `deleteRecursive` may have deleted the part before the head.
-        if (session.local.existsSync(path) === null) continue
-        readKeysZnode<Part>(session, path, (part) => this.#load(part))
-      }
-      this.#load(head)
+    const head = readKeysZnode(session, checkpointPath(this.#place, this.base), (found: Head) => {
+      if (![found.time, found.shiftMs].every(Number.isFinite)) throw new TypeError('it has no time')
+      return found
     })
+    this.table.time = head.time
+    this.table.shiftMs = head.shiftMs
+    const parts = Array.from({ length: head.parts }, (_, index) => index)
+    for (const index of [...parts, undefined]) {
+      const path = checkpointPath(this.#place, this.base, index)
+      // `deleteRecursive` may have deleted the part before the head.
+      if (session.local.existsSync(path) === null) continue
+      readKeysZnode(session, path, (part: Part) => this.#load(part))
+      this.room.count(this.table)
+    }
   }
 
   #load({ items }: Part): void {

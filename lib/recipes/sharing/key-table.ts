@@ -18,6 +18,8 @@ export interface Row {
   expiresAt: number
   /** Its approximate size in a checkpoint. */
   bytes: number
+  /** Its approximate size in the heap, without `decoded`. */
+  heapBytes: number
   /** The value as the application has read it. */
   decoded: unknown
   /** The `validate` that made `decoded`, or `undefined` for none; `null` before the first read. */
@@ -48,8 +50,14 @@ export type Result = boolean | number | Consumption | 'full' | 'no number' | 'un
 
 export type OnChange = (before: Row | undefined, after: Row | undefined) => void
 
+/** The greatest length of a caller's key, in UTF-16 units. */
+export const KEY_UNITS_MAX = 1024
 /** The approximate bytes of a row in a checkpoint, without its key and value. */
 const ROW_BYTES = 40
+/** The same in the heap, with its version, its expiry and its places in the maps. */
+const ROW_HEAP_BYTES = 360
+/** V8 stores a string with such a character in two bytes for each unit. */
+const WIDE = /[\u0100-\uFFFF]/
 const NOT_PLAIN = /[^ !#-[\]-~]/
 const NO_POINTS: Points = []
 
@@ -62,6 +70,7 @@ export class KeyTable {
   shiftMs = 0
   /** The approximate size of a checkpoint. */
   bytes = 0
+  heapBytes = 0
   onChange: OnChange | undefined
   /** A key's rank is not after its expiry. Most writes make an expiry later, and need not move the key. */
   readonly #expiries = new KeyedHeap<string>()
@@ -85,12 +94,12 @@ export class KeyTable {
     return this.#expiries.keysBelow(now + 1).filter((key) => this.#hasExpired(key, now))
   }
 
-  /** True if the command may add a key, or make a value longer. */
-  isGrownBy([kind, key, value]: Command): boolean {
+  /** Tells whether the command may add a key, or make a key longer. */
+  growthBy([kind, key, value]: Command): 'new' | 'longer' | undefined {
+    if (kind !== 'set' && kind !== 'replace' && kind !== 'add' && kind !== 'take') return undefined
     const before = this.rows.get(key)?.value
-    if (kind === 'add' || kind === 'take') return before === undefined
-    if (kind !== 'set' && kind !== 'replace') return false
-    return before === undefined || lengthOf(value) > lengthOf(before)
+    if (before === undefined) return 'new'
+    return kind === 'take' || lengthOf(value) > lengthOf(before) ? 'longer' : undefined
   }
 
   pointsOf(key: string): Points {
@@ -110,7 +119,9 @@ export class KeyTable {
     version = this.#version,
   ): void {
     const bytes = ROW_BYTES + lengthOf(key) + lengthOf(value)
+    const heapBytes = ROW_HEAP_BYTES + heapBytesOf(key) + heapBytesOf(value)
     this.bytes += bytes - (before?.bytes ?? 0)
+    this.heapBytes += heapBytes - (before?.heapBytes ?? 0)
     // The Map keeps its first string for the key. Another one would double the memory.
     const own = before?.key ?? key
     if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(own, expiresAt)
@@ -120,11 +131,12 @@ export class KeyTable {
       before.version = version
       before.expiresAt = expiresAt
       before.bytes = bytes
+      before.heapBytes = heapBytes
       before.decoded = undefined
       before.decodedBy = null
       return
     }
-    const row = { key: own, value, version, expiresAt, bytes, decoded: undefined, decodedBy: null }
+    const row = { key: own, value, version, expiresAt, bytes, heapBytes, decoded: undefined, decodedBy: null }
     this.rows.set(own, row)
     if (before?.value !== value || before.version !== version) this.onChange?.(before, row)
   }
@@ -186,7 +198,8 @@ export class KeyTable {
     const consumption = judge(points, this.time, count, limit, intervalMs)
     if (!consumption.allowed) return consumption
     addPoints(points, this.time, count, intervalMs)
-    this.#putPoints(row, key, points)
+    // Most keys never get a second pair, and `push` has made room for eight.
+    this.#putPoints(row, key, points.length === 2 ? points.slice() : points)
     return consumption
   }
 
@@ -224,6 +237,7 @@ export class KeyTable {
     this.rows.delete(key)
     this.#expiries.delete(key)
     this.bytes -= row.bytes
+    this.heapBytes -= row.heapBytes
     this.onChange?.(row, undefined)
   }
 
@@ -233,8 +247,18 @@ export class KeyTable {
 }
 
 /** The bytes that the command adds to a table at most. */
-export function growthOf([, key, value]: Command): number {
-  return ROW_BYTES + lengthOf(key) + (typeof value === 'string' ? lengthOf(value) : 0)
+export function growthOf([, key, value]: Command): Pick<Row, 'bytes' | 'heapBytes'> {
+  const text = typeof value === 'string' ? value : ''
+  return {
+    bytes: ROW_BYTES + lengthOf(key) + lengthOf(text),
+    heapBytes: ROW_HEAP_BYTES + heapBytesOf(key) + heapBytesOf(text),
+  }
+}
+
+function heapBytesOf(value: Stored): number {
+  if (typeof value === 'number') return 0
+  if (typeof value === 'string') return WIDE.test(value) ? 2 * value.length : value.length
+  return value.length === 2 ? 64 : 176 + 12 * value.length
 }
 
 function pointsIn(row: Row | undefined): Points {

@@ -2,21 +2,22 @@
  * Sends the commands of one process to one set of keys. One batch is on its way at a time, and the calls that are made
  * meanwhile form the next one. But before another request of the session, a store sends all its calls at once.
  */
+import { handled } from '../../app/api/deferred.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
-import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
-import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
 import { roomBytesOf } from '../common/multis.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { SharedRequest, SharingCall } from '../common/timeouts.js'
 import type { KeyCopy } from './key-copy.js'
 import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
-import { growthOf } from './key-table.js'
 import type { Command, Result } from './key-table.js'
+import { KEY_UNITS_MAX } from './key-table.js'
 import { batchIdOf, createBatch, useReserve } from './key-znodes.js'
 import type { Answer, KeysPlace } from './key-znodes.js'
 import { createScaffolds } from '../common/parents.js'
@@ -24,8 +25,9 @@ import { createScaffolds } from '../common/parents.js'
 const COMMANDS_MAX = 1000
 /** More than the bytes of a command without its key and value, together with those of a batch without commands. */
 const COMMAND_BYTES = 256
-/** One set of keys may take this share of the state. During a compaction the state has it three times, as JSON. */
-const STATE_SHARE = 1 / 5
+
+/** No caller can use this key, because it is too long. */
+const NO_KEY = '-'.repeat(KEY_UNITS_MAX + 1)
 
 /** Stands for a sync among the calls. It is never written. */
 export const SYNC: Command = ['refund', '', 0]
@@ -33,12 +35,17 @@ export const SYNC: Command = ['refund', '', 0]
 /** Makes the result for the caller, or throws the error. */
 export type Convert<T> = (result: Result, key: string) => T
 
+export interface CallOptions extends TimeoutOptions {
+  /** For a `take`: if the keys have no room, the oldest ones are deleted. Other commands say that by their room. */
+  readonly evicts?: boolean | undefined
+}
+
 interface Call {
   /** `SYNC` for a call that only waits. */
   readonly command: Command
   readonly convert: Convert<unknown>
-  readonly answer: Deferred<unknown>
-  isSent: boolean
+  readonly answer: SharingCall<unknown>
+  readonly evicts: boolean
 }
 
 export class KeyWrites {
@@ -52,8 +59,8 @@ export class KeyWrites {
   #last: Pick<Answer, 'position' | 'zxid'> | undefined
   /** Resolves when the calls that `#sendAll` has sent are settled. */
   #early: Promise<unknown> | undefined
-  /** The bytes by which those calls may grow the keys. */
-  #earlyBytes = 0
+  /** The number of calls that have ended early since `#waiting` was last rid of such calls. */
+  #dropped = 0
   /** The numbers of the last batch that was sent, and of the last one that was written. */
   #sent = 0
   #written = 0
@@ -84,12 +91,12 @@ export class KeyWrites {
     return folder === undefined || (this.#copy.tryRead() !== undefined && folder.isKnown)
   }
 
-  submit<T>(command: Command, convert: Convert<T>, signal: AbortSignal | undefined): Promise<T> {
-    const answer: Deferred<unknown> = new Deferred(
-      signal,
-      signal && ((reason) => answer.rejectQuietly(call.isSent ? aborted(reason) : reason)),
-    )
-    const call: Call = { command, convert, answer, isSent: false }
+  submit<T>(command: Command, convert: Convert<T>, options: CallOptions = {}): Promise<T> {
+    const { signal } = options
+    if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
+    const answer = new SharingCall<unknown>(this.#place, options, this.#onDrop)
+    const evicts = options.evicts === true || roomOf(command) < 0
+    const call: Call = { command, convert, answer, evicts }
     this.#waiting.push(call)
     this.#countRefund(command, 1)
     this.flush()
@@ -133,14 +140,25 @@ export class KeyWrites {
     this.#isBusy = false
   }
 
+  /** During an outage nothing takes the calls that have timed out. */
+  readonly #onDrop = (): void => {
+    this.#dropped += 1
+    if (2 * this.#dropped < this.#waiting.length) return
+    const calls = this.#waiting.toArray()
+    this.#dropped = 0
+    this.#waiting.clear()
+    for (const call of calls) {
+      if (call.answer.isOpen) this.#waiting.push(call)
+      else this.#countRefund(call.command, -1)
+    }
+  }
+
   /** Like any other write, a call that was made before `close` takes effect. */
   readonly #sendAll = (): void => {
     while (this.#waiting.length > 0) {
       const calls = this.#takeCalls()
-      const growing = calls.filter(({ command }) => this.#copy.table.isGrownBy(command))
-      const bytes = growing.reduce((sum, { command }) => sum + growthOf(command), 0)
-      this.#earlyBytes += bytes
-      const sending = this.#sendNext(calls).then(() => (this.#earlyBytes -= bytes))
+      const endReservation = this.#copy.room.reserve(calls.map(({ command }) => command))
+      const sending = this.#sendNext(calls).then(endReservation)
       this.#early = this.#early?.then(() => sending) ?? sending
     }
   }
@@ -203,69 +221,75 @@ export class KeyWrites {
   }
 
   #takeCalls(): Call[] {
+    const { session } = this.#place
     const calls: Call[] = []
-    const fullError = this.#fullError()
-    const bytesMax = roomBytesOf(this.#place.session)
+    const refusals = this.#copy.room.refusals()
+    const bytesMax = roomBytesOf(session) - 2 * (COMMAND_BYTES + NO_KEY.length)
+    // During an outage a call with a timeout has a batch of its own, so that it can withdraw that batch.
+    const isOutage = session.state !== 'connected'
     let bytes = 0
     for (let call = this.#waiting.first; call !== undefined; call = this.#waiting.first) {
+      const { command, answer, evicts } = call
       // The batch before may have used up the key's points.
-      const refusal = this.refusalOf(call.command)
+      const refusal = this.refusalOf(command)
+      const error = refusal !== undefined || evicts ? undefined : refusals?.(command)
       if (refusal !== undefined) settle(call, refusal)
-      else if (fullError && this.#copy.table.isGrownBy(call.command)) call.answer.reject(fullError)
-      if (call.answer.isOpen) {
-        bytes += bytesAtMost(call.command)
-        if (calls.length === COMMANDS_MAX || (bytes > bytesMax && calls.length > 0)) break
-        call.isSent = call.command !== SYNC
+      else if (error !== undefined) answer.reject(error)
+      if (answer.isOpen) {
+        bytes += bytesAtMost(command)
+        const isApart = isOutage && (answer.isTimed || calls[0]?.answer.isTimed === true)
+        if (calls.length === COMMANDS_MAX || ((bytes > bytesMax || isApart) && calls.length > 0))
+          break
         calls.push(call)
-      } else this.#countRefund(call.command, -1)
+      } else this.#countRefund(command, -1)
       this.#waiting.shift()
     }
     return calls
   }
 
-  /** Returns an error if the keys may not grow. Otherwise a state could become too full for their next checkpoint. */
-  #fullError(): Error | undefined {
-    const bytes = this.#copy.table.bytes + this.#earlyBytes
-    const { session, path } = this.#place
-    if (bytes < STATE_RESERVE_BYTES * STATE_SHARE) return undefined
-    const bytesLimit = session.origin.stateLimitBytes()
-    if (bytes < bytesLimit * STATE_SHARE) return undefined
-    const message = `the keys of ${path} take ${bytes} bytes; their limit is a fifth of the limit on the state, which is ${bytesLimit}`
-    return refusalError({ code: 'QUOTA_EXCEEDED', message })
-  }
-
   /** Settles the calls. Never rejects. */
-  async #send(calls: readonly Call[], usesReserve: boolean): Promise<void> {
-    let failed = calls
+  async #send(given: readonly Call[], usesReserve: boolean): Promise<void> {
+    let calls = given
+    let again: readonly Call[] = []
     try {
-      const results = await this.#write(calls, usesReserve)
+      if (!this.#isKnown) await this.#getToKnow()
+      calls = given.filter(({ answer }) => answer.isOpen)
+      const results = calls.length > 0 || given.length === 0 ? await this.#write(calls, usesReserve) : []
       for (const [index, call] of calls.entries()) settle(call, results[index]!)
     } catch (error) {
       // In a full state, keys can still be deleted.
-      const mayRetry = codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve
-      if (mayRetry) failed = calls.filter((call) => !isDeletion(call))
-      this.#reject(failed, error)
+      if (codeOf(error) === 'QUOTA_EXCEEDED' && !usesReserve) again = calls.filter(isDeletion)
+      if (calls[0]?.answer.request?.isAbandoned === true) await this.#awaitAbandoned(error)
+      else this.#reject(again.length > 0 ? calls.filter((call) => !isDeletion(call)) : calls, error)
     }
-    for (const { command } of failed) this.#countRefund(command, -1)
-    if (failed.length < calls.length) await this.#send(calls.filter(isDeletion), true)
+    for (const { command } of again) this.#countRefund(command, 1)
+    for (const { command } of given) this.#countRefund(command, -1)
+    if (again.length > 0) await this.#send(again, true)
+  }
+
+  /** While a batch that has timed out is on its way, later calls must stay here. They would not be withdrawn any more. */
+  async #awaitAbandoned(error: unknown): Promise<void> {
+    const { patient, scope } = this.#place.session
+    if (codeOf(error) === 'OUTCOME_UNKNOWN')
+      await scope.core.held.overtake(() => patient.sync()).catch(() => undefined)
   }
 
   async #write(calls: readonly Call[], usesReserve: boolean): Promise<readonly Result[]> {
     const { session, path } = this.#place
-    if (!this.#isKnown) await this.#getToKnow()
     // Nothing may be written after a batch that cannot be read.
     if (session.scope.core.syncRefusal === undefined) this.#copy.read()
     if (this.#copy.isMisplaced) {
       const message = `${path} takes no writes until its imported znodes have been compacted`
       throw refusalError({ code: 'BAD_DATA', message })
     }
-    const commands = calls.map(({ command }) => command)
+    const commands = this.#commandsOf(calls)
     const batchId = batchIdOf(session)
     const batch = createBatch(this.#place, commands, this.done, batchId)
     const ops = usesReserve ? [batch, ...useReserve(this.#place)] : [batch]
     const sentAt = session.clock.wall()
     const answerTo = this.#copy.expect(batchId)
-    const [created] = await this.#commit(ops).catch((error: unknown) => {
+    const request = new SharedRequest(calls.map(({ answer }) => answer))
+    const [created] = await this.#commit(ops, request).catch((error: unknown) => {
       answerTo(undefined)
       throw error
     })
@@ -276,19 +300,34 @@ export class KeyWrites {
     const answer = answerTo(created.stat.czxid)
     if (calls.length === 0) return []
     this.#last = answer && { position: answer.position, zxid: answer.zxid }
-    if (answer?.results.length === calls.length) return answer.results
+    if (answer?.results.length === commands.length) return answer.results.slice(-calls.length)
     throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
   }
 
+  /**
+   * In a full set, the commands that evict get the number of keys that fit as their room. So all processes evict the same
+   * keys, also those of an earlier release. A `take` has no room, so a key that exists only for a moment evicts for it.
+   */
+  #commandsOf(calls: readonly Call[]): Command[] {
+    const commands = calls.map(({ command }) => command)
+    const fitting = calls.some(({ evicts }) => evicts) ? this.#copy.room.keysThatFit() : undefined
+    if (fitting === undefined) return commands
+    if (this.#place.kind === 'store')
+      return commands.map((command) =>
+        roomOf(command) < -fitting ? ((command as readonly unknown[]).with(4, -fitting) as unknown as Command) : command,
+      )
+    return [['add', NO_KEY, 0, 1, -fitting], ['delete', NO_KEY, 0], ...commands]
+  }
+
   /** Creates the path if it is missing. Rejects with `NO_NODE` if a repetition would come after a later batch. */
-  async #commit(ops: readonly Op[]): ReturnType<Coordinator['multi']> {
+  async #commit(ops: readonly Op[], request: SharedRequest): ReturnType<Coordinator['multi']> {
     const { session, path } = this.#place
     const number = ++this.#sent
     let isRepeating = false
     try {
       for (;;) {
         const [parents, writing] = session.scope.core.held.overtake(
-          () => [createScaffolds(session, path), session.patient.multi(ops)] as const,
+          () => [createScaffolds(session, path), request.send((signal) => session.patient.multi(ops, { signal }))] as const,
         )
         try {
           const results = await writing
@@ -331,8 +370,8 @@ function isDeletion({ command: [kind] }: Call): boolean {
   return kind === 'delete' || kind === 'clear'
 }
 
-function aborted(reason: unknown): Error {
-  return outcomeUnknown('it was aborted after it had been sent', reason)
+function roomOf(command: Command): number {
+  return command[0] === 'set' || command[0] === 'replace' || command[0] === 'add' ? command[4] : 0
 }
 
 /** JSON needs at most six bytes for a unit of a key, and three for a unit of a value that is JSON text itself. */

@@ -176,17 +176,17 @@ function aclOf({ session: { scope }, path, folder }: KeysPlace): readonly Acl[] 
  *
  * @throws ZooKeeperError `BAD_DATA` if the znode has other data, so that `use` fails.
  */
-export function readKeysZnode<T>(
+export function readKeysZnode<T, R>(
   session: Coordinator,
   path: string,
-  use: (content: T, stat: Stat, bytes: number) => void,
-): void {
+  use: (content: T, stat: Stat, bytes: number) => R,
+): R {
   // With an encoding, the tree would keep the decoded text as long as the znode exists.
   const { data, stat } = session.local.getDataSync(path)
   try {
     const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
     if (content.format !== FORMAT) throw new TypeError(`its format is not ${FORMAT}`)
-    use(content, stat, data.length)
+    return use(content, stat, data.length)
   } catch (cause) {
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })

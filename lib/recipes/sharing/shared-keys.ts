@@ -15,6 +15,7 @@ import { compact, dropAnswers, endHold } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KeyReaders } from './key-readers.js'
+import { KEY_UNITS_MAX } from './key-table.js'
 import { KeyWrites } from './key-writes.js'
 import { listKeysZnodes, lockPath, storedIdOf } from './key-znodes.js'
 import type { KeysKind, KeysPlace } from './key-znodes.js'
@@ -23,8 +24,6 @@ import type { WatchCallbacks } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
 import { sleep } from '../common/time.js'
 
-/** The greatest length of a key, in UTF-16 units. */
-const KEY_UNITS_MAX = 1024
 const CHECK_MS = 1000
 /** A write looks this often whether another process has compacted imported znodes. */
 const IMPORT_MS = 50
@@ -223,6 +222,7 @@ export class SharedKeys {
 
   #close(): void {
     this.isOpen = false
+    this.copy.room.count(undefined)
     this.#place.folder?.release()
     this.#place.session.clock.clearTimer(this.#timer)
     for (const stop of this.#stops.splice(0)) stop()

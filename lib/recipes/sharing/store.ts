@@ -11,12 +11,13 @@ import {
   checkSignal,
   describe,
 } from '../../app/api/arguments.js'
-import type { RequestOptions } from '../../app/api/arguments.js'
-import { attempt, handled } from '../../app/api/deferred.js'
+import { attempt } from '../../app/api/deferred.js'
 import { Listeners } from '../../app/api/listeners.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
 import { checkSession, writing } from '../common/endings.js'
 import type { Claim } from './key-readers.js'
@@ -32,18 +33,20 @@ export interface StoreOptions<T = unknown> {
   readonly ttl?: number | undefined
   /** With this many keys, a write of a new key rejects with `QUOTA_EXCEEDED`. */
   readonly maxKeys?: number | undefined
-  /** The store is a cache: at `maxKeys`, a new key replaces the one that was written longest ago. */
+  /** The store is a cache: at `maxKeys` or at its limit of memory, new keys replace those that were written longest ago. */
   readonly evict?: boolean | undefined
+  /** The default for the option `timeout` of its calls. */
+  readonly timeout?: number | undefined
   /** Checks each value that is written or read. A stored value that it refuses counts as absent. */
   readonly validate?: Validate<T> | undefined
 }
 
-export interface StoreWriteOptions extends RequestOptions {
+export interface StoreWriteOptions extends TimeoutOptions {
   /** The time to live in ms; `Infinity` for ever. Default: that of the store. */
   readonly ttl?: number | undefined
 }
 
-export interface StoreDeleteOptions extends RequestOptions {
+export interface StoreDeleteOptions extends TimeoutOptions {
   /** Writes only if the key has this version, which `entry` returns. */
   readonly ifVersion?: string | undefined
 }
@@ -74,7 +77,8 @@ export type StoreEvents<T> = {
   invalid: (error: unknown, key: string) => void
 }
 
-const WRITE_OPTIONS = ['ttl', 'signal']
+const CALL_OPTIONS = ['signal', 'timeout']
+const WRITE_OPTIONS = ['ttl', ...CALL_OPTIONS]
 const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
 
 /**
@@ -90,6 +94,7 @@ export class Store<T = unknown> {
   readonly #session: Coordinator
   readonly #ttlMs: number
   readonly #room: number
+  readonly #timeoutMs: number | undefined
   readonly #validate: Validate<T> | undefined
   readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
   #shared: SharedKeys
@@ -105,16 +110,17 @@ export class Store<T = unknown> {
   constructor(session: Coordinator, path: string, options?: StoreOptions<T>) {
     checkSession(session)
     checkPath(path)
-    checkOptions(options, ['ttl', 'maxKeys', 'evict', 'validate'])
-    const { ttl, maxKeys, evict, validate } = options ?? {}
+    checkOptions(options, ['ttl', 'maxKeys', 'evict', 'timeout', 'validate'])
+    const { ttl, maxKeys, evict, timeout, validate } = options ?? {}
     checkBoolean('evict', evict)
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
-    else if (evict === true) throw badArguments("option 'evict' needs the option 'maxKeys'")
+    checkTimeout(timeout)
     if (validate !== undefined) checkFunction("option 'validate'", validate)
     this.path = path
     this.#session = session
     this.#ttlMs = ttlOf(ttl, 0)
-    this.#room = (maxKeys ?? 0) * (evict === true ? -1 : 1)
+    this.#room = evict === true ? -(maxKeys ?? Number.MAX_SAFE_INTEGER) : (maxKeys ?? 0)
+    this.#timeoutMs = timeout
     this.#validate = validate
     this.#shared = SharedKeys.of(session, path, 'store')
     this.#keys()
@@ -168,9 +174,9 @@ export class Store<T = unknown> {
   }
 
   /** Resolves when reads show everything that any process had written before this call, and this session's earlier calls. */
-  ready(options?: RequestOptions): Promise<this> {
+  ready(options?: TimeoutOptions): Promise<this> {
     return attempt(() => {
-      checkOptions(options, ['signal'])
+      checkOptions(options, CALL_OPTIONS)
       return this.#submit(SYNC, () => this, options)
     })
   }
@@ -219,12 +225,12 @@ export class Store<T = unknown> {
     return attempt(() => {
       checkKey(key)
       checkFunction('the second argument of update', change)
-      checkOptions(options, WRITE_OPTIONS)
-      checkSignal(options?.signal)
+      checkTimeoutOptions(options, WRITE_OPTIONS)
       const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
       const kind = options?.ttl === undefined ? 'replace' : 'set'
-      const run = async (): Promise<Next> => {
-        if (!this.#keys().copy.isLoaded) await this.#submit(SYNC, () => this, options)
+      const run = async (signal: AbortSignal | undefined): Promise<Next> => {
+        const step = { signal, timeout: Infinity }
+        if (!this.#keys().copy.isLoaded) await this.#submit(SYNC, () => this, step)
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
@@ -233,11 +239,15 @@ export class Store<T = unknown> {
             next === undefined
               ? ['delete', key, condition]
               : [kind, key, this.#encode(next), ttlMs, this.#room, condition]
-          if (await this.#submit(command, this.#isDone, options)) return next
+          if (await this.#submit(command, this.#isDone, step)) return next
         }
       }
-      const updating = inTurn(this.#session, this.path, options?.signal, run, `${key}\0`)
-      return writing(this.#session, this.path, options?.signal, updating)
+      const { path } = this
+      const session = this.#session
+      return withTimeout({ session, path }, this.#limitsOf(options), (signal) => {
+        const updating = inTurn(session, path, signal, () => run(signal), `${key}\0`)
+        return writing(session, path, signal, updating)
+      })
     })
   }
 
@@ -256,15 +266,15 @@ export class Store<T = unknown> {
   /** @returns false if the key was absent, or `ifVersion` has prevented the deletion. */
   delete(key: string, options?: StoreDeleteOptions): Promise<boolean> {
     return attempt(() => {
-      checkOptions(options, ['ifVersion', 'signal'])
+      checkOptions(options, [...CALL_OPTIONS, 'ifVersion'])
       return this.#submit(['delete', key, conditionOf(options)], this.#isDone, options)
     })
   }
 
   /** Deletes all keys in one step. */
-  clear(options?: RequestOptions): Promise<void> {
+  clear(options?: TimeoutOptions): Promise<void> {
     return attempt(() => {
-      checkOptions(options, ['signal'])
+      checkOptions(options, CALL_OPTIONS)
       return this.#submit(['clear', ''], () => undefined, options)
     })
   }
@@ -305,6 +315,8 @@ export class Store<T = unknown> {
 
   readonly #isDone = (result: Result, key: string): boolean => {
     if (result !== 'full') return result === true
+    // The key may be a secret.
+    this.#shared.copy.room.onRefusal(`'maxKeys' is ${this.#room}`)
     const message = `the store ${this.path} has no room for ${describe(key)}: 'maxKeys' is ${this.#room}`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
   }
@@ -323,12 +335,15 @@ export class Store<T = unknown> {
     return this.#shared
   }
 
-  #submit<R>(command: Command, convert: Convert<R>, options?: RequestOptions): Promise<R> {
+  #submit<R>(command: Command, convert: Convert<R>, options?: TimeoutOptions): Promise<R> {
     checkKey(command[1])
-    const signal = options?.signal
-    checkSignal(signal)
-    if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-    return this.#keys().writes.submit(command, convert, signal)
+    checkSignal(options?.signal)
+    checkTimeout(options?.timeout)
+    return this.#keys().writes.submit(command, convert, this.#limitsOf(options))
+  }
+
+  #limitsOf(options: TimeoutOptions | undefined): TimeoutOptions {
+    return { signal: options?.signal, timeout: options?.timeout ?? this.#timeoutMs }
   }
 
   #rowOf(key: string): Row | undefined {
@@ -365,7 +380,9 @@ export class Store<T = unknown> {
     try {
       const decoded = decodeValue(row.value)
       const value = by === undefined ? (decoded as T) : by(decoded)
-      if (!isEncodedBytes(row.value)) [row.decoded, row.decodedBy] = [value, by]
+      if (isEncodedBytes(row.value)) return value
+      if (typeof row.value === 'string') this.#shared.copy.room.onDecoded(row.value)
+      ;[row.decoded, row.decodedBy] = [value, by]
       return value
     } catch (error) {
       ;[row.decoded, row.decodedBy] = [undefined, by]

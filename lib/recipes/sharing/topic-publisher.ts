@@ -2,25 +2,35 @@
  * The unanswered `publish` calls of one session for one topic. Calls that follow each other without another request of
  * the session share a write. So each message has the place of its call in the session's order.
  */
+import { microtask } from '../../app/api/microtask.js'
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { Deferred, handled } from '../../app/api/deferred.js'
+import { handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isExpected } from '../common/endings.js'
 import { roomBytesOf } from '../common/multis.js'
 import { createScaffolds } from '../common/parents.js'
 import { PerPath } from '../common/per-path.js'
+import { SharedRequest, SharingCall } from '../common/timeouts.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
 import { Audience } from './topic-audience.js'
 import { IDLE_MS, keptPath, subscribersPath } from './topic-messages.js'
 
 /** UTF-16 code units of the lines that share a write. */
 const BATCH_UNITS_MAX = 64 * 1024
 
+interface Message {
+  readonly line: string
+  readonly answer: SharingCall<void>
+}
+
 interface Batch {
-  readonly lines: string[]
-  readonly answers: Deferred<void>[]
+  messages: Message[]
+  /** The signal of all its calls. Calls with timeouts have none here, because each can end alone. */
   readonly signal: AbortSignal | undefined
+  readonly isTimed: boolean
+  request: SharedRequest | undefined
   units: number
 }
 
@@ -31,21 +41,23 @@ export function publish(
   session: Coordinator,
   path: string,
   line: string,
-  signal: AbortSignal | undefined,
+  options: TimeoutOptions,
 ): Promise<void> {
-  return (all.get(session, path) ?? new Publisher(session, path)).add(line, signal)
+  if (options.signal?.aborted === true) return handled(Promise.reject(options.signal.reason))
+  return (all.get(session, path) ?? new Publisher(session, path)).add(line, options)
 }
 
 class Publisher {
   readonly #session: Coordinator
   readonly #path: string
+  readonly #topic: string
   readonly #unitsMax: number
   readonly #stops: readonly (() => void)[]
   /** The batch that still takes messages. */
   #open: Batch | undefined
   #unanswered = 0
   /** The batches that have found no znode, and those that came after them. They are sent when no write is unanswered. */
-  #held: { readonly refused: Map<Batch, unknown>; readonly later: Batch[] } | undefined
+  #held: { readonly refused: Map<Batch, unknown>; readonly later: Set<Batch> } | undefined
   /** The requests that create the znode, while they are unanswered. */
   #creating: Promise<unknown> | undefined
   /** Only a client has it. */
@@ -54,6 +66,7 @@ class Publisher {
   constructor(session: Coordinator, path: string) {
     this.#session = session.patient
     this.#path = path
+    this.#topic = parentOf(path)
     // A unit takes at most three bytes.
     this.#unitsMax = Math.min(BATCH_UNITS_MAX, roomBytesOf(session) / 3)
     this.#audience = session.hasWholeTree ? undefined : Audience.of(this.#session, path)
@@ -64,24 +77,36 @@ class Publisher {
     ]
   }
 
-  add(line: string, signal: AbortSignal | undefined): Promise<void> {
+  add(line: string, options: TimeoutOptions): Promise<void> {
+    const session = this.#session
     const open = this.#open
-    // A signal withdraws a whole write, so only calls with the same signal share one.
+    const isTimed = (options.timeout ?? Infinity) !== Infinity
+    const signal = isTimed ? undefined : options.signal
+    // A signal withdraws a whole write, so only calls with the same signal share one. So does a timeout in an outage.
     const fits =
-      open !== undefined && open.signal === signal && open.units + line.length < this.#unitsMax
-    const batch = fits ? open : this.#begin(signal)
-    const answer = new Deferred<void>()
-    batch.lines.push(line)
-    batch.answers.push(answer)
+      open !== undefined &&
+      open.signal === signal &&
+      open.isTimed === isTimed &&
+      (!isTimed || session.state === 'connected') &&
+      open.units + line.length < this.#unitsMax
+    const batch = fits ? open : this.#begin(signal, isTimed)
+    const place = { session, path: this.#topic }
+    const answer = new SharingCall<void>(place, isTimed ? options : {}, () => this.#onDrop(batch))
+    batch.messages.push({ line, answer })
     batch.units += line.length + 1
     return answer.promise
   }
 
-  #begin(signal: AbortSignal | undefined): Batch {
-    const batch: Batch = { lines: [], answers: [], signal, units: 0 }
+  /** A client that has no server holds its batches back for as long as the outage lasts. */
+  #onDrop(batch: Batch): void {
+    if (!batch.messages.findLast(({ answer }) => answer.isOpen)) this.#held?.later.delete(batch)
+  }
+
+  #begin(signal: AbortSignal | undefined, isTimed: boolean): Batch {
+    const batch: Batch = { messages: [], signal, isTimed, request: undefined, units: 0 }
     this.#session.scope.core.collect(() => {
       this.#open = undefined
-      if (this.#held !== undefined) this.#held.later.push(batch)
+      if (this.#held !== undefined) this.#held.later.add(batch)
       else if (this.#audience?.isKnown === false) void this.#learn(this.#audience, [batch])
       else this.#send(batch, false)
     })
@@ -90,20 +115,23 @@ class Publisher {
   }
 
   /** Holds the batches back until a client knows how to write them. */
-  async #learn(audience: Audience, later: Batch[]): Promise<void> {
+  async #learn(audience: Audience, batches: readonly Batch[]): Promise<void> {
+    const later = new Set(batches)
     this.#held = { refused: new Map(), later }
     this.#unanswered += 1
     try {
       await audience.learn()
     } catch (error) {
-      for (const batch of later.splice(0)) this.#reject(batch, error)
+      for (const batch of later) this.#reject(batch, error)
+      later.clear()
     }
-    this.#unanswered -= 1
-    if (this.#unanswered === 0) this.#onAnswered()
+    this.#onAnswer()
   }
 
   #send(batch: Batch, isMissing: boolean): void {
+    batch.messages = batch.messages.filter(({ answer }) => answer.isOpen)
     this.#unanswered += 1
+    if (batch.messages.length === 0) return microtask(() => this.#onAnswer())
     const mayCreate = this.#audience === undefined && this.#creating === undefined
     if (mayCreate && (isMissing || this.#mayExpire())) this.#create()
     void this.#write(batch)
@@ -112,23 +140,24 @@ class Publisher {
   async #write(batch: Batch): Promise<void> {
     const creation = this.#creating
     try {
-      await this.#request(batch)
+      const lines = batch.messages.map(({ line }) => line)
+      batch.request = new SharedRequest(batch.messages.map(({ answer }) => answer))
+      await batch.request.send((signal) => this.#request(lines, signal ?? batch.signal))
       this.#rejectOvertaken()
-      for (const answer of batch.answers) answer.resolve()
+      for (const { answer } of batch.messages) answer.resolve()
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') this.#reject(batch, error)
       else if (this.#audience?.onMissing() === 'nobody')
-        for (const answer of batch.answers) answer.resolve()
-      else (this.#held ??= { refused: new Map(), later: [] }).refused.set(batch, error)
+        for (const { answer } of batch.messages) answer.resolve()
+      else (this.#held ??= { refused: new Map(), later: new Set() }).refused.set(batch, error)
       const refusal = await creation
       if (refusal !== undefined && this.#held?.refused.delete(batch) === true)
         this.#reject(batch, refusal)
     }
-    this.#unanswered -= 1
-    if (this.#unanswered === 0) this.#onAnswered()
+    this.#onAnswer()
   }
 
-  #request({ lines, signal }: Batch): Promise<unknown> {
+  #request(lines: readonly string[], signal: AbortSignal | undefined): Promise<unknown> {
     const [session, data] = [this.#session, lines.join('\n')]
     const acl = this.#audience === undefined ? this.#aclToKeep() : this.#audience.aclToKeep
     if (acl === undefined) return session.setData(this.#path, data, -1, { signal })
@@ -187,15 +216,18 @@ class Publisher {
     this.#held.refused.clear()
   }
 
-  #reject({ answers, signal }: Batch, error: unknown): void {
+  #reject({ messages, signal, request }: Batch, error: unknown): void {
+    if (request?.isAbandoned === true) return
     const isQuiet = isExpected(this.#session, signal, error)
-    for (const answer of answers) {
+    for (const { answer } of messages) {
       if (isQuiet) answer.rejectQuietly(error)
       else answer.reject(error)
     }
   }
 
-  #onAnswered(): void {
+  #onAnswer(): void {
+    this.#unanswered -= 1
+    if (this.#unanswered > 0) return
     const held = this.#held
     // The open batch joins the held ones, so that it does not overtake them.
     if (held !== undefined) this.#session.scope.core.submitCollected()

@@ -1,18 +1,11 @@
 /** Messages to all subscribers in all processes. They pass through the log, so they have its order. */
 import { joinPath } from '../../core/protocol/path.js'
-import {
-  badArguments,
-  checkInteger,
-  checkOptions,
-  checkPath,
-  checkRequestOptions,
-  checkSignal,
-  describe,
-} from '../../app/api/arguments.js'
-import type { RequestOptions } from '../../app/api/arguments.js'
+import { badArguments, checkInteger, checkOptions, checkPath, checkSignal, describe } from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkSession } from '../common/endings.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { checkTimeoutOptions } from '../common/timeouts.js'
 import { toLine } from './topic-messages.js'
 import { publish } from './topic-publisher.js'
 import { TopicSubscription } from './topic-subscription.js'
@@ -38,10 +31,10 @@ export class Topic<T = unknown> {
    * Sends a JSON value or bytes, of at most 512 KiB. Resolves when the message is committed. The subscribers of this
    * thread have it then. Messages and other writes of one session take effect in the order of their calls.
    */
-  publish(value: T, options?: RequestOptions): Promise<void> {
+  publish(value: T, options?: TimeoutOptions): Promise<void> {
     return attempt(() => {
-      checkRequestOptions(options)
-      return publish(this.#session, this.#messages, toLine(value), options?.signal)
+      checkTimeoutOptions(options)
+      return publish(this.#session, this.#messages, toLine(value), options ?? {})
     })
   }
 

@@ -10,7 +10,7 @@ import type { LoadedReplica } from '../../core/replica/loaded-replica.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import type { StateLimit, StateSize } from '../../core/tree/size.js'
 import { mono } from './clock.js'
-import { heapRoomBytes } from './heap-room.js'
+import { heapRoomBytes } from '../memory/heap-room.js'
 import { isRunningHere } from '../directory/process-identity.js'
 import { FIRST_BACKUP_VIEW } from './view-batches.js'
 

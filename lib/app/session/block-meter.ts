@@ -1,0 +1,90 @@
+/** A clock that finds out from its late timers for how long the thread was blocked. It costs no timer of its own. */
+import { warn } from '../api/warning.js'
+import type { Clock, TimerHandle } from './port.js'
+
+/** No session expires because of a shorter block. */
+const BLOCK_MS_MIN = 50
+
+interface Timer {
+  readonly dueMono: number
+  handle?: TimerHandle
+}
+
+interface Block {
+  /** The block was at least `lateMs` long, and at most `longestMs`. */
+  readonly lateMs: number
+  readonly longestMs: number
+  readonly endMono: number
+}
+
+export class BlockMeter implements Clock {
+  readonly #clock: Clock
+  readonly #timers = new Set<Timer>()
+  /** When the thread was last known to run. */
+  #runMono: number
+  /** The latest long block. */
+  #block: Block | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#runMono = clock.mono()
+  }
+
+  mono(): number {
+    return this.#clock.mono()
+  }
+
+  wall(): number {
+    return this.#clock.wall()
+  }
+
+  setTimer(delayMs: number, fire: () => void): TimerHandle {
+    this.#measure()
+    const timer: Timer = { dueMono: this.#runMono + delayMs }
+    this.#timers.add(timer)
+    timer.handle = this.#clock.setTimer(delayMs, () => {
+      this.#measure()
+      this.#timers.delete(timer)
+      fire()
+    })
+    return timer
+  }
+
+  clearTimer(timer: TimerHandle): void {
+    this.#measure()
+    if (this.#timers.delete(timer as Timer)) this.#clock.clearTimer((timer as Timer).handle)
+  }
+
+  /**
+   * Warns if a block has caused the expiry of a session. Sessions that expire together share the warning.
+   *
+   * @param leaseUntil The end of that session's lease, by the monotonic clock.
+   */
+  onExpiry(timeoutMs: number, leaseUntil: number): void {
+    this.#measure()
+    const block = this.#block
+    if (block === undefined || block.lateMs < timeoutMs / 2) return
+    if (block.endMono < leaseUntil - timeoutMs / 2) return
+    this.#block = undefined
+    const seconds = (ms: number): string => (ms / 1000).toFixed(1)
+    warn(
+      `a session has expired, because this thread was blocked or its process was paused for up to ${seconds(block.longestMs)} s. ` +
+        `The option 'sessionTimeout' is ${timeoutMs} ms. Raise it, or move long computations to a worker thread`,
+    )
+  }
+
+  #measure(): void {
+    const now = this.#clock.mono()
+    const longestMs = now - this.#runMono
+    this.#runMono = now
+    if (longestMs < BLOCK_MS_MIN) return
+    let lateMs = 0
+    for (const { dueMono } of this.#timers) lateMs = Math.max(lateMs, now - dueMono)
+    lateMs = Math.min(lateMs, longestMs)
+    // A short block must not hide the long one before it, whose expiry may still be on its way.
+    const last = this.#block
+    const isOver = last === undefined || now - last.endMono > last.longestMs
+    if (lateMs >= BLOCK_MS_MIN && (isOver || lateMs > last.lateMs))
+      this.#block = { lateMs, longestMs, endMono: now }
+  }
+}

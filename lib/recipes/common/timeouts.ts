@@ -1,0 +1,150 @@
+/**
+ * The option `timeout` of a call. If the call has not left the process by then, it is never sent, and rejects with a
+ * `TimeoutError`. Otherwise it rejects with `OUTCOME_UNKNOWN`, whose cause is that error.
+ */
+import { Withdrawal, isWithdrawal, onAbort } from '../../app/api/abort.js'
+import { checkDuration, checkOptions, checkSignal } from '../../app/api/arguments.js'
+import type { RequestOptions } from '../../app/api/arguments.js'
+import { Deferred, handled } from '../../app/api/deferred.js'
+import { outcomeUnknown } from '../../app/api/refusal.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+
+/** A timer of Node.js cannot wait longer. */
+const TIMEOUT_MS_MAX = 2 ** 31 - 1
+
+export interface TimeoutOptions extends RequestOptions {
+  /** The ms after which the call rejects. If it has not left this process by then, it is never sent. Default: no limit. */
+  readonly timeout?: number | undefined
+}
+
+/** The object that a call belongs to. */
+interface Place {
+  readonly session: Coordinator
+  readonly path: string
+}
+
+export function checkTimeout(timeout: number | undefined): void {
+  if (timeout !== undefined && timeout !== Infinity)
+    checkDuration('timeout', timeout, 1, TIMEOUT_MS_MAX)
+}
+
+/** @param names All options of the call. */
+export function checkTimeoutOptions(
+  options: TimeoutOptions | undefined,
+  names: readonly string[] = ['signal', 'timeout'],
+): void {
+  checkOptions(options, names)
+  checkSignal(options?.signal)
+  checkTimeout(options?.timeout)
+}
+
+/** Gives `run` a signal that the caller's signal and the timeout abort. A rejection after that counts as handled. */
+export function withTimeout<T>(
+  place: Place,
+  { signal, timeout = Infinity }: TimeoutOptions = {},
+  run: (signal: AbortSignal | undefined) => Promise<T>,
+): Promise<T> {
+  if (timeout === Infinity || signal?.aborted === true) return run(signal)
+  const withdrawal = new Withdrawal()
+  const running = run(withdrawal.signal)
+  const stopTimer = startTimer(place, timeout, (error) => withdrawal.abort(error))
+  const stopListening = signal && onAbort(signal, () => withdrawal.abort(signal.reason))
+  const result = running.finally(() => {
+    stopTimer()
+    stopListening?.()
+    if (withdrawal.signal.aborted || place.session.endReason !== undefined) void handled(result)
+  })
+  return result
+}
+
+/** A call that shares its request with others. Its signal or its timeout ends it early. */
+export class SharingCall<T> extends Deferred<T> {
+  /** True if the call has a timeout. */
+  readonly isTimed: boolean
+  /** The request that carries the call; `undefined` until that is submitted. */
+  request: SharedRequest | undefined
+  readonly #stopTimer: (() => void) | undefined
+  readonly #stopListening: (() => void) | undefined
+  readonly #onDrop: () => void
+  #hasLeft = false
+
+  /** @param onDrop Called if the call ends before it has a request. */
+  constructor(place: Place, { signal, timeout = Infinity }: TimeoutOptions, onDrop: () => void) {
+    super()
+    this.#onDrop = onDrop
+    this.isTimed = timeout !== Infinity || isWithdrawal(signal)
+    if (timeout !== Infinity)
+      this.#stopTimer = startTimer(place, timeout, (error) => this.#leave(error))
+    this.#stopListening = signal && onAbort(signal, () => this.#leave(signal.reason))
+  }
+
+  override resolve(value: T): void {
+    this.#stop()
+    super.resolve(value)
+  }
+
+  override reject(error: unknown): void {
+    this.#stop()
+    super.reject(error)
+  }
+
+  #leave(reason: unknown): void {
+    if (this.#hasLeft) return
+    this.#hasLeft = true
+    if (this.request !== undefined)
+      return this.request.leave(reason, (error) => this.rejectQuietly(error))
+    this.rejectQuietly(reason)
+    this.#onDrop()
+  }
+
+  #stop(): void {
+    this.#stopTimer?.()
+    this.#stopListening?.()
+  }
+}
+
+/** One request for several calls. If all of them have timeouts, the last one that ends withdraws it. */
+export class SharedRequest {
+  readonly #withdrawal: Withdrawal | undefined
+  #calls: number
+  #sending: Promise<unknown> | undefined
+
+  constructor(calls: readonly Pick<SharingCall<unknown>, 'isTimed' | 'request'>[]) {
+    this.#calls = calls.length
+    if (calls.length > 0 && calls.every(({ isTimed }) => isTimed))
+      this.#withdrawal = new Withdrawal()
+    for (const call of calls) call.request = this
+  }
+
+  /** If true, all calls have ended early. They get their errors from this object. */
+  get isAbandoned(): boolean {
+    return this.#withdrawal?.signal.aborted === true
+  }
+
+  /** Call it at once, and for each repetition. */
+  send<T>(submit: (signal: AbortSignal | undefined) => Promise<T>): Promise<T> {
+    const sending = submit(this.#withdrawal?.signal)
+    this.#sending = sending
+    return sending
+  }
+
+  leave(reason: unknown, reject: (error: unknown) => void): void {
+    const late = (): void => reject(outcomeUnknown('it was aborted after it had been sent', reason))
+    this.#calls -= 1
+    if (this.#calls > 0 || this.#withdrawal === undefined) return late()
+    this.#withdrawal.abort(reason)
+    void this.#sending!.then(late, (error: unknown) => (error === reason ? reject(reason) : late()))
+  }
+}
+
+/** @returns The function that stops the timer. */
+function startTimer(
+  { session: { clock }, path }: Place,
+  timeoutMs: number,
+  fire: (error: Error) => void,
+): () => void {
+  const timer = clock.setTimer(Math.ceil(timeoutMs), () =>
+    fire(new DOMException(`a call to ${path} got no answer within ${timeoutMs} ms`, 'TimeoutError')),
+  )
+  return () => clock.clearTimer(timer)
+}

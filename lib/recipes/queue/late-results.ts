@@ -1,0 +1,113 @@
+/**
+ * Deals with consumers that end after their session's lease, as they do if they compute for long. A success counts if
+ * nobody else has taken the item meanwhile. Otherwise this process at least does not run it a second time.
+ */
+import { op, checkSameZnode } from '../../app/api/op.js'
+import { codeOf } from '../../core/base/kind.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { leave } from '../common/entry.js'
+import { isLostWithSession } from '../common/session-life.js'
+import { withTimeout } from '../common/timeouts.js'
+import { multiInFolders } from './queue-folders.js'
+import type { Lapse, LockedPlace } from './queue-item.js'
+import { hasMarkAfter, noteSurvival } from './queue-mark.js'
+
+/** Other processes finish most of the remembered items, and this one does not learn of that. */
+const SUCCESSES_MAX = 1000
+
+export class LateResults {
+  readonly #given: Coordinator
+  /** The czxids of items whose consumer has succeeded here, while another process had them. */
+  readonly #successes = new Set<number>()
+
+  /** @param given The session of the `Queue`, which may resume. */
+  constructor(given: Coordinator) {
+    this.#given = given
+  }
+
+  /** True if the consumer has already succeeded with the item. */
+  takeSuccess({ czxid }: LockedPlace): boolean {
+    return this.#successes.delete(czxid)
+  }
+
+  /** The consumer has resolved. Never rejects. */
+  onResolved(place: LockedPlace, { mayHaveStopped, mayBeFenced }: Lapse): Promise<void> {
+    if (mayHaveStopped) return this.onFailed(place)
+    return this.#write(place, async (session) => {
+      const isRemoved = await removeUnlessTaken(session, place, mayBeFenced)
+      if (!isRemoved && mayBeFenced) return noteSurvival(session, place.mark.path)
+      if (!isRemoved) this.#remember(place.czxid)
+      if (place.mark.wasSet) await leave(session, place.mark.path)
+    })
+  }
+
+  /** The consumer has not done its work, but its process has not died either. Never rejects. */
+  async onFailed(place: LockedPlace): Promise<void> {
+    if (place.mark.wasSet)
+      await this.#write(place, (session) => noteSurvival(session, place.mark.path))
+  }
+
+  #remember(czxid: number): void {
+    this.#successes.add(czxid)
+    if (this.#successes.size > SUCCESSES_MAX)
+      this.#successes.delete(this.#successes.values().next().value!)
+  }
+
+  /** Runs `write` in the given session, or after its expiry in another one. After a failure the item runs again. */
+  async #write(
+    { claim }: LockedPlace,
+    write: (session: Coordinator) => Promise<void>,
+  ): Promise<void> {
+    const given = this.#given
+    const endJob = given.jobs.begin({ name: `the item ${claim.item.path}` })
+    try {
+      await write(given)
+    } catch (error) {
+      if (isLostWithSession(given, error)) await write(given).catch(() => undefined)
+      else if (given.state === 'expired') await inOwnSession(given, write).catch(() => undefined)
+    } finally {
+      endJob()
+    }
+  }
+}
+
+/** The session is closed again, so that a program can still end by itself. */
+async function inOwnSession(
+  expired: Coordinator,
+  write: (session: Coordinator) => Promise<void>,
+): Promise<void> {
+  const { timeout, origin } = expired
+  const session = await withTimeout({ session: expired, path: '/' }, { timeout }, (signal) =>
+    origin.openSession({ timeout, signal }),
+  )
+  try {
+    await write(session)
+  } finally {
+    await session.close()
+  }
+}
+
+/**
+ * @param isStrict Also looks for the marks of takers that have come and died.
+ * @returns false if another process has taken the item, and has not removed it.
+ */
+async function removeUnlessTaken(
+  session: Coordinator,
+  { claim: { item }, lock, mark, czxid, token, failures }: LockedPlace,
+  isStrict: boolean,
+): Promise<boolean> {
+  if (isStrict && (await hasMarkAfter(session, mark.path, token))) return false
+  const ops = [
+    checkSameZnode(item.path, czxid),
+    op.create(lock, '', { ephemeral: true }),
+    op.delete(lock),
+    op.delete(item.path, failures),
+  ]
+  try {
+    await multiInFolders(session, ops, item.isTemporary)
+  } catch (error) {
+    if (codeOf(error) === 'NODE_EXISTS' || codeOf(error) === 'BAD_VERSION') return false
+    if (codeOf(error) !== 'NO_NODE') throw error
+  }
+  return true
+}

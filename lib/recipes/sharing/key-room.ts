@@ -1,0 +1,182 @@
+/**
+ * Decides how large one set of keys may become. Strangers can choose the keys, so no set may fill the heap or the state,
+ * and each leaves room for the others. The writer decides, so the limits are no part of the stored format.
+ *
+ * | | one set may take |
+ * |---|---|
+ * | the state | a fifth of its limit, and less if the session's other sets are large too |
+ * | the heap | two thirds of what the thread's other sets have left of `HEAP_SHARE` |
+ */
+import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { warn } from '../../app/api/warning.js'
+import { growthOf } from './key-table.js'
+import type { Command, KeyTable } from './key-table.js'
+import type { KeysPlace } from './key-znodes.js'
+
+/** The state has a set twice, as its checkpoint and its batches, and a third time during its compaction. */
+const STATE_SHARE = 1 / 5
+/** All those copies together may take this share of the state. */
+const STATE_SHARE_OF_ALL = 0.8
+/** All sets may take this share of the heap's room, and their decoded values `DECODED_SHARE`. */
+const HEAP_SHARE = 0.6
+const DECODED_SHARE = 0.15
+/** In a full set, the present keys may grow until this fullness. So strangers cannot lock their users out. */
+const GROWN_FULLNESS = 9 / 8
+/** An eviction ends at this fullness, so that not every batch needs one. */
+const EVICTED_FULLNESS = 0.99
+/** A set may take this much, however large the others are. */
+const BYTES_MIN = 64 * 1024
+const WARNING_FULLNESS = 0.8
+/** Below this fullness, the warnings can come again. */
+const CALM_FULLNESS = 0.7
+
+interface Size {
+  bytes: number
+  heapBytes: number
+}
+
+/** The sets of this thread whose heap has a limit. */
+const thread = { rooms: new Set<KeyRoom>(), heapBytes: 0, decodedBytes: 0 }
+/** The bytes of all sets of a session. */
+const sessions = new WeakMap<object, { bytes: number }>()
+
+export class KeyRoom {
+  readonly #place: KeysPlace
+  readonly #session: { bytes: number }
+  #table: KeyTable | undefined
+  /** What this set has added to the sums. */
+  #counted: Size = { bytes: 0, heapBytes: 0 }
+  /** The growth by commands that are on their way. */
+  readonly #coming: Size = { bytes: 0, heapBytes: 0 }
+  #hasWarned = false
+  #hasRefused = false
+
+  constructor(place: KeysPlace) {
+    const { target } = place.session.scope
+    this.#place = place
+    this.#session = sessions.get(target) ?? { bytes: 0 }
+    sessions.set(target, this.#session)
+  }
+
+  /**
+   * Call it after the table has changed, and without a table when the set is closed.
+   *
+   * @throws ZooKeeperError `QUOTA_EXCEEDED` if the heap cannot hold the table. Its writers may have had a larger heap.
+   */
+  count(table: KeyTable | undefined): void {
+    const roomBytes = this.#heapRoomBytes
+    const bytes = table?.bytes ?? 0
+    const heapBytes = roomBytes === Infinity ? 0 : (table?.heapBytes ?? 0)
+    const hasGrown = heapBytes > this.#counted.heapBytes
+    this.#session.bytes += bytes - this.#counted.bytes
+    thread.heapBytes += heapBytes - this.#counted.heapBytes
+    this.#counted = { bytes, heapBytes }
+    this.#table = table
+    if (heapBytes > 0) thread.rooms.add(this)
+    else thread.rooms.delete(this)
+    // The others must go on, so only the largest set gives up.
+    if (!hasGrown || thread.heapBytes <= roomBytes) return
+    if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
+    const message = `the keys of ${this.#place.path} do not fit into the ${mebibytes(roomBytes)} of this process's heap: raise --max-old-space-size`
+    throw refusalError({ code: 'QUOTA_EXCEEDED', message })
+  }
+
+  /** Call it when a row keeps the decoded value of this text. If those values take too much, all rows forget theirs. */
+  onDecoded(text: string): void {
+    thread.decodedBytes += 64 + 4 * text.length
+    if (thread.decodedBytes < DECODED_SHARE * this.#heapRoomBytes) return
+    thread.decodedBytes = 0
+    for (const room of thread.rooms) {
+      for (const row of room.#table?.rows.values() ?? []) {
+        row.decoded = undefined
+        row.decodedBy = null
+      }
+    }
+  }
+
+  /** Counts the growth by commands that are sent without waiting for earlier ones. Returns the function that ends this. */
+  reserve(commands: readonly Command[]): () => void {
+    const growths = commands.filter((one) => this.#table?.growthBy(one) !== undefined).map(growthOf)
+    const add = (sign: 1 | -1): void => {
+      for (const { bytes, heapBytes } of growths) {
+        this.#coming.bytes += sign * bytes
+        this.#coming.heapBytes += sign * heapBytes
+      }
+    }
+    add(1)
+    return () => add(-1)
+  }
+
+  /** Returns the function that gives the error for a command without room; `undefined` if all commands have room. */
+  refusals(): ((command: Command) => Error | undefined) | undefined {
+    const { fullness, describe } = this.#measure()
+    if (fullness < CALM_FULLNESS && this.#hasWarned) this.#hasWarned = this.#hasRefused = false
+    if (fullness >= WARNING_FULLNESS && !this.#hasWarned) {
+      this.#hasWarned = true
+      warn(`${describe()}. At the limit, new keys are refused, or replace old ones with 'evict'`)
+    }
+    if (fullness < 1) return undefined
+    const error = refusalError({ code: 'QUOTA_EXCEEDED', message: describe() })
+    return (command) => {
+      const growth = this.#table?.growthBy(command)
+      if (growth === undefined || (growth === 'longer' && fullness < GROWN_FULLNESS)) return undefined
+      this.onRefusal(error.message)
+      return error
+    }
+  }
+
+  /** Warns of the first refusal, because libraries often swallow the error. */
+  onRefusal(reason: string): void {
+    if (!this.#hasRefused) warn(`${this.#place.path} is full and refuses new keys: ${reason}`)
+    this.#hasRefused = true
+  }
+
+  /** Returns how many of the newest keys may stay; `undefined` if the set is not full. */
+  keysThatFit(): number | undefined {
+    const { fullness, own, limit } = this.#measure()
+    if (fullness < 1 || this.#table === undefined) return undefined
+    let { bytes, heapBytes } = own
+    let count = this.#table.rows.size
+    for (const row of this.#table.rows.values()) {
+      if (Math.max(bytes / limit.bytes, heapBytes / limit.heapBytes) < EVICTED_FULLNESS) break
+      bytes -= row.bytes
+      heapBytes -= row.heapBytes
+      count -= 1
+    }
+    return Math.max(count, 1)
+  }
+
+  /** The heap that the tree has left. */
+  get #heapRoomBytes(): number {
+    const { heapBytes, tree } = this.#place.session.scope.core.localState
+    return heapBytes - (tree.bytes - tree.dataBytes)
+  }
+
+  /** A fullness of 1 is the nearer of the two limits. */
+  #measure(): { fullness: number; own: Size; limit: Size; describe: () => string } {
+    const { session, path } = this.#place
+    const counted = this.#counted
+    const own = {
+      bytes: counted.bytes + this.#coming.bytes,
+      heapBytes: counted.heapBytes + this.#coming.heapBytes,
+    }
+    const stateBytes = Math.max(session.origin.stateLimitBytes(), STATE_RESERVE_BYTES)
+    const freeBytes = STATE_SHARE_OF_ALL * stateBytes - 2 * (this.#session.bytes - counted.bytes)
+    const freeHeapBytes = HEAP_SHARE * this.#heapRoomBytes - (thread.heapBytes - counted.heapBytes)
+    const limit = {
+      bytes: Math.max(Math.min(STATE_SHARE * stateBytes, freeBytes / 3), BYTES_MIN),
+      heapBytes: Math.max((2 / 3) * freeHeapBytes, BYTES_MIN),
+    }
+    const [inState, inHeap] = [own.bytes / limit.bytes, own.heapBytes / limit.heapBytes]
+    const describe = (): string =>
+      inState >= inHeap
+        ? `the keys of ${path} take ${own.bytes} bytes; their limit is ${Math.floor(limit.bytes)}, which is at most a fifth of the limit on the state (option 'maxStateBytes')`
+        : `the keys of ${path} take ${mebibytes(own.heapBytes)} of the heap; their limit is ${mebibytes(limit.heapBytes)} (flag --max-old-space-size)`
+    return { fullness: Math.max(inState, inHeap), own, limit, describe }
+  }
+}
+
+function mebibytes(bytes: number): string {
+  return `${(bytes / 2 ** 20).toFixed(1)} MiB`
+}
