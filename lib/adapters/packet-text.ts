@@ -1,31 +1,67 @@
 /**
- * Converts the messages of socket.io to JSON and back. They may contain bytes at any depth. Workers of two releases
- * exchange this text during a deployment.
+ * The messages between socket.io servers, and their JSON text. They may contain bytes at any depth. Workers of two
+ * releases exchange this text during a deployment.
  */
 import { types } from 'node:util'
+import type { Foreign } from './peer.js'
+
+/** The numbers are those of socket.io's cluster adapters. Servers of 0.2.0 ignore the other types. */
+export const TYPE = {
+  broadcast: 3,
+  join: 4,
+  leave: 5,
+  disconnect: 6,
+  fetch: 7,
+  fetched: 8,
+  serverEvent: 9,
+  serverAck: 10,
+  clientCount: 11,
+  clientAck: 12,
+  /** A part of a large message (socket-parts.ts). */
+  part: 'part',
+  /** The last answer of a server that has left. The asking server sends it in that server's name. */
+  gone: 'gone',
+} as const
+
+export interface Message {
+  /** The id of the sender's adapter. */
+  readonly uid: string
+  readonly nsp: string
+  readonly type: (typeof TYPE)[keyof typeof TYPE]
+  /** A request and its answers have the same `requestId` here. */
+  readonly data: Foreign
+}
 
 /** Begins a string that stands for bytes in Base64. A real string that begins with it gets a second one. */
 const MARK = '\0'
 
-export function toText(message: unknown): string {
-  return JSON.stringify(message, function (this: Record<string, unknown>, key, value: unknown) {
+export function toText(message: Message): string {
+  return JSON.stringify(message, (_, value: unknown) => {
     if (typeof value === 'string') return value.startsWith(MARK) ? MARK + value : value
-    // `value` is already the result of a Buffer's `toJSON`.
-    const bytes = bytesOf(this[key])
-    return bytes === undefined ? value : MARK + bytes.toString('base64')
+    if (typeof value !== 'object' || value === null) return value
+    const bytes = bytesOf(value)
+    return bytes === undefined ? withoutBuffers(value) : MARK + bytes.toString('base64')
   })
 }
 
-export function fromText(text: string): unknown {
+export function fromText(text: string): Message {
   return JSON.parse(text, (_, value: unknown) => {
     if (typeof value !== 'string' || !value.startsWith(MARK)) return value
     return value[1] === MARK ? value.slice(1) : Buffer.from(value.slice(1), 'base64')
-  })
+  }) as Message
 }
 
-function bytesOf(value: unknown): Buffer | undefined {
-  if (typeof value !== 'object') return undefined
+function bytesOf(value: object): Buffer | undefined {
   if (ArrayBuffer.isView(value))
     return Buffer.from(value.buffer, value.byteOffset, value.byteLength)
   return types.isAnyArrayBuffer(value) ? Buffer.from(value) : undefined
+}
+
+/** Replaces each Buffer in the object by a plain view. The `toJSON` of a Buffer would make an array of all its bytes. */
+function withoutBuffers(object: object): object {
+  if (!Object.values(object).some((value) => Buffer.isBuffer(value))) return object
+  const plain = (value: unknown): unknown =>
+    Buffer.isBuffer(value) ? new DataView(value.buffer, value.byteOffset, value.length) : value
+  if (Array.isArray(object)) return object.map(plain)
+  return Object.fromEntries(Object.entries(object).map(([key, value]) => [key, plain(value)]))
 }

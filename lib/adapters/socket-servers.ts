@@ -2,132 +2,280 @@
  * Connects the namespaces of one socket.io server with those of the others. A `Topic` carries their messages. Each
  * namespace of each server is a member of one group, so all servers learn at once that one has died.
  */
+import { randomBytes } from 'node:crypto'
 import { joinPath } from '../core/protocol/path.js'
+import { argumentError } from '../app/api/arguments.js'
 import { isExpected } from '../recipes/common/endings.js'
+import { roomBytesOf } from '../recipes/common/multis.js'
 import { GroupMembership } from '../recipes/groups/group-membership.js'
 import type { Member } from '../recipes/groups/group-membership.js'
-import type { Membership } from '../recipes/groups/membership.js'
 import { Topic } from '../recipes/sharing/topic.js'
+import { MESSAGE_BYTES_MAX } from '../recipes/sharing/topic-messages.js'
 import type { Subscription } from '../recipes/sharing/topic-subscription.js'
 import type { Coordinator } from '../app/session/coordinator.js'
-import { fromText } from './packet-text.js'
-
-/** What all messages of socket.io have in common. */
-export interface Envelope {
-  /** The id of the sender's adapter. */
-  readonly uid: string
-  readonly nsp: string
-}
+import { fromText, toText, TYPE } from './packet-text.js'
+import type { Message } from './packet-text.js'
+import { isPending } from './place.js'
+import type { SessionSource } from './place.js'
+import { divide, PartJoiner } from './socket-parts.js'
+import type { Part } from './socket-parts.js'
+import { Requests } from './socket-requests.js'
 
 /** The adapter of one namespace. */
-export interface Receiver extends Envelope {
-  onMessage(message: Envelope): void
-  /** Another server has this namespace, or has it no more. Repeated calls have no effect. */
-  onServer(uid: string, isPresent: boolean): void
+export interface Receiver {
+  readonly uid: string
+  readonly nsp: string
+  /** Gets the messages of other servers, except for answers. */
+  onMessage(message: Message): void
   /** Messages are missing here. */
   onMissed(): void
 }
 
+interface Link {
+  readonly session: Coordinator
+  readonly topic: Topic<string>
+  readonly group: GroupMembership<Coordinator>
+}
+
+const ANSWERS: readonly Message['type'][] = [
+  TYPE.fetched,
+  TYPE.serverAck,
+  TYPE.clientCount,
+  TYPE.clientAck,
+  TYPE.gone,
+]
+
+/** The id of an adapter of 0.2.0 has no hyphen. Such an adapter cannot join parts. */
+const isOld = (uid: string): boolean => !uid.includes('-')
+
 export class SocketServers {
-  /** Resolves when this server knows the others and gets their messages. Never rejects. */
-  readonly ready: Promise<SocketServers>
-  readonly #session: Coordinator
-  readonly #topic: Topic<string>
-  readonly #group: GroupMembership<Coordinator>
-  readonly #onError: (error: unknown) => void
+  readonly onError: (error: unknown) => void
+  readonly #path: string
+  /** The ids of this server's adapters and requests begin with it. */
+  readonly #prefix = `${randomBytes(8).toString('hex')}-`
   readonly #closing = new AbortController()
   readonly #receivers = new Map<string, Receiver>()
-  /** The ids of the adapters of all servers, by namespace. */
+  /** The ids of the adapters of the other servers, by namespace. */
   readonly #present = new Map<unknown, Set<string>>()
+  readonly #requests = new Requests()
+  #link: Link | undefined
+  /** The reason why there will never be a link. */
+  #failure: unknown
+  /** The steps that wait until this server knows the others and gets their messages. `undefined` from then on. */
+  #waiting: (() => void)[] | undefined = []
+  /** True if a message is among these steps. */
+  #hasUnsent = false
+  /** Resolves when each message so far is committed or reported. */
+  #sent: Promise<void> = Promise.resolve()
+  #ids = 0
+  #users = 0
 
-  constructor(session: Coordinator, path: string, onError: (error: unknown) => void) {
-    this.#session = session
-    this.#onError = onError
-    this.#topic = new Topic(session, joinPath(path, 'packets'))
-    this.#group = new GroupMembership(session, joinPath(path, 'servers'), { temporary: true })
-    this.#group.on('join', (member) => this.#onMember(member, true))
-    this.#group.on('leave', (member) => this.#onMember(member, false))
-    const messages = this.#topic.subscribe({
-      signal: this.#closing.signal,
-      onMissed: this.#onMissed,
-    })
-    void this.#receive(messages)
-    this.ready = this.#load(messages)
+  constructor(source: SessionSource, path: string, onError: (error: unknown) => void) {
+    this.#path = path
+    this.onError = onError
+    void this.#start(source)
   }
 
-  /** Makes the namespace known to the other servers. Returns a function that undoes it. Neither rejects. */
+  /** True after the last namespace was removed. Messages can still be sent. */
+  get isClosed(): boolean {
+    return this.#closing.signal.aborted
+  }
+
+  newId(): string {
+    return this.#prefix + (this.#ids += 1)
+  }
+
+  /** Makes the namespace known to the other servers. Returns a function that undoes it after the messages so far. */
   add(receiver: Receiver): () => Promise<void> {
     const { uid, nsp } = receiver
+    this.#users += 1
     this.#receivers.set(nsp, receiver)
-    for (const other of this.#present.get(nsp) ?? []) receiver.onServer(other, true)
-    const joining: Promise<Membership<Coordinator> | void> = this.#group
-      .join(nsp, { name: uid })
-      .catch((error: unknown) => this.report(error))
+    const joining = this.#whenReady(() => this.#link?.group.join(nsp, { name: uid })).catch(
+      this.#report,
+    )
     return async () => {
       if (this.#receivers.get(nsp) === receiver) this.#receivers.delete(nsp)
-      await (await joining)?.leave().catch((error: unknown) => this.report(error))
+      const membership = await joining
+      await this.#sent
+      await membership?.leave().catch(this.#report)
+      this.#users -= 1
+      if (this.#users > 0) return
+      this.#closing.abort()
+      this.#link?.group.close()
     }
   }
 
-  /** @param text The result of `toText`. */
-  publish(text: string): Promise<void> {
-    return this.#topic.publish(text)
+  /** Counts the other servers that have the namespace. A request of the same turn goes to exactly these. */
+  countOthers(nsp: string): Promise<number> {
+    return this.#whenReady(() => this.#others(nsp).length)
+  }
+
+  /**
+   * Sends the message as it is now, after all earlier ones. Each failure goes to `onError`.
+   *
+   * @param to The id of the adapter that waits for this answer.
+   */
+  send(message: Message, to?: string): void {
+    const sending = this.#send(message, to).catch(this.onError)
+    this.#sent = this.#sent.then(() => sending)
+  }
+
+  /**
+   * Sends a request, and passes on its answers. The timeout begins when this server is ready.
+   *
+   * @returns The number of servers that have not answered in time.
+   */
+  ask(
+    message: Message,
+    timeoutMs: number | undefined,
+    onAnswer: (answer: Message) => void,
+  ): Promise<number> {
+    const { nsp, type } = message
+    const requestId = this.newId()
+    const isAlone = this.#waiting === undefined && this.#others(nsp).length === 0
+    // A broadcast is also for a server that subscribes, but is no member yet.
+    if (!isAlone || type === TYPE.broadcast)
+      this.send({ ...message, data: { ...message.data, requestId } })
+    return this.#whenReady(() =>
+      this.#requests.wait(requestId, this.#others(nsp), timeoutMs, onAnswer),
+    )
+  }
+
+  async #start(source: SessionSource): Promise<void> {
+    try {
+      // A session that is there is used in this turn, because `close` or `drain` may follow in it.
+      const session = isPending(source) ? await source : source
+      const topic = new Topic<string>(session, joinPath(this.#path, 'packets'))
+      const group = new GroupMembership(session, joinPath(this.#path, 'servers'), {
+        temporary: true,
+      })
+      group.on('join', (member) => this.#onMember(member, true))
+      group.on('leave', (member) => this.#onMember(member, false))
+      const messages = topic.subscribe({
+        signal: this.#closing.signal,
+        onMissed: this.#onMissed,
+        // The loop never waits. So the buffer holds only what has arrived at once, and that may be a very large message.
+        maxBufferBytes: Number.MAX_SAFE_INTEGER,
+      })
+      this.#link = { session, topic, group }
+      void this.#receive(session, messages)
+      if (this.#hasUnsent) this.#delayDrain()
+      if (!session.hasWholeTree) await Promise.all([group.ready(), messages.ready()])
+      for (const member of group.members.values()) this.#onMember(member, true)
+    } catch (error) {
+      this.#failure = error
+      // The constructor of the socket.io server must return first.
+      void Promise.reject(error).catch(this.#link === undefined ? this.onError : this.#report)
+    }
+    const steps = this.#waiting ?? []
+    this.#waiting = undefined
+    for (const step of steps) step()
+  }
+
+  /**
+   * Runs the step at once if this server is ready. Otherwise the steps run later, in one turn and in their order.
+   *
+   * @param step Must not throw.
+   */
+  #whenReady<T>(step: () => T | Promise<T>): Promise<T> {
+    return new Promise((resolve) => {
+      const run = (): void => resolve(step())
+      if (this.#waiting === undefined) run()
+      else this.#waiting.push(run)
+    })
+  }
+
+  /** Lets `drain` wait for the messages that are not in the topic yet. The topic has its own job. */
+  #delayDrain(): void {
+    if (this.#link === undefined) return
+    const endJob = this.#link.session.jobs.begin({ name: `a message to ${this.#path}` })
+    void this.#whenReady(() => undefined).then(endJob)
+  }
+
+  async #send(message: Message, to: string | undefined): Promise<void> {
+    const text = toText(message)
+    if (this.#waiting !== undefined && !this.#hasUnsent) {
+      this.#hasUnsent = true
+      this.#delayDrain()
+    }
+    await this.#whenReady(() => this.#publish(message, text, to))
+  }
+
+  async #publish(message: Message, text: string, to: string | undefined): Promise<void> {
+    if (this.#link === undefined) throw this.#failure
+    const { session, topic } = this.#link
+    const roomBytes = Math.min(MESSAGE_BYTES_MAX, roomBytesOf(session))
+    if (fits(text, roomBytes)) return topic.publish(text)
+    const hasOld = (to === undefined ? this.#others(message.nsp) : [to]).some(isOld)
+    // An old server would also use the room that a client leaves spare.
+    const requestBytes = session.hasWholeTree ? Infinity : session.origin.requestBytesMax
+    if (hasOld && fits(text, Math.min(MESSAGE_BYTES_MAX, requestBytes))) return topic.publish(text)
+    await Promise.all(divide(message, text, to, roomBytes).map((part) => topic.publish(part)))
+    if (!hasOld) return
+    const why = `a message of ${Buffer.byteLength(text)} bytes is too large for the servers that run Vivarium 0.2.0`
+    throw argumentError('DATA_TOO_LARGE', why)
+  }
+
+  #others(nsp: string): string[] {
+    return [...(this.#present.get(nsp) ?? [])]
+  }
+
+  #isOwn(uid: string): boolean {
+    return uid.startsWith(this.#prefix)
+  }
+
+  #onMember({ name: uid, metadata: nsp }: Member<Coordinator>, isPresent: boolean): void {
+    if (this.#isOwn(uid)) return
+    const uids = this.#present.get(nsp) ?? new Set()
+    if (isPresent) return void this.#present.set(nsp, uids.add(uid))
+    if (uids.delete(uid) && uids.size === 0) this.#present.delete(nsp)
+    // The last answers of that server may still be on their way. This message comes after them.
+    for (const requestId of this.#requests.waitingFor(uid)) {
+      const gone = { uid, nsp: nsp as string, type: TYPE.gone, data: { requestId } }
+      this.#link?.topic.publish(toText(gone)).catch(this.#report)
+    }
   }
 
   /** Reports an error, unless it only says that the session or this object has ended. */
-  report(error: unknown): void {
-    if (!isExpected(this.#session, this.#closing.signal, error)) this.#onError(error)
-  }
-
-  close(): void {
-    this.#closing.abort()
-    this.#group.close()
-  }
-
-  #onMember({ name, metadata: nsp }: Member<Coordinator>, isPresent: boolean): void {
-    const uids = this.#present.get(nsp) ?? new Set()
-    if (isPresent) this.#present.set(nsp, uids.add(name))
-    else if (uids.delete(name) && uids.size === 0) this.#present.delete(nsp)
-    this.#receivers.get(nsp as string)?.onServer(name, isPresent)
-  }
-
-  async #load(messages: Subscription<string>): Promise<this> {
-    try {
-      if (!this.#session.hasWholeTree) await Promise.all([this.#group.ready(), messages.ready()])
-      for (const member of this.#group.members.values()) this.#onMember(member, true)
-    } catch (error) {
-      this.report(error)
-    }
-    return this
+  readonly #report = (error: unknown): undefined => {
+    if (!isExpected(this.#link?.session, this.#closing.signal, error)) this.onError(error)
   }
 
   readonly #onMissed = (error: unknown): void => {
     for (const receiver of this.#receivers.values()) receiver.onMissed()
-    this.#onError(error)
+    this.onError(error)
   }
 
-  async #receive(messages: Subscription<string>): Promise<void> {
+  async #receive(session: Coordinator, messages: Subscription<string>): Promise<void> {
+    const parts = new PartJoiner(session.clock, this.#onMissed)
     try {
-      for await (const text of messages) this.#deliver(text)
+      for await (const text of messages) this.#deliver(text, parts)
     } catch (error) {
-      if (!this.#closing.signal.aborted) this.#onMissed(error)
+      if (!this.isClosed) this.#onMissed(error)
+    } finally {
+      parts.close()
     }
   }
 
-  #deliver(text: string): void {
+  #deliver(text: string, parts: PartJoiner): void {
     try {
-      const message = fromText(text) as Envelope
+      const message = fromText(text)
+      if (this.#isOwn(message.uid)) return
+      if (ANSWERS.includes(message.type)) return this.#requests.onAnswer(message)
       const receiver = this.#receivers.get(message.nsp)
-      if (receiver === undefined || receiver.uid === message.uid) return
-      try {
-        receiver.onMessage(message)
-      } finally {
-        // socket.io takes each sender for a live server, but a message can outlast its sender in the buffer.
-        if (this.#present.get(message.nsp)?.has(message.uid) !== true)
-          receiver.onServer(message.uid, false)
-      }
+      if (message.type !== TYPE.part) return receiver?.onMessage(message)
+      const part = message.data as Part
+      const isWanted = part.to === undefined ? receiver !== undefined : this.#isOwn(part.to)
+      const whole = isWanted ? parts.add(part) : undefined
+      if (whole !== undefined) this.#deliver(whole, parts)
     } catch (error) {
-      this.#onError(error)
+      this.onError(error)
     }
   }
+}
+
+/** A topic sends the text as a JSON string. A character takes from one to six bytes there. */
+function fits(text: string, bytesMax: number): boolean {
+  if (text.length * 6 + 2 <= bytesMax) return true
+  return text.length < bytesMax && Buffer.byteLength(JSON.stringify(text)) <= bytesMax
 }

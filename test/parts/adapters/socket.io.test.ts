@@ -1,67 +1,102 @@
 /** The adapter for socket.io, with real servers and clients on an ensemble in memory. */
-import { once } from 'node:events'
+import { randomBytes } from 'node:crypto'
 import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import test from 'ava'
+import ava from 'ava'
 import type { ExecutionContext } from 'ava'
 import { Server } from 'socket.io'
-import { io as connect } from 'socket.io-client'
+import type { ServerOptions } from 'socket.io'
 import type { Socket } from 'socket.io-client'
+import { toText, TYPE } from '../../../lib/adapters/packet-text.js'
+import type { Message } from '../../../lib/adapters/packet-text.js'
+import type { SessionSource } from '../../../lib/adapters/place.js'
+import { divide } from '../../../lib/adapters/socket-parts.js'
 import { createAdapter } from '../../../lib/adapters/socket.io.js'
+import { Deferred } from '../../../lib/app/api/deferred.js'
 import type { Coordinator } from '../../../lib/app/session/coordinator.js'
+import type { ConnectOptions } from '../../../lib/client/index.js'
+import { op } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { codeOf } from '../../../lib/core/base/kind.js'
+import { Topic } from '../../../lib/recipes/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { Gateways } from '../../simulation/clients/gateways.js'
-import { eventually } from '../../support.js'
+import { Child, eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
+import { connected, counts, digestOf, listen, next, record } from './socket-support.js'
 
-interface Side {
-  readonly zk: Session
+interface Served {
   readonly io: Server
+  readonly url: string
   readonly errors: unknown[]
   readonly client: (namespace?: string) => Promise<Socket>
 }
 
+interface Side extends Served {
+  readonly zk: Session
+}
+
+interface Setup {
+  /** The second server uses a client of the ensemble with these options. */
+  readonly client?: ConnectOptions
+  readonly options?: Partial<ServerOptions>
+}
+
 type World = Awaited<ReturnType<typeof ensemble>>
 
-/** Two servers that know each other. Each has the namespaces `/` and `/admin`. */
-async function start(t: ExecutionContext, secondIsClient = false): Promise<[Side, Side, World]> {
+/** Side by side, the tests would use up the 5 s that socket.io gives to a request. */
+const test = ava.serial
+
+const PATIENCE_MS = 100_000
+const RECOVERY = { options: { connectionStateRecovery: {} } }
+
+/** A server with the namespaces `/` and `/admin`. */
+async function serve(t: ExecutionContext, zk: SessionSource, setup: Setup = {}): Promise<Served> {
+  const errors: unknown[] = []
+  const adapter = createAdapter(zk, '/io', { onError: (error) => errors.push(error) })
+  const { io, url } = await listen({ ...setup.options, adapter })
+  io.of('/admin')
+  t.teardown(() => io.close())
+  return { io, url, errors, client: (namespace = '/') => connected(t, url + namespace) }
+}
+
+/** Two servers that know each other. */
+async function start(t: ExecutionContext, setup: Setup = {}): Promise<[Side, Side, World]> {
   const world = await ensemble({ size: 1, observers: 1, seed: 1, sameMachine: true })
   t.teardown(() => world.close())
   const side = async (id: number): Promise<Side> => {
     const zk = await world.join(id, { resume: true })
-    const server = createServer().listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const errors: unknown[] = []
-    const adapter = createAdapter(id === 2 && secondIsClient ? connectTo(world) : zk, '/io', {
-      onError: (error) => errors.push(error),
-    })
-    const io = new Server(server, { adapter })
-    io.of('/admin')
-    t.teardown(() => io.close())
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-    const client = async (namespace = '/'): Promise<Socket> => {
-      const options = { transports: ['websocket'], reconnection: false, forceNew: true }
-      const socket = connect(url + namespace, options)
-      t.teardown(() => void socket.close())
-      await next(socket, 'connect')
-      return socket
-    }
-    return { zk, io, errors, client }
+    const source = id === 2 && setup.client ? connectTo(world, setup.client) : zk
+    return { zk, ...(await serve(t, source, setup)) }
   }
   const [a, b] = [await side(1), await side(2)]
-  for (const { io } of [a, b])
-    await eventually('two servers', async () => (await io.of('/admin').adapter.serverCount()) === 2)
+  for (const { io } of [a, b]) await counts(io, 2)
   return [a, b, world]
 }
 
-function connectTo(world: World): Promise<Coordinator> {
-  return new ClientMachine(new Gateways(world), 'client').connect()
+function connectTo(world: World, options?: ConnectOptions): Promise<Coordinator> {
+  return new ClientMachine(new Gateways(world), 'client').connect(options)
 }
 
-function next(socket: Socket, event: string): Promise<unknown> {
-  return new Promise((resolve) => socket.once(event, resolve))
+/** The parts of a broadcast of the event `text` by a server that is no member. */
+function partsOf(value: string): string[] {
+  const data = { packet: { type: 2, data: ['text', value] }, opts: { rooms: [], except: [] } }
+  const message: Message = { uid: 'other-1', nsp: '/', type: TYPE.broadcast, data }
+  return divide(message, toText(message), undefined, 256)
+}
+
+/** Breaks the connection as a network does, and waits until the server knows. */
+async function cut({ io }: Served, client: Socket): Promise<void> {
+  const socket = io.sockets.sockets.get(client.id!)!
+  const ended = [next(client, 'disconnect'), new Promise((end) => socket.once('disconnect', end))]
+  client.io.engine.close()
+  await Promise.all(ended)
+}
+
+/** Makes each server miss a message. */
+async function damage({ io, zk }: Side): Promise<void> {
+  await io.fetchSockets()
+  const [name] = (await zk.getChildren('/io/packets')).children
+  await zk.setData(`/io/packets/${name}`, 'a damaged message')
 }
 
 test('bytes, strings and dates arrive from another server as from the own one', async (t) => {
@@ -115,7 +150,7 @@ test('requests are answered by all servers and their clients', async (t) => {
 })
 
 test('a server on a client of the ensemble hears and answers one on a replica', async (t) => {
-  const [a, b] = await start(t, true)
+  const [a, b] = await start(t, { client: {} })
   const [near, far] = [await a.client(), await b.client()]
   const heard = Promise.all([next(far, 'there'), next(near, 'back')])
   a.io.emit('there', 1)
@@ -151,27 +186,25 @@ test('a server whose session has expired is counted and heard again', async (t) 
 test('a server that has missed messages closes its connections, so that clients know', async (t) => {
   const [a, b] = await start(t)
   const ended = next(await b.client(), 'disconnect')
-  a.io.emit('first')
-  await a.io.fetchSockets()
-  const [name] = (await a.zk.getChildren('/io/packets')).children
-  await a.zk.setData(`/io/packets/${name}`, 'a damaged message')
+  await damage(a)
   // After this reason, a client connects again by itself.
   t.is(await ended, 'transport close')
   t.deepEqual(b.errors.map(codeOf), ['MESSAGES_MISSED'])
 })
 
-test('a message that is too large and a listener that throws are reported, and stop nothing', async (t) => {
+test('a value that JSON cannot express and a listener that throws are reported, and stop nothing', async (t) => {
   const [a, b] = await start(t)
   b.io.on('fail', () => {
     throw Object.assign(new Error('thrown'), { code: 'OWN' })
   })
   const heard = next(await b.client(), 'text')
-  a.io.emit('text', 'x'.repeat(600_000))
+  a.io.serverSideEmit('number', 1n)
   a.io.serverSideEmit('fail')
   await a.io.fetchSockets()
   a.io.emit('text', 'small')
   t.is(await heard, 'small')
-  t.deepEqual([a.errors.map(codeOf), b.errors.map(codeOf)], [['DATA_TOO_LARGE'], ['OWN']])
+  t.regex(a.errors.join(), /^TypeError: .*BigInt$/)
+  t.deepEqual(b.errors.map(codeOf), ['OWN'])
 })
 
 test('closed servers are not counted, and leave no znodes', async (t) => {
@@ -183,4 +216,296 @@ test('closed servers are not counted, and leave no znodes', async (t) => {
   await a.io.close()
   await world.until(() => a.zk.existsSync('/io')?.numChildren === 0)
   t.deepEqual([...a.errors, ...b.errors], [])
+})
+
+test('before the session is there, own clients get each call at once, and other servers later in its order', async (t) => {
+  const [a] = await start(t)
+  const session = new Deferred<Session>()
+  const early = await serve(t, session.promise)
+  const [near, far] = [await early.client(), await a.client()]
+  const heard = [record(near, 'n'), record(far, 'n')]
+  a.io.on('n', (list: unknown) => a.io.local.emit('n', list))
+  const list = [1]
+  early.io.socketsJoin('room')
+  early.io.to('room').emit('n', list)
+  list[0] = 2
+  early.io.serverSideEmit('n', list)
+  list[0] = 3
+  const fetching = early.io.in('room').timeout(PATIENCE_MS).fetchSockets()
+  early.io.socketsLeave('room')
+  early.io.emit('n', list)
+  early.io.emit('end')
+  await next(near, 'end')
+  t.is((await early.io.local.fetchSockets()).length, 1)
+  const ended = next(far, 'end')
+  session.resolve(await a.zk.replica.openSession())
+  await ended
+  t.deepEqual(heard, [
+    [[1], [3]],
+    [[1], [2], [3]],
+  ])
+  t.deepEqual(
+    (await fetching).map(({ id }) => id),
+    [near.id, far.id],
+  )
+  t.true((await fetching)[1]?.rooms.has('room'))
+})
+
+test('the call of a listener comes after the call that caused it, at all servers', async (t) => {
+  const [a, b] = await start(t)
+  const [, far] = [await a.client(), await b.client()]
+  a.io.sockets.adapter.on('join-room', (room: string) => a.io.to(room).emit('joined', room))
+  const heard = record(far, 'joined')
+  a.io.socketsJoin('room')
+  a.io.emit('end')
+  await next(far, 'end')
+  t.deepEqual(heard, ['room'])
+})
+
+test('large messages keep their order in both directions, also through a client with small requests', async (t) => {
+  const [a, b] = await start(t, { client: { maxRequestBytes: 16_384 } })
+  const values = [randomBytes(700_000), '"😀'.repeat(3000), 1, randomBytes(20_000).toString('hex')]
+  for (const [from, to] of [
+    [a, b],
+    [b, a],
+  ] as const) {
+    const client = await to.client()
+    const heard = record(client, 'value')
+    for (const value of values) from.io.emit('value', value)
+    from.io.emit('end')
+    await next(client, 'end')
+    t.deepEqual(heard.map(digestOf), values.map(digestOf))
+  }
+  t.deepEqual([...a.errors, ...b.errors], [])
+})
+
+test('fetchSockets gives sockets of any size', async (t) => {
+  const [a, b] = await start(t)
+  await b.client()
+  const data = randomBytes(1_000_000).toString('base64')
+  for (const socket of b.io.sockets.sockets.values()) socket.data = data
+  const sockets = await a.io.timeout(PATIENCE_MS).fetchSockets()
+  t.true(sockets.length === 1 && sockets[0]!.data === data)
+})
+
+test('a Buffer is sent without its array of numbers', (t) => {
+  const bytes = Object.assign(Buffer.of(1), { toJSON: () => t.fail() })
+  const text = toText({ uid: '', nsp: '', type: TYPE.serverEvent, data: { bytes, list: [bytes] } })
+  t.deepEqual(JSON.parse(text).data, { bytes: '\0AQ==', list: ['\0AQ=='] })
+})
+
+test('a message that lacks parts reaches nobody, and holds up no other', async (t) => {
+  const [a, b, world] = await start(t)
+  const client = await b.client()
+  const heard = record(client, 'text')
+  const texts = [1, 2, 3, 4].map(() => randomBytes(200).toString('hex'))
+  const [noEnd, noStart, noMiddle, whole] = texts.map(partsOf) as [
+    string[],
+    string[],
+    string[],
+    string[],
+  ]
+  const topic = new Topic(a.zk, '/io/packets')
+  const parts = [
+    whole[0],
+    noEnd.slice(0, -1),
+    noStart.slice(1),
+    noMiddle[0],
+    noMiddle.slice(2),
+    whole.slice(1),
+  ]
+  await Promise.all(parts.flat().map((part) => topic.publish(part)))
+  await world.advance(6 * 60_000)
+  a.io.emit('end')
+  await next(client, 'end')
+  t.deepEqual([heard, b.errors], [[texts[3]], []])
+})
+
+test('a server frees the parts of a message after minutes, and has missed it if the rest still comes', async (t) => {
+  const [a, b, world] = await start(t)
+  const client = await b.client()
+  const [first, ...rest] = partsOf(randomBytes(200).toString('hex'))
+  const topic = new Topic(a.zk, '/io/packets')
+  await topic.publish(first)
+  await world.advance(6 * 60_000)
+  const outcome = Promise.race([next(client, 'disconnect'), next(client, 'text')])
+  await Promise.all(rest.map((part) => topic.publish(part)))
+  t.is(await outcome, 'transport close')
+  t.deepEqual(b.errors.map(codeOf), ['MESSAGES_MISSED'])
+})
+
+test('the answer of a server counts, although the server leaves right after it', async (t) => {
+  const [a, b] = await start(t)
+  const topic = new Topic<string>(a.zk, '/io/packets')
+  const messages = topic.subscribe()
+  const member = await a.zk.create('/io/servers/other-1', '"/"', { ephemeral: true })
+  await b.io.close()
+  await a.zk.sync()
+  const answers = a.io.serverSideEmitWithAck('last')
+  const { requestId } = JSON.parse((await messages.next()).value!).data
+  const data = { requestId, packet: 'bye' }
+  const answer = toText({ uid: 'other-1', nsp: '/', type: TYPE.serverAck, data })
+  // In one txn, the group reports the leave before the subscription passes the answer on.
+  await a.zk.multi([
+    op.setData('/io/packets/topic-messages', JSON.stringify(answer)),
+    op.delete(member),
+  ])
+  t.deepEqual(await answers, ['bye'])
+})
+
+test('a broadcast with acknowledgements does not wait for a server that has died', async (t) => {
+  const [a, , world] = await start(t)
+  ;(await a.client()).on('who', (answer: (name: string) => void) => answer('near'))
+  const killing = world.kill(2)
+  const answers = a.io.timeout(PATIENCE_MS).emitWithAck('who')
+  await killing
+  t.deepEqual(await answers, ['near'])
+})
+
+test('a server that is no member yet does not disturb the count of acknowledgements', async (t) => {
+  const [a, b] = await start(t)
+  const far = await b.client()
+  const topic = new Topic<string>(a.zk, '/io/packets')
+  const messages = topic.subscribe()
+  const asked = next(far, 'who')
+  const answers = a.io.timeout(10_000).emitWithAck('who')
+  const { requestId } = JSON.parse((await messages.next()).value!).data
+  const data = { requestId, clientCount: 0 }
+  await topic.publish(toText({ uid: 'other-1', nsp: '/', type: TYPE.clientCount, data }))
+  ;((await asked) as (name: string) => void)('far')
+  t.deepEqual(await answers, ['far'])
+})
+
+test('a request fails after its timeout if a server does not answer', async (t) => {
+  const [a, b] = await start(t)
+  await b.client()
+  for (const socket of b.io.sockets.sockets.values()) socket.data = 1n
+  const message = 'timeout reached: missing 1 responses'
+  await t.throwsAsync(a.io.timeout(50).fetchSockets(), { message })
+})
+
+test('a dynamic namespace that its last client has left still reaches the other servers', async (t) => {
+  const [a, b] = await start(t, { options: { cleanupEmptyChildNamespaces: true } })
+  const fetched = new Deferred<unknown[]>()
+  b.io.of(/^\/game/)
+  a.io.of(/^\/game/).on('connection', (socket) => {
+    socket.on('disconnect', () => {
+      socket.nsp.emit('left', 'near')
+      void socket.nsp.fetchSockets().then((sockets) => fetched.resolve(sockets.map(({ id }) => id)))
+    })
+  })
+  const [near, far] = [await a.client('/game'), await b.client('/game')]
+  await counts(a.io, 2)
+  near.close()
+  t.is(await next(far, 'left'), 'near')
+  t.deepEqual(await fetched.promise, [far.id])
+})
+
+for (const kind of ['replica', 'client', 'promise of a replica', 'promise of a client']) {
+  for (const ending of ['io.close', 'drain', 'close']) {
+    // A client reads before its first message, and `close` does not wait for that.
+    const isLost = ending === 'close' && kind !== 'replica'
+    const outcome = isLost ? 'is reported as lost' : 'arrives'
+    test(`a message right before ${ending} on a ${kind} ${outcome}`, async (t) => {
+      const [a, , world] = await start(t)
+      const client = await a.client()
+      const heard = record(client, 'report')
+      const zk = await (kind.endsWith('client') ? connectTo(world) : a.zk.replica.openSession())
+      const errors: unknown[] = []
+      const source = kind.startsWith('promise') ? Promise.resolve(zk) : zk
+      const adapter = createAdapter(source, '/io', { onError: (error) => errors.push(error) })
+      const io = new Server(createServer(), { adapter })
+      io.emit('report', 'done')
+      if (ending === 'io.close') await io.close()
+      if (ending === 'drain') t.true(await zk.drain())
+      else await zk.close()
+      t.deepEqual([...new Set(errors.map(codeOf))], isLost ? ['SESSION_CLOSED'] : [])
+      await a.io.fetchSockets()
+      a.io.emit('end')
+      await next(client, 'end')
+      t.deepEqual(heard, isLost ? [] : ['done'])
+    })
+  }
+}
+
+test('messages after the end of the session, or without one, cause one warning', async (t) => {
+  const [, b] = await start(t)
+  const warnings = warningsLike(t, /adapter at \/lost/)
+  const sources = [b.zk, Promise.reject(new Error('no session'))]
+  const servers = sources.map((zk) => new Server({ adapter: createAdapter(zk, '/lost') }))
+  await b.zk.close()
+  for (const io of [...servers, ...servers]) io.emit('late')
+  t.deepEqual(await warnings(), [
+    'the socket.io adapter at /lost: no session',
+    `the socket.io adapter at /lost drops its messages for other servers: ${b.zk.endReason?.message}`,
+  ])
+})
+
+test('a client that comes back to its server gets its rooms and the broadcasts of all servers', async (t) => {
+  const [a, b] = await start(t, RECOVERY)
+  const client = await b.client()
+  const heard = record(client, 'news')
+  a.io.socketsJoin('room')
+  a.io.to('room').emit('news', 'before')
+  await next(client, 'news')
+  await cut(b, client)
+  a.io.to('room').emit('news', 'from the other server')
+  a.io.to('hall').emit('news', 'for another room')
+  await a.io.fetchSockets()
+  b.io.to('room').emit('news', 'from the own server')
+  await next(client.connect(), 'connect')
+  t.true(client.recovered)
+  a.io.to('room').emit('news', 'after')
+  await eventually('the last message', () => heard.includes('after'))
+  t.deepEqual(heard, ['before', 'from the other server', 'from the own server', 'after'])
+})
+
+test('a client that comes back to another server begins anew', async (t) => {
+  const [a, b] = await start(t, RECOVERY)
+  const client = await b.client()
+  a.io.emit('news')
+  await next(client, 'news')
+  const { id } = client
+  await cut(b, client)
+  Object.assign(client.io, { uri: a.url })
+  await next(client.connect(), 'connect')
+  t.deepEqual([client.recovered, client.id === id, a.io.sockets.sockets.size], [false, false, 1])
+})
+
+test('a server that has missed messages recovers no earlier connection', async (t) => {
+  const [a, b] = await start(t, RECOVERY)
+  const clients = [await b.client(), await b.client()] as const
+  a.io.emit('news')
+  await Promise.all(clients.map((client) => next(client, 'news')))
+  await cut(b, clients[0])
+  await Promise.all([next(clients[1], 'disconnect'), damage(a)])
+  await eventually('both have left', () => b.io.sockets.sockets.size === 0)
+  for (const client of clients) {
+    await next(client.connect(), 'connect')
+    t.false(client.recovered)
+  }
+})
+
+test('two servers may share the result of one createAdapter', async (t) => {
+  const [a] = await start(t)
+  const adapter = createAdapter(a.zk, '/shared')
+  const [first, second] = [await listen({ adapter }), await listen({ adapter })]
+  for (const { io } of [first, second]) t.teardown(() => io.close())
+  const client = await connected(t, first.url)
+  await counts(second.io, 2)
+  second.io.emit('text', 'shared')
+  t.is(await next(client, 'text'), 'shared')
+})
+
+test('a program that emits and drains ends by itself, without io.close', async (t) => {
+  const program = `
+    import { Server } from 'socket.io'
+    import { join } from 'vivarium'
+    import { createAdapter } from 'vivarium/adapters/socket.io'
+    const zk = await join({ dir: process.argv[1] })
+    new Server({ adapter: createAdapter(zk, '/io') }).emit('report')
+    await zk.drain({ timeout: ${PATIENCE_MS} })`
+  const args = ['--eval', program, temporaryDirectory(t)]
+  const child = Child.start(t, '--input-type=module', args, { cwd: rootPath() })
+  t.is((await child.end()).code, 0)
 })
