@@ -17,6 +17,7 @@ import { fromText, toText, TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
 import { isPending } from './place.js'
 import type { SessionSource } from './place.js'
+import { Outbox } from './socket-outbox.js'
 import { divide, PartJoiner } from './socket-parts.js'
 import type { Part } from './socket-parts.js'
 import { Requests } from './socket-requests.js'
@@ -33,7 +34,7 @@ export interface Receiver {
 
 interface Link {
   readonly session: Coordinator
-  readonly topic: Topic<string>
+  readonly outbox: Outbox
   readonly group: GroupMembership<Coordinator>
 }
 
@@ -157,7 +158,7 @@ export class SocketServers {
         // The loop never waits. So the buffer holds only what has arrived at once, and that may be a very large message.
         maxBufferBytes: Number.MAX_SAFE_INTEGER,
       })
-      this.#link = { session, topic, group }
+      this.#link = { session, outbox: new Outbox(session, topic), group }
       void this.#receive(session, messages)
       if (this.#hasUnsent) this.#delayDrain()
       if (!session.hasWholeTree) await Promise.all([group.ready(), messages.ready()])
@@ -185,7 +186,7 @@ export class SocketServers {
     })
   }
 
-  /** Lets `drain` wait for the messages that are not in the topic yet. The topic has its own job. */
+  /** Lets `drain` wait for the messages that are not in the outbox yet. The outbox and the topic have their own jobs. */
   #delayDrain(): void {
     if (this.#link === undefined) return
     const endJob = this.#link.session.jobs.begin({ name: `a message to ${this.#path}` })
@@ -203,14 +204,14 @@ export class SocketServers {
 
   async #publish(message: Message, text: string, to: string | undefined): Promise<void> {
     if (this.#link === undefined) throw this.#failure
-    const { session, topic } = this.#link
+    const { session, outbox } = this.#link
     const roomBytes = Math.min(MESSAGE_BYTES_MAX, roomBytesOf(session))
-    if (fits(text, roomBytes)) return topic.publish(text)
+    if (fits(text, roomBytes)) return outbox.publish(text)
     const hasOld = (to === undefined ? this.#others(message.nsp) : [to]).some(isOld)
     // An old server would also use the room that a client leaves spare.
     const requestBytes = session.hasWholeTree ? Infinity : session.origin.requestBytesMax
-    if (hasOld && fits(text, Math.min(MESSAGE_BYTES_MAX, requestBytes))) return topic.publish(text)
-    await Promise.all(divide(message, text, to, roomBytes).map((part) => topic.publish(part)))
+    if (hasOld && fits(text, Math.min(MESSAGE_BYTES_MAX, requestBytes))) return outbox.publish(text)
+    await Promise.all(divide(message, text, to, roomBytes).map((part) => outbox.publish(part)))
     if (!hasOld) return
     const why = `a message of ${Buffer.byteLength(text)} bytes is too large for the servers that run Vivarium 0.2.0`
     throw argumentError('DATA_TOO_LARGE', why)
@@ -232,7 +233,7 @@ export class SocketServers {
     // The last answers of that server may still be on their way. This message comes after them.
     for (const requestId of this.#requests.waitingFor(uid)) {
       const gone = { uid, nsp: nsp as string, type: TYPE.gone, data: { requestId } }
-      this.#link?.topic.publish(toText(gone)).catch(this.#report)
+      this.#link?.outbox.publish(toText(gone)).catch(this.#report)
     }
   }
 

@@ -428,6 +428,23 @@ for (const kind of ['replica', 'client', 'promise of a replica', 'promise of a c
   }
 }
 
+for (const ending of ['drain', 'close'] as const) {
+  test(`a write does not wait behind megabytes of messages, and ${ending} still sends them all`, async (t) => {
+    const [a, b] = await start(t)
+    const heard: number[] = []
+    a.io.on('n', (n: number) => heard.push(n))
+    const numbers = Array.from({ length: 20 }, (_, n) => n)
+    for (const n of numbers) b.io.serverSideEmit('n', n, 'x'.repeat(400_000))
+    const writing = b.zk.create('/other', '', { stat: true })
+    const last = new Promise((resolve) => a.io.on('last', resolve))
+    b.io.serverSideEmit('last')
+    await Promise.all([b.zk[ending](), last])
+    t.deepEqual([heard, b.errors], [numbers, []])
+    const { stat } = await writing
+    t.true(stat.czxid < a.zk.existsSync('/io/packets/topic-messages')!.mzxid - 10)
+  })
+}
+
 test('messages after the end of the session, or without one, cause one warning', async (t) => {
   const [, b] = await start(t)
   const warnings = warningsLike(t, /adapter at \/lost/)

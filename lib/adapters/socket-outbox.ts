@@ -1,0 +1,52 @@
+/**
+ * Publishes texts in their order, but only a few megabytes at a time. Otherwise the other requests of the session would
+ * wait behind a large message, and a client would read its own messages so late that they are gone.
+ */
+import { Fifo } from '../core/base/fifo.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import type { Topic } from '../recipes/sharing/topic.js'
+
+/** UTF-16 code units of the texts that are published but not committed. */
+const WINDOW_UNITS = 2 * 1024 * 1024
+
+export class Outbox {
+  readonly #session: Coordinator
+  readonly #topic: Topic<string>
+  /** Each function publishes one text. */
+  readonly #waiting = new Fifo<() => void>()
+  #units = 0
+  #endJob: (() => void) | undefined
+
+  constructor(session: Coordinator, topic: Topic<string>) {
+    this.#session = session
+    this.#topic = topic
+  }
+
+  publish(text: string): Promise<void> {
+    return new Promise((resolve) => {
+      this.#waiting.push(() => resolve(this.#publish(text)))
+      this.#release(WINDOW_UNITS)
+    })
+  }
+
+  async #publish(text: string): Promise<void> {
+    this.#units += text.length
+    try {
+      await this.#topic.publish(text)
+    } finally {
+      this.#units -= text.length
+      this.#release(WINDOW_UNITS)
+    }
+  }
+
+  #release(unitsMax: number): void {
+    while (this.#waiting.length > 0 && this.#units < unitsMax) this.#waiting.shift()?.()
+    if (this.#waiting.length > 0) {
+      const name = `a message to ${this.#topic.path}`
+      this.#endJob ??= this.#session.jobs.begin({ name, onClose: () => this.#release(Infinity) })
+    } else {
+      this.#endJob?.()
+      this.#endJob = undefined
+    }
+  }
+}
