@@ -124,9 +124,13 @@ class Load {
   /**
    * A message counts if any client has heard it, or if its sender is still connected. A client that is still connected must have heard
    * all that count since it connected, each once and in its sender's order. Any other client may lack only the last ones.
+   * A killed worker's own clients may have heard its last messages before their commit. So those are due only if a survivor has heard them.
    */
   #chatFaults(): string[] {
     const heard = new Set(this.#chatters.flatMap((chatter) => chatter.heard))
+    const survived = new Set(
+      this.#chatters.flatMap((each) => (each.socket.connected ? each.heard : [])),
+    )
     const counting = this.#senders.flatMap(({ socket }, number) => {
       return heard.has(number) || socket.connected ? [number] : []
     })
@@ -140,7 +144,9 @@ class Load {
       const found = bySender(own, from)
       return [...bySender(counting, from)].flatMap(([sender, all]) => {
         const got = found.get(sender) ?? []
-        const due = socket.connected ? all : all.slice(0, got.length)
+        const committed =
+          all.findLastIndex((number) => sender.socket.connected || survived.has(number)) + 1
+        const due = all.slice(0, Math.max(got.length, socket.connected ? committed : 0))
         if (got.join() === due.join()) return []
         const at = due.findIndex((number, place) => got[place] !== number)
         return `connection ${index} expected message ${due[at]} of a sender, and got ${got.at(at)}`
