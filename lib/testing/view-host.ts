@@ -81,6 +81,8 @@ export class ViewHost implements ViewPort, Clock {
   }
 
   setTimer(delayMs: number, fire: () => void): TimerHandle {
+    // The caller may send its request some microtasks later. Until then its timeout must not pass.
+    this.#world.scheduler.isTouched = true
     const due: Due = this.#world.scheduler.after(delayMs / this.process.machine.rate, () => {
       this.actor.deliver(() => {
         if (due.isCancelled) return

@@ -59,7 +59,7 @@ export class VirtualFlow implements Flow {
     try {
       await turn()
       for (let events = 1; await this.#mustStep(); events += 1) {
-        this.#step()
+        if (!scheduler.isTouched) this.#step()
         if (scheduler.isTouched) await scheduler.drain()
         if (events % EVENTS_PER_TURN === 0 && this.#isWaitedFor) await turn()
       }

@@ -51,6 +51,7 @@ export class KeyRoom {
   readonly #coming: Size = { bytes: 0, heapBytes: 0 }
   #hasWarned = false
   #hasRefused = false
+  #isClosed = false
 
   constructor(place: KeysPlace) {
     const { target } = place.session.scope
@@ -60,11 +61,12 @@ export class KeyRoom {
   }
 
   /**
-   * Call it after the table has changed, and without a table when the set is closed.
+   * Call it after the table has changed, and without a table if the keys cannot be read.
    *
    * @throws ZooKeeperError `QUOTA_EXCEEDED` if the heap cannot hold the table. Its writers may have had a larger heap.
    */
   count(table: KeyTable | undefined): void {
+    if (this.#isClosed) return
     const roomBytes = this.#heapRoomBytes
     const bytes = table?.bytes ?? 0
     const heapBytes = roomBytes === Infinity ? 0 : (table?.heapBytes ?? 0)
@@ -80,6 +82,11 @@ export class KeyRoom {
     if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
     const message = `the keys of ${this.#place.path} do not fit into the ${mebibytes(roomBytes)} of this process's heap: raise --max-old-space-size`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
+  }
+
+  close(): void {
+    this.count(undefined)
+    this.#isClosed = true
   }
 
   /** Call it when a row keeps the decoded value of this text. If those values take too much, all rows forget theirs. */

@@ -222,7 +222,7 @@ export class SharedKeys {
 
   #close(): void {
     this.isOpen = false
-    this.copy.room.count(undefined)
+    this.copy.room.close()
     this.#place.folder?.release()
     this.#place.session.clock.clearTimer(this.#timer)
     for (const stop of this.#stops.splice(0)) stop()

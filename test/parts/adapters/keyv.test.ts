@@ -80,6 +80,10 @@ test.serial('a full store loses the old value of a key that cannot grow', async 
     for (let key = 0; key < 100; key += 1) await store.set(`${key}`, LARGE.slice(200_000))
   }
   await t.throwsAsync(fill, { code: 'QUOTA_EXCEEDED' })
+  // The present keys have some more room.
+  await store.set('0', LARGE.slice(110_000))
+  await store.set('1', LARGE.slice(110_000))
+  await store.set('2', LARGE.slice(110_000))
   await t.throwsAsync(store.set('grows', 'longer'), { code: 'QUOTA_EXCEEDED' })
   t.is(await store.get('grows'), undefined)
   t.is((await warnings()).length, 1)

@@ -73,7 +73,7 @@ test('a call without a leader ends with a TimeoutError', async (t) => {
   await t.throwsAsync(reading, { name: 'TimeoutError', message: /\/logins .* 500 ms/, any: true })
 })
 
-test('an outage queues a limited number of calls, and calls work again after it', async (t) => {
+test('a call that times out in an outage is never sent, and calls work again after it', async (t) => {
   const [, b, world] = await start(t)
   const logins = loginsOf(b, '/logins', { timeout: 100 })
   await world.partition([1], [2])

@@ -1,0 +1,110 @@
+// A consumer that computes for longer than its session's timeout.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { ConsumeOptions, QueueItem } from '../../../../lib/recipes/index.js'
+import { warningsLike } from '../../../support.js'
+import { simulated, TIMEOUT_MS } from '../../client/simulated.js'
+import { namesIn } from '../support.js'
+
+const JOB_MS = 4 * TIMEOUT_MS
+
+process.removeAllListeners('warning')
+
+/** `compute` blocks the thread of `session`. */
+async function start(t: ExecutionContext, kind: 'replica' | 'client', resume = true) {
+  const { world, machine, client, other } = await simulated(t, { resume })
+  const session: Coordinator = kind === 'client' ? client : await world.join(3, { resume })
+  const compute = async (): Promise<void> => {
+    if (kind === 'client') machine.pause()
+    else await world.pause(3)
+    await world.advance(JOB_MS)
+    if (kind === 'client') machine.resume()
+    else await world.resume(3)
+  }
+  await new Queue(other, '/jobs').put('report')
+  let runs = 0
+  const consume = (
+    job: (item: QueueItem<Coordinator>) => Promise<unknown>,
+    options: ConsumeOptions = { attempts: 3 },
+  ): Promise<unknown> =>
+    new Queue(session, '/jobs')
+      .consume(async (_, item) => {
+        runs += 1
+        await job(item)
+      }, options)
+      .catch((error: unknown) => error)
+  const left = (): string[] => ['items', 'locks', 'begun'].flatMap((name) => namesIn(other, `/jobs/${name}`))
+  return { world, other, session, compute, consume, left, runs: () => runs }
+}
+
+for (const kind of ['replica', 'client'] as const) {
+  for (const resume of [true, false]) {
+    test.serial(`a long job counts on a ${kind}, ${resume ? 'with' : 'without'} \`resume\``, async (t) => {
+      const { world, compute, consume, left, runs } = await start(t, kind, resume)
+      const warnings = warningsLike(t, /^a session has expired/)
+      void consume(compute, { attempts: 3, concurrency: 2 })
+      await world.advance(3 * JOB_MS)
+      t.deepEqual([runs(), left()], [1, []])
+      const [warning, ...more] = await warnings()
+      const seconds = Number(/for up to ([\d.]+) s\. The option 'sessionTimeout'/.exec(warning!)![1])
+      t.true(seconds >= JOB_MS / 1000 && seconds < (JOB_MS + TIMEOUT_MS / 3) / 1000, warning)
+      t.deepEqual(more, [])
+    })
+  }
+
+  test.serial(`a job that has seen its loss on a ${kind} runs again, and its letter says why`, async (t) => {
+    const { world, other, compute, consume, runs } = await start(t, kind)
+    void consume((item) => compute().then(() => item.held), { attempts: 3, deaths: 2 })
+    await world.advance(4 * JOB_MS)
+    t.is(runs(), 2)
+    const [letter] = await new Queue(other, '/jobs').deadLetters()
+    t.regex(letter!.error, /^2 sessions have expired while processing this item. In 2 of these/)
+  })
+}
+
+test.serial('an expiry without a block does not blame the thread', async (t) => {
+  const { world, machine, client } = await simulated(t, { resume: true })
+  const warnings = warningsLike(t, /^a session has expired/)
+  const session = await world.join(3, { resume: true })
+  const ids = [client.id, session.id]
+  machine.isolate()
+  await world.partition([1, 2], [3])
+  await world.advance(JOB_MS)
+  machine.heal()
+  await world.heal()
+  await world.until(() => client.alive && session.alive)
+  t.false([client.id, session.id].some((id) => ids.includes(id)))
+  t.deepEqual(await warnings(), [])
+})
+
+test.serial('a job that stops at its signal runs again', async (t) => {
+  const { world, session, consume, left, runs } = await start(t, 'replica')
+  void consume(async ({ signal }) => {
+    if (runs() > 1) return
+    await world.expire(session.current as never)
+    await world.until(() => signal.aborted)
+  })
+  await world.advance(JOB_MS)
+  t.is(runs(), 2)
+  t.deepEqual(left().filter((name) => !name.includes('@')), [])
+})
+
+for (const isFenced of [false, true]) {
+  const title = isFenced ? 'runs again if it has used its token' : 'does not run again in its process'
+  test.serial(`a long job leaves the item to another taker, and ${title}`, async (t) => {
+    const { world, other, compute, consume, left, runs } = await start(t, 'client')
+    void consume(async (item) => {
+      if (isFenced) t.true(item.token > 0)
+      if (runs() === 1) await compute()
+    })
+    await world.until(() => runs() === 1)
+    const taken = await new Queue(other, '/jobs').takeLocked()
+    await world.advance(2 * JOB_MS)
+    t.true(taken.held && other.existsSync(taken.path) !== null)
+    await taken.requeue()
+    await world.advance(JOB_MS)
+    t.deepEqual([runs(), left()], [isFenced ? 2 : 1, []])
+  })
+}
