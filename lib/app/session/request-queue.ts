@@ -138,7 +138,12 @@ export class RequestQueue {
    * @param attached zxid of the txn that created the session in this View or attached it to this View.
    * @param sentMax The greatest number of requests that are sent and not settled.
    */
-  take(session: SessionId, attached: Zxid, sentMax: number = Infinity, hasLeader = true): SessionRequest[] {
+  take(
+    session: SessionId,
+    attached: Zxid,
+    sentMax: number = Infinity,
+    hasLeader = true,
+  ): SessionRequest[] {
     const settled = this.#lastSettledCxid
     const owner = attached === session ? undefined : attached
     const requests: SessionRequest[] = []

@@ -44,7 +44,7 @@ import { SessionWatches } from './session-watches.js'
 import type { WatchOwner } from './session-watches.js'
 import { SESSION_EVENTS } from './session-events.js'
 import type { SessionEvents, SessionState } from './session-events.js'
-import { Submission } from './submission.js'
+import { abort, Submission } from './submission.js'
 import type { Requester } from './submission.js'
 import type { SessionEnd, SessionHost, ViewSession } from './session-host.js'
 
@@ -513,13 +513,4 @@ export class SessionCore implements ViewSession, WatchOwner {
     // A listener may have closed the session, which has then reported its newer state.
     if (state === this.#reportedState) this.#heir?.onState(state, error)
   }
-}
-
-function abort<T>(queue: RequestQueue, entry: Entry, answer: Deferred<T>, reason: unknown): void {
-  const freed = queue.withdraw(entry)
-  // A write that was sent may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes nothing, so it
-  // rejects with the reason of the abort.
-  const isUnknown = freed === undefined && entry.request.body.kind !== 'sync'
-  answer.rejectQuietly(isUnknown ? outcomeUnknown('aborted after it was sent', reason) : reason)
-  for (const read of freed ?? []) read.evaluate()
 }

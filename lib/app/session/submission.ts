@@ -3,9 +3,10 @@ import type { Identity } from '../../core/protocol/acl.js'
 import type { Outcome, OutcomeResult, RequestBody } from '../../core/protocol/request.js'
 import type { Deferred } from '../api/deferred.js'
 import type { RequestTrace } from '../api/diagnostics.js'
+import { outcomeUnknown } from '../api/refusal.js'
 import type { LocalState } from './local-state.js'
 import { requestError } from '../api/outcome.js'
-import type { PendingRequest } from './request-queue.js'
+import type { Entry, PendingRequest, RequestQueue } from './request-queue.js'
 
 /** The session object through which a request or a read was made. */
 export interface Requester {
@@ -78,4 +79,19 @@ export class Submission<T> implements PendingRequest {
   fail(error: unknown): void {
     this.#answer.rejectQuietly(error)
   }
+}
+
+/** Withdraws the request if it is unsent, and rejects its promise. */
+export function abort<T>(
+  queue: RequestQueue,
+  entry: Entry,
+  answer: Deferred<T>,
+  reason: unknown,
+): void {
+  const freed = queue.withdraw(entry)
+  // A write that was sent may still take effect, so it rejects with OUTCOME_UNKNOWN. A sync changes nothing, so it
+  // rejects with the reason of the abort.
+  const isUnknown = freed === undefined && entry.request.body.kind !== 'sync'
+  answer.rejectQuietly(isUnknown ? outcomeUnknown('aborted after it was sent', reason) : reason)
+  for (const read of freed ?? []) read.evaluate()
 }

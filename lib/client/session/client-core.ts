@@ -81,20 +81,23 @@ export class ClientCore extends SessionCore {
     const { settings, clock, copy, watches } = this.#host
     this.#caller = caller
     this.#lostMono = clock.mono()
-    const link = new Link({ ...settings, clock: this.#host.blocks }, {
-      onConnected: () => this.#onConnected(),
-      onDisconnected: (reason) => this.#onDisconnected(reason),
-      onEnd: (why, error) => this.#onEnd(why, error),
-      onLease: (sent) => this.#onLease(sent),
-      checkReply: checkNumbers,
-      needsLease: (path) => !isReceipt(path),
-      onShorterTimeout: () => this.#onShorterTimeout(),
-      onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),
-      onEvent: (event) => {
-        copy.onEvent(event)
-        watches.onEvent(event)
+    const link = new Link(
+      { ...settings, clock: this.#host.blocks },
+      {
+        onConnected: () => this.#onConnected(),
+        onDisconnected: (reason) => this.#onDisconnected(reason),
+        onEnd: (why, error) => this.#onEnd(why, error),
+        onLease: (sent) => this.#onLease(sent),
+        checkReply: checkNumbers,
+        needsLease: (path) => !isReceipt(path),
+        onShorterTimeout: () => this.#onShorterTimeout(),
+        onUnreachable: ({ name }, error) => this.#onUnreachable(name, error),
+        onEvent: (event) => {
+          copy.onEvent(event)
+          watches.onEvent(event)
+        },
       },
-    })
+    )
     this.#link = link
     this.#pipeline = new Pipeline({
       link,

@@ -144,7 +144,9 @@ function startTimer(
   fire: (error: Error) => void,
 ): () => void {
   const timer = clock.setTimer(Math.ceil(timeoutMs), () =>
-    fire(new DOMException(`a call to ${path} got no answer within ${timeoutMs} ms`, 'TimeoutError')),
+    fire(
+      new DOMException(`a call to ${path} got no answer within ${timeoutMs} ms`, 'TimeoutError'),
+    ),
   )
   return () => clock.clearTimer(timer)
 }

@@ -3,7 +3,14 @@
  * of a process, permit-stock.ts takes their permits, permit-window.ts decides which permits count, and permit-znodes.ts
  * stores them. The points of `consume` are counted for each key, apart from those permits (shared-keys.ts).
  */
-import { badArguments, checkBoolean, checkDuration, checkOptions, checkPath, describe } from '../../app/api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkOptions,
+  checkPath,
+  describe,
+} from '../../app/api/arguments.js'
 
 import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'

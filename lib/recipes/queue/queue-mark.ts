@@ -104,7 +104,10 @@ export async function noteSurvival(session: Coordinator, mark: string): Promise<
 }
 
 /** Returns the number of marks whose processes have outlived their sessions. */
-export async function countSurvivors(session: Coordinator, marks: readonly string[]): Promise<number> {
+export async function countSurvivors(
+  session: Coordinator,
+  marks: readonly string[],
+): Promise<number> {
   const stats = marks.map((mark) => session.patient.exists(mark).catch(() => null))
   return (await Promise.all(stats)).filter((stat) => (stat?.version ?? 0) > 0).length
 }
@@ -120,7 +123,5 @@ export async function hasMarkAfter(
   const stats = (await fetchChildren(session, folder))
     .filter((name) => name !== ownName && markedItem(name) === markedItem(ownName))
     .map((name) => session.patient.exists(joinPath(folder, name)))
-  return (await Promise.all(stats)).some(
-    (stat) => stat !== null && stat.czxid > zxid,
-  )
+  return (await Promise.all(stats)).some((stat) => stat !== null && stat.czxid > zxid)
 }

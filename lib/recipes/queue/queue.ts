@@ -6,7 +6,16 @@
  */
 import { attempt } from '../../app/api/deferred.js'
 import { nameOf } from '../../core/protocol/path.js'
-import { badArguments, checkBoolean, checkDuration, checkOptions, checkPath, checkRequestOptions, copyData, describe } from '../../app/api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkDuration,
+  checkOptions,
+  checkPath,
+  checkRequestOptions,
+  copyData,
+  describe,
+} from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { AnySession } from '../../app/session/compatible-types.js'

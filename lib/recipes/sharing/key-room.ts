@@ -2,10 +2,8 @@
  * Decides how large one set of keys may become. Strangers can choose the keys, so no set may fill the heap or the state,
  * and each leaves room for the others. The writer decides, so the limits are no part of the stored format.
  *
- * | | one set may take |
- * |---|---|
- * | the state | a fifth of its limit, and less if the session's other sets are large too |
- * | the heap | two thirds of what the thread's other sets have left of `HEAP_SHARE` |
+ * All sets together have a share of the state's limit, and a share of the thread's heap. One set may take two thirds of
+ * what the others have left of each.
  */
 import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -14,14 +12,14 @@ import { growthOf } from './key-table.js'
 import type { Command, KeyTable } from './key-table.js'
 import type { KeysPlace } from './key-znodes.js'
 
-/** The state has a set twice, as its checkpoint and its batches, and a third time during its compaction. */
-const STATE_SHARE = 1 / 5
-/** All those copies together may take this share of the state. */
-const STATE_SHARE_OF_ALL = 0.8
+const OWN_SHARE = 2 / 3
+/** The state has each set twice, as its checkpoint and its batches. It has one a third time during its compaction. */
+const STATE_SHARE = 1 / 3
+const OWN_STATE_SHARE_MAX = 1 / 5
 /** All sets may take this share of the heap's room, and their decoded values `DECODED_SHARE`. */
 const HEAP_SHARE = 0.6
 const DECODED_SHARE = 0.15
-/** In a full set, the present keys may grow until this fullness. So strangers cannot lock their users out. */
+/** The present keys may grow until the shares are exceeded by this factor. So strangers cannot lock their users out. */
 const GROWN_FULLNESS = 9 / 8
 /** An eviction ends at this fullness, so that not every batch needs one. */
 const EVICTED_FULLNESS = 0.99
@@ -34,6 +32,16 @@ const CALM_FULLNESS = 0.7
 interface Size {
   bytes: number
   heapBytes: number
+}
+
+interface Measure {
+  readonly own: Size
+  readonly limit: Size
+  /** 1 is the nearer of the two limits. */
+  readonly fullness: number
+  /** True if the present keys may become longer. */
+  readonly mayGrow: boolean
+  readonly describe: () => string
 }
 
 /** The sets of this thread whose heap has a limit. */
@@ -117,7 +125,7 @@ export class KeyRoom {
 
   /** Returns the function that gives the error for a command without room; `undefined` if all commands have room. */
   refusals(): ((command: Command) => Error | undefined) | undefined {
-    const { fullness, describe } = this.#measure()
+    const { fullness, mayGrow, describe } = this.#measure()
     if (fullness < CALM_FULLNESS && this.#hasWarned) this.#hasWarned = this.#hasRefused = false
     if (fullness >= WARNING_FULLNESS && !this.#hasWarned) {
       this.#hasWarned = true
@@ -127,7 +135,7 @@ export class KeyRoom {
     const error = refusalError({ code: 'QUOTA_EXCEEDED', message: describe() })
     return (command) => {
       const growth = this.#table?.growthBy(command)
-      if (growth === undefined || (growth === 'longer' && fullness < GROWN_FULLNESS)) return undefined
+      if (growth === undefined || (growth === 'longer' && mayGrow)) return undefined
       this.onRefusal(error.message)
       return error
     }
@@ -160,8 +168,7 @@ export class KeyRoom {
     return heapBytes - (tree.bytes - tree.dataBytes)
   }
 
-  /** A fullness of 1 is the nearer of the two limits. */
-  #measure(): { fullness: number; own: Size; limit: Size; describe: () => string } {
+  #measure(): Measure {
     const { session, path } = this.#place
     const counted = this.#counted
     const own = {
@@ -169,19 +176,41 @@ export class KeyRoom {
       heapBytes: counted.heapBytes + this.#coming.heapBytes,
     }
     const stateBytes = Math.max(session.origin.stateLimitBytes(), STATE_RESERVE_BYTES)
-    const freeBytes = STATE_SHARE_OF_ALL * stateBytes - 2 * (this.#session.bytes - counted.bytes)
-    const freeHeapBytes = HEAP_SHARE * this.#heapRoomBytes - (thread.heapBytes - counted.heapBytes)
-    const limit = {
-      bytes: Math.max(Math.min(STATE_SHARE * stateBytes, freeBytes / 3), BYTES_MIN),
-      heapBytes: Math.max((2 / 3) * freeHeapBytes, BYTES_MIN),
-    }
+    const [bytes, mayGrow] = limitOf(
+      own.bytes,
+      this.#session.bytes - counted.bytes,
+      STATE_SHARE * stateBytes,
+      OWN_STATE_SHARE_MAX * stateBytes,
+    )
+    const [heapBytes, mayGrowInHeap] = limitOf(
+      own.heapBytes,
+      thread.heapBytes - counted.heapBytes,
+      HEAP_SHARE * this.#heapRoomBytes,
+    )
+    const limit = { bytes, heapBytes }
     const [inState, inHeap] = [own.bytes / limit.bytes, own.heapBytes / limit.heapBytes]
     const describe = (): string =>
       inState >= inHeap
         ? `the keys of ${path} take ${own.bytes} bytes; their limit is ${Math.floor(limit.bytes)}, which is at most a fifth of the limit on the state (option 'maxStateBytes')`
         : `the keys of ${path} take ${mebibytes(own.heapBytes)} of the heap; their limit is ${mebibytes(limit.heapBytes)} (flag --max-old-space-size)`
-    return { fullness: Math.max(inState, inHeap), own, limit, describe }
+    const fullness = Math.max(inState, inHeap)
+    return { own, limit, fullness, mayGrow: mayGrow && mayGrowInHeap, describe }
   }
+}
+
+/**
+ * Returns the limit for new keys, and whether the present ones may grow. The limit falls while other sets grow, so the
+ * second result does not depend on it.
+ */
+function limitOf(
+  ownBytes: number,
+  otherBytes: number,
+  allBytesMax: number,
+  ownBytesMax = OWN_SHARE * allBytesMax,
+): [number, boolean] {
+  const limit = Math.min(OWN_SHARE * (allBytesMax - otherBytes), ownBytesMax)
+  const fullness = Math.max(ownBytes / ownBytesMax, (ownBytes + otherBytes) / allBytesMax)
+  return [Math.max(limit, BYTES_MIN), fullness < GROWN_FULLNESS]
 }
 
 function mebibytes(bytes: number): string {

@@ -136,7 +136,16 @@ export class KeyTable {
       before.decodedBy = null
       return
     }
-    const row = { key: own, value, version, expiresAt, bytes, heapBytes, decoded: undefined, decodedBy: null }
+    const row = {
+      key: own,
+      value,
+      version,
+      expiresAt,
+      bytes,
+      heapBytes,
+      decoded: undefined,
+      decodedBy: null,
+    }
     this.rows.set(own, row)
     if (before?.value !== value || before.version !== version) this.onChange?.(before, row)
   }

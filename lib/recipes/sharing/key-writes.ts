@@ -254,7 +254,8 @@ export class KeyWrites {
     try {
       if (!this.#isKnown) await this.#getToKnow()
       calls = given.filter(({ answer }) => answer.isOpen)
-      const results = calls.length > 0 || given.length === 0 ? await this.#write(calls, usesReserve) : []
+      const results =
+        calls.length > 0 || given.length === 0 ? await this.#write(calls, usesReserve) : []
       for (const [index, call] of calls.entries()) settle(call, results[index]!)
     } catch (error) {
       // In a full state, keys can still be deleted.
@@ -314,7 +315,9 @@ export class KeyWrites {
     if (fitting === undefined) return commands
     if (this.#place.kind === 'store')
       return commands.map((command) =>
-        roomOf(command) < -fitting ? ((command as readonly unknown[]).with(4, -fitting) as unknown as Command) : command,
+        roomOf(command) < -fitting
+          ? ((command as readonly unknown[]).with(4, -fitting) as unknown as Command)
+          : command,
       )
     return [['add', NO_KEY, 0, 1, -fitting], ['delete', NO_KEY, 0], ...commands]
   }
@@ -327,7 +330,11 @@ export class KeyWrites {
     try {
       for (;;) {
         const [parents, writing] = session.scope.core.held.overtake(
-          () => [createScaffolds(session, path), request.send((signal) => session.patient.multi(ops, { signal }))] as const,
+          () =>
+            [
+              createScaffolds(session, path),
+              request.send((signal) => session.patient.multi(ops, { signal })),
+            ] as const,
         )
         try {
           const results = await writing

@@ -1,6 +1,13 @@
 /** Messages to all subscribers in all processes. They pass through the log, so they have its order. */
 import { joinPath } from '../../core/protocol/path.js'
-import { badArguments, checkInteger, checkOptions, checkPath, checkSignal, describe } from '../../app/api/arguments.js'
+import {
+  badArguments,
+  checkInteger,
+  checkOptions,
+  checkPath,
+  checkSignal,
+  describe,
+} from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkSession } from '../common/endings.js'

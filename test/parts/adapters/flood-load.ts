@@ -36,13 +36,17 @@ export async function flood(plan: FloodPlan): Promise<FloodReport> {
   async function start(role: string, place: string): Promise<number> {
     const execArgv = [`--max-old-space-size=${plan.heapMib}`]
     const program = new URL('flood-service.js', import.meta.url)
-    const child = fork(program, [role, place], { execArgv, stdio: ['ignore', 'ignore', 'pipe', 'ipc'] })
+    const child = fork(program, [role, place], {
+      execArgv,
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    })
     children.add(child)
     child.stderr!.on('data', (chunk: Buffer) => plan.log(`${role}: ${String(chunk).trim()}`))
     return new Promise((resolve, reject) => {
       child.once('message', (number) => resolve(Number(number)))
       child.once('exit', (code, signal) => {
-        if (children.delete(child)) report.faults.push(`the ${role} has ended with ${signal ?? code}`)
+        if (children.delete(child))
+          report.faults.push(`the ${role} has ended with ${signal ?? code}`)
         reject(new Error(`the ${role} has not started`))
       })
     })
@@ -56,7 +60,8 @@ export async function flood(plan: FloodPlan): Promise<FloodReport> {
   async function killAll(): Promise<void> {
     const all = [...children]
     children.clear()
-    await Promise.all(all.map((child) => child.kill('SIGKILL') && once(child, 'exit')))
+    for (const child of all) child.kill('SIGKILL')
+    await Promise.all(all.map((child) => once(child, 'exit')))
   }
 
   async function request(headers: Record<string, string>): Promise<[IncomingMessage, string]> {

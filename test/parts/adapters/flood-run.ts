@@ -26,7 +26,13 @@ const log = (line: string): void => console.log(`${process.uptime().toFixed(0)} 
 for (const through of ['replica', 'client'] as const) {
   if (through !== (values.through ?? through)) continue
   const [keys, heapMib] = [Number(values.keys), Number(values['heap-mib'])]
-  const { faults, ...figures } = await flood({ dir: join(root, through), through, keys, heapMib, log })
+  const { faults, ...figures } = await flood({
+    dir: join(root, through),
+    through,
+    keys,
+    heapMib,
+    log,
+  })
   console.table({ [through]: figures })
   for (const fault of faults.slice(0, 20)) console.log(fault)
   if (faults.length > 0) process.exitCode = 1

@@ -4,6 +4,7 @@ import test from 'ava'
 import { io } from 'socket.io-client'
 import { Child, eventually, temporaryDirectory } from '../../support.js'
 import { IS_THOROUGH } from '../../thorough.js'
+import { flood } from './flood-load.js'
 import { loadShop } from './shop-load.js'
 
 interface Worker {
@@ -118,3 +119,16 @@ thorough(
       t.true(counts[name] > 0, name)
   },
 )
+
+for (const through of ['replica', 'client'] as const) {
+  thorough(`a service on a ${through} survives more keys than its heap can hold`, async (t) => {
+    const plan = {
+      dir: temporaryDirectory(t),
+      through,
+      keys: 120_000,
+      heapMib: 64,
+      log: () => undefined,
+    }
+    t.deepEqual((await flood(plan)).faults, [])
+  })
+}

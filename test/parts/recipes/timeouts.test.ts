@@ -58,7 +58,13 @@ for (const kind of ['replica', 'client'] as const) {
     await heal()
     await Promise.all(callsOf(session, 'after'))
     const store = await new Store(other, '/store').ready()
-    t.deepEqual([...store.keys()].sort(), ['after', 'before', 'sum', 'updated after', 'updated before'])
+    t.deepEqual([...store.keys()].sort(), [
+      'after',
+      'before',
+      'sum',
+      'updated after',
+      'updated before',
+    ])
     t.is(store.get('sum'), 2)
     t.is(new RateLimiter(other, '/limits', RATE).peek('key').remaining, 998)
     t.is(namesIn(other, '/queue/items').length, 2)
@@ -76,7 +82,8 @@ for (const kind of ['replica', 'client'] as const) {
     }
     // The process has not noticed the outage yet, but these calls wait behind the others.
     const store = new Store(session, '/store', { timeout })
-    for (let n = 0; n < 3; n++) t.like(await reasonOf(store.set('late', 1)), { name: 'TimeoutError' })
+    for (let n = 0; n < 3; n++)
+      t.like(await reasonOf(store.set('late', 1)), { name: 'TimeoutError' })
     await heal()
     t.false((await new Store(other, '/store').ready()).has('late'))
   })
@@ -90,7 +97,10 @@ test('calls with timeouts share their writes, and each has its own result', asyn
   const sums = await Promise.all(Array.from({ length: 100 }, () => store.add('sum')))
   await Promise.all(sums.map((sum) => topic.publish(sum, { timeout: timeout + sum })))
   t.is((await other.setData('/', '')).mzxid - before, 3)
-  t.deepEqual(sums, Array.from({ length: 100 }, (_, index) => index + 1))
+  t.deepEqual(
+    sums,
+    Array.from({ length: 100 }, (_, index) => index + 1),
+  )
 })
 
 test('a call without a timeout survives the timeouts around it', async (t) => {

@@ -35,33 +35,42 @@ async function start(t: ExecutionContext, kind: 'replica' | 'client', resume = t
         await job(item)
       }, options)
       .catch((error: unknown) => error)
-  const left = (): string[] => ['items', 'locks', 'begun'].flatMap((name) => namesIn(other, `/jobs/${name}`))
+  const left = (): string[] =>
+    ['items', 'locks', 'begun'].flatMap((name) => namesIn(other, `/jobs/${name}`))
   return { world, other, session, compute, consume, left, runs: () => runs }
 }
 
 for (const kind of ['replica', 'client'] as const) {
   for (const resume of [true, false]) {
-    test.serial(`a long job counts on a ${kind}, ${resume ? 'with' : 'without'} \`resume\``, async (t) => {
-      const { world, compute, consume, left, runs } = await start(t, kind, resume)
-      const warnings = warningsLike(t, /^a session has expired/)
-      void consume(compute, { attempts: 3, concurrency: 2 })
-      await world.advance(3 * JOB_MS)
-      t.deepEqual([runs(), left()], [1, []])
-      const [warning, ...more] = await warnings()
-      const seconds = Number(/for up to ([\d.]+) s\. The option 'sessionTimeout'/.exec(warning!)![1])
-      t.true(seconds >= JOB_MS / 1000 && seconds < (JOB_MS + TIMEOUT_MS / 3) / 1000, warning)
-      t.deepEqual(more, [])
-    })
+    test.serial(
+      `a long job counts on a ${kind}, ${resume ? 'with' : 'without'} \`resume\``,
+      async (t) => {
+        const { world, compute, consume, left, runs } = await start(t, kind, resume)
+        const warnings = warningsLike(t, /^a session has expired/)
+        void consume(compute, { attempts: 3, concurrency: 2 })
+        await world.advance(3 * JOB_MS)
+        t.deepEqual([runs(), left()], [1, []])
+        const [warning, ...more] = await warnings()
+        const seconds = Number(
+          /for up to ([\d.]+) s\. The option 'sessionTimeout'/.exec(warning!)![1],
+        )
+        t.true(seconds >= JOB_MS / 1000 && seconds < (JOB_MS + TIMEOUT_MS / 3) / 1000, warning)
+        t.deepEqual(more, [])
+      },
+    )
   }
 
-  test.serial(`a job that has seen its loss on a ${kind} runs again, and its letter says why`, async (t) => {
-    const { world, other, compute, consume, runs } = await start(t, kind)
-    void consume((item) => compute().then(() => item.held), { attempts: 3, deaths: 2 })
-    await world.advance(4 * JOB_MS)
-    t.is(runs(), 2)
-    const [letter] = await new Queue(other, '/jobs').deadLetters()
-    t.regex(letter!.error, /^2 sessions have expired while processing this item. In 2 of these/)
-  })
+  test.serial(
+    `a job that has seen its loss on a ${kind} runs again, and its letter says why`,
+    async (t) => {
+      const { world, other, compute, consume, runs } = await start(t, kind)
+      void consume((item) => compute().then(() => item.held), { attempts: 3, deaths: 2 })
+      await world.advance(4 * JOB_MS)
+      t.is(runs(), 2)
+      const [letter] = await new Queue(other, '/jobs').deadLetters()
+      t.regex(letter!.error, /^2 sessions have expired while processing this item. In 2 of these/)
+    },
+  )
 }
 
 test.serial('an expiry without a block does not blame the thread', async (t) => {
@@ -88,11 +97,16 @@ test.serial('a job that stops at its signal runs again', async (t) => {
   })
   await world.advance(JOB_MS)
   t.is(runs(), 2)
-  t.deepEqual(left().filter((name) => !name.includes('@')), [])
+  t.deepEqual(
+    left().filter((name) => !name.includes('@')),
+    [],
+  )
 })
 
 for (const isFenced of [false, true]) {
-  const title = isFenced ? 'runs again if it has used its token' : 'does not run again in its process'
+  const title = isFenced
+    ? 'runs again if it has used its token'
+    : 'does not run again in its process'
   test.serial(`a long job leaves the item to another taker, and ${title}`, async (t) => {
     const { world, other, compute, consume, left, runs } = await start(t, 'client')
     void consume(async (item) => {

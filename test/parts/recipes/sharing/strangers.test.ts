@@ -41,24 +41,31 @@ async function flood(use: (key: string) => Promise<unknown>, keysMax = 20_000): 
 
 // The tests share the count of this thread's heap.
 for (const kind of ['replica', 'client'] as const) {
-  test.serial(`a flood at a ${kind} is refused after a warning, and the others go on`, async (t) => {
-    const { session } = await start(t, kind)
-    const early = warningsLike(t, /^the keys of \/limits take 1.\d MiB of the heap; their limit is 1.6 MiB/)
-    const late = warningsLike(t, /^\/limits is full and refuses new keys/)
-    const limiter = new RateLimiter(session, '/limits', RATE)
-    await limiter.consume('regular')
-    const keys = await flood((key) => limiter.consume(key))
-    t.true(keys > 3000 && keys < 5000, `${keys} keys`)
-    t.is(await codeOf(limiter.consume('another')), 'QUOTA_EXCEEDED')
-    t.deepEqual([(await early()).length, (await late()).length], [1, 1])
-    t.like(await limiter.consume('regular'), { allowed: true, remaining: 3 })
+  test.serial(
+    `a flood at a ${kind} is refused after a warning, and the others go on`,
+    async (t) => {
+      const { session } = await start(t, kind)
+      const early = warningsLike(
+        t,
+        /^the keys of \/limits take 1.\d MiB of the heap; their limit is 1.6 MiB/,
+      )
+      const late = warningsLike(t, /^\/limits is full and refuses new keys/)
+      const limiter = new RateLimiter(session, '/limits', RATE)
+      await limiter.consume('regular')
+      const keys = await flood((key) => limiter.consume(key))
+      t.true(keys > 3000 && keys < 5000, `${keys} keys`)
+      t.is(await codeOf(limiter.consume('another')), 'QUOTA_EXCEEDED')
+      t.deepEqual([(await early()).length, (await late()).length], [1, 1])
+      t.like(await limiter.consume('regular'), { allowed: true, remaining: 3 })
 
-    const logins = new Store(session, '/logins')
-    await logins.set('regular', 'ada')
-    t.true((await flood((key) => logins.set(key, 'guest'))) > 500)
-    t.true(await logins.set('regular', 'ada, with a cart'))
-    t.true(await new Store(session, '/flags').set('sale', true))
-  })
+      const logins = new Store(session, '/logins')
+      await logins.set('regular', 'ada')
+      t.true((await flood((key) => logins.set(key, 'guest'))) > 500)
+      t.true(await logins.set('regular', 'ada, with a cart'))
+      t.like(await limiter.consume('regular'), { allowed: true, remaining: 2 })
+      t.true(await new Store(session, '/flags').set('sale', true))
+    },
+  )
 
   test.serial(`with \`evict\`, a limiter at a ${kind} forgets its oldest keys`, async (t) => {
     const { world, session } = await start(t, kind)
@@ -75,7 +82,9 @@ for (const kind of ['replica', 'client'] as const) {
 
 test.serial('processes that evict at the same time stay within the limit', async (t) => {
   const { sessions } = await scene(t)
-  const stores = sessions.map((one) => new Store(limitHeap(one, 12 * MIB), '/cache', { evict: true }))
+  const stores = sessions.map(
+    (one) => new Store(limitHeap(one, 12 * MIB), '/cache', { evict: true }),
+  )
   await Promise.all(
     stores.map((store, index) => flood((key) => store.set(`${index} ${key}`, 1), 8000)),
   )
@@ -108,7 +117,7 @@ test.serial('many full stores leave room in the state for other recipes', async 
     await flood((key) => store.set(key, 'x'.repeat(200)))
     bytes += 260 * store.size
   }
-  t.true(bytes > 3 * MIB && bytes < 4.5 * MIB, `${bytes} bytes`)
+  t.true(bytes > 2.5 * MIB && bytes < 4 * MIB, `${bytes} bytes`)
 })
 
 test.serial('the first refusal by `maxKeys` warns, and does not name the key', async (t) => {
