@@ -10,7 +10,7 @@ import { checkPlace, isPending } from './place.js'
 import type { SessionSource } from './place.js'
 
 export interface BackendOptions {
-  /** The most keys. Default: no limit. */
+  /** The most keys. Default: as many as fit into memory. */
   readonly maxKeys?: number | undefined
   /** ms after which a call rejects with a `TimeoutError`. A write that has not left by then is never sent. Default: 10,000. */
   readonly timeout?: number | undefined
@@ -25,7 +25,7 @@ const TIMEOUT_MS = 10_000
 const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class Backend<T> {
-  readonly #opening: Promise<Opened<T>>
+  readonly opening: Promise<Opened<T>>
   /** True when a client has read the store. */
   #isLoaded = false
   /** The calls that wait for that, in their order. */
@@ -43,14 +43,14 @@ export class Backend<T> {
     const open = (session: Coordinator): Opened<T> => {
       return { session, store: new Store<T>(session, path, { maxKeys, evict, timeout }) }
     }
-    this.#opening = handled(
+    this.opening = handled(
       isPending(source) ? Promise.resolve(source).then(open) : Promise.resolve(open(source)),
     )
   }
 
   /** Calls `work` as soon as the store is open. Calls keep their order. */
   async run<R>(work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {
-    const opened = await this.#opening
+    const opened = await this.opening
     try {
       const isReadable = this.#isLoaded || opened.session.hasWholeTree
       return await (isReadable ? work(opened) : this.#whenLoaded(opened, work))
@@ -82,7 +82,12 @@ export class Backend<T> {
   }
 }
 
-export function isTimeout(error: unknown): boolean {
+/** True if the write may not have been made, and a repetition after the outage can succeed. */
+export function isLostInOutage(error: unknown): boolean {
+  return isTimeout(error) || codeOf(error) === 'OUTCOME_UNKNOWN'
+}
+
+function isTimeout(error: unknown): boolean {
   return isError(error) && error.name === 'TimeoutError'
 }
 

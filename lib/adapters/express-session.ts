@@ -7,7 +7,7 @@ import type { Store, StoreEntry } from '../recipes/sharing/store.js'
 import { dateOf } from '../recipes/common/time.js'
 import { checkDuration, checkOptions } from '../app/api/arguments.js'
 import { attempt } from '../app/api/deferred.js'
-import { Backend, callBack, storeTtlOf } from './backend.js'
+import { Backend, callBack, isLostInOutage, storeTtlOf } from './backend.js'
 import type { BackendOptions } from './backend.js'
 import { libraryNow, loadPeer } from './peer.js'
 import type { Foreign } from './peer.js'
@@ -44,6 +44,8 @@ const DAY_MS = 86_400_000
 /** A touch is written only if it moves the expiry by this share of the lifetime, or by this time. */
 const TOUCH_SHARE = 0.01
 const TOUCH_MS = 60_000
+/** So many failed logouts wait for the end of an outage. Strangers can log out without a login. */
+const LATE_LOGOUTS_MAX = 10_000
 
 /**
  * Pass it as the option `store`. Each read sees all that any process has saved or destroyed before. A logout is final: an
@@ -55,6 +57,7 @@ export class SessionStore extends Base {
   /** The id of each object that was read from this store, or that a request has saved in it. */
   readonly #storedIds = new WeakMap<Login, string>()
   readonly #saves = new Map<string, Save>()
+  readonly #lateLogouts = new Set<string>()
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid. */
   constructor(session: SessionSource, path: string, options?: SessionStoreOptions) {
@@ -104,13 +107,15 @@ export class SessionStore extends Base {
 
   destroy(id: string, callback?: Callback): void {
     const deleting = this.#backend.run(async ({ store }) => void (await store.delete(id)))
+    // Few programs look at the error of a logout.
+    deleting.catch((error: unknown) => (isLostInOutage(error) ? this.#destroyLater(id) : undefined))
     callBack(deleting, callback)
   }
 
   /** Gives an object with the logins by their ids. */
   all(callback: Callback<Record<string, Foreign>>): void {
     const reading = this.#backend.runFresh(({ store }) => {
-      const entries = Array.from(store.keys(), (id) => [id, this.#read(store, id)] as const)
+      const entries = Array.from(store.keys(), (id) => [id, loginOf(store.entry(id))] as const)
       return Object.fromEntries(entries.filter(([, login]) => login !== null))
     })
     callBack(reading, callback)
@@ -126,6 +131,19 @@ export class SessionStore extends Base {
     callBack(clearing, callback)
   }
 
+  /** Deletes the login when the outage has ended. Never rejects. */
+  async #destroyLater(id: string): Promise<void> {
+    if (this.#lateLogouts.has(id) || this.#lateLogouts.size >= LATE_LOGOUTS_MAX) return
+    this.#lateLogouts.add(id)
+    const { store } = await this.#backend.opening
+    const destroy = (): Promise<unknown> =>
+      store
+        .delete(id, { timeout: Infinity })
+        .catch((error: unknown) => isLostInOutage(error) && destroy())
+    await destroy()
+    this.#lateLogouts.delete(id)
+  }
+
   #read(store: Store<Login>, id: string): Login | null {
     const login = loginOf(store.entry(id))
     if (login !== null) this.#storedIds.set(login, id)
@@ -134,12 +152,15 @@ export class SessionStore extends Base {
 
   async #save(id: string, login: Login, copy: Login, ttl: number): Promise<void> {
     const isStored = this.#storedIds.get(login) === id
-    // A program may use an object of its own for a new login again. A request's object has its id.
+    // Only a request's object is marked. A program may use one object of its own for several logins.
     const isFirst = !isStored && 'req' in login && 'id' in login && login.id === id
     if (isFirst) this.#storedIds.set(login, id)
     const save: Save = Object.assign(this.#saves.get(id) ?? {}, { copy, ttl })
+    const earlier = save.done
     const done = this.#backend.run(async ({ store }) => {
       await (isStored ? replace(store, id, save) : store.set(id, copy, { ttl }))
+      // If the first save has failed, this one has found nothing to replace.
+      if (isStored && earlier !== undefined && !store.has(id)) await earlier
     })
     save.done = done
     this.#saves.set(id, save)

@@ -31,7 +31,7 @@ interface Settings {
   readonly routeInfo?: {
     readonly method?: unknown
     readonly url?: unknown
-    readonly constraints?: object
+    readonly constraints?: object | null
   }
 }
 
@@ -102,11 +102,11 @@ export function createStore(
 /** A name that all processes give to the same limit. One from `fastify.rateLimit(options)` has no route. */
 function nameOf({ routeInfo, max, timeWindow }: Settings): unknown[] {
   if (routeInfo === undefined) return []
-  const { method, url, constraints = {} } = routeInfo
+  const { method, url, constraints } = routeInfo
   // A constraint may be a regular expression, which JSON lacks.
   return url === undefined
     ? [max, timeWindow]
-    : [method, url, ...Object.entries(constraints).map(String)]
+    : [method, url, ...Object.entries(constraints ?? {}).map(String)]
 }
 
 function countOf(window: Window | undefined): Count {

@@ -25,8 +25,10 @@ const PLAIN_UNITS_MAX = 200
 
 export class Hits {
   readonly #backend: Backend<number>
-  /** The number of running calls that lower a count. Memory does not show them yet. */
-  #lowering = 0
+  /** The number of running calls that lower a count, by key; `undefined` stands for all keys. Memory does not show them yet. */
+  readonly #lowering = new Map<string | undefined, number>()
+  /** For each key, the `ready` that its latest `subtract` is waiting for. */
+  readonly #syncs = new Map<string, Promise<unknown>>()
 
   constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
     checkOptions(options, ['maxKeys', 'timeout', 'evict'])
@@ -38,8 +40,11 @@ export class Hits {
   add(key: string, windowMs: number, ceiling: number): Promise<Window> {
     return this.#backend.run(async ({ store }) => {
       const own = storedKeyOf(key)
+      const syncing = this.#syncs.get(own)
+      if (syncing !== undefined) await syncing
       const known = windowOf(store, own)
-      if (known !== undefined && known.count >= ceiling && this.#lowering === 0)
+      const isLowered = this.#lowering.has(own) || this.#lowering.has(undefined)
+      if (known !== undefined && known.count >= ceiling && !isLowered)
         return { ...known, count: known.count + 1 }
       const count = await store.add(own, 1, { ttl: storeTtlOf(windowMs) })
       return { count: Math.max(count, 1), leftMs: windowOf(store, own)?.leftMs ?? 0 }
@@ -48,10 +53,10 @@ export class Hits {
 
   /** Takes one hit back, if the key has one. The libraries do not await that, so the key's next hit must not overtake it. */
   subtract(key: string): Promise<Window | undefined> {
-    return this.#lower(async (store) => {
-      const own = storedKeyOf(key)
+    const own = storedKeyOf(key)
+    return this.#lower(own, async (store) => {
       // This process may lack a hit of another one.
-      if (!windowOf(store, own)?.count) await store.ready()
+      if (!windowOf(store, own)?.count || this.#syncs.has(own)) await this.#sync(store, own)
       const known = windowOf(store, own)
       if (known === undefined || known.count === 0) return known
       // A compare-and-set would keep losing against the hits of a busy key.
@@ -72,19 +77,31 @@ export class Hits {
   }
 
   async reset(key: string): Promise<void> {
-    await this.#lower((store) => store.delete(storedKeyOf(key)))
+    const own = storedKeyOf(key)
+    await this.#lower(own, (store) => store.delete(own))
   }
 
   resetAll(): Promise<void> {
-    return this.#lower((store) => store.clear())
+    return this.#lower(undefined, (store) => store.clear())
   }
 
-  async #lower<R>(work: (store: Store<number>) => Promise<R>): Promise<R> {
-    this.#lowering += 1
+  #sync(store: Store<number>, key: string): Promise<unknown> {
+    const syncing = store.ready().finally(() => {
+      if (this.#syncs.get(key) === syncing) this.#syncs.delete(key)
+    })
+    this.#syncs.set(key, syncing)
+    return syncing
+  }
+
+  async #lower<R>(key: string | undefined, work: (store: Store<number>) => Promise<R>): Promise<R> {
+    const lowering = this.#lowering
+    lowering.set(key, (lowering.get(key) ?? 0) + 1)
     try {
       return await this.#backend.run(({ store }) => work(store))
     } finally {
-      this.#lowering -= 1
+      const rest = lowering.get(key)! - 1
+      if (rest === 0) lowering.delete(key)
+      else lowering.set(key, rest)
     }
   }
 }

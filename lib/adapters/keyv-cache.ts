@@ -1,9 +1,10 @@
 /** The keys of a cache. If a write fails, the key's old value is deleted, because its program has a newer one. */
+import { handled } from '../app/api/deferred.js'
 import { codeOf, reasonOf } from '../core/base/kind.js'
 import { sleep } from '../recipes/common/time.js'
 import type { Store } from '../recipes/sharing/store.js'
 import { warn } from '../app/api/warning.js'
-import { Backend, isTimeout } from './backend.js'
+import { Backend, isLostInOutage } from './backend.js'
 import type { BackendOptions, Opened } from './backend.js'
 import { libraryNow } from './peer.js'
 import type { SessionSource } from './place.js'
@@ -20,9 +21,9 @@ export class KeyvCache {
   readonly #isFresh: boolean
   /** The last write of each key, while it runs. */
   readonly #writing = new Map<string, Promise<boolean>>()
-  /** Keys whose old value must still be deleted. They count as absent in this process. */
+  /** Keys whose old value must still be deleted. They count as absent for this object. */
   readonly #stale = new Set<string>()
-  /** Is set when this process has read the store. */
+  /** Is set when the session is there. */
   #store: Store<unknown> | undefined
   #isDeleting = false
   #quietUntil = 0
@@ -33,6 +34,7 @@ export class KeyvCache {
     options: BackendOptions & { readonly evict: boolean; readonly sync: boolean },
   ) {
     this.#backend = new Backend(source, path, options, options.evict)
+    void handled(this.#backend.opening.then(({ store }) => (this.#store = store)))
     this.#source = source
     this.#path = path
     this.#isFresh = options.sync
@@ -44,8 +46,16 @@ export class KeyvCache {
     )
   }
 
-  entries(): Promise<[string, unknown][]> {
-    return this.#read((store) => [...store.entries()].filter(([key]) => !this.#stale.has(key)))
+  async entries(): Promise<[string, unknown][]> {
+    try {
+      return await this.#read((store) =>
+        [...store.entries()].filter(([key]) => !this.#stale.has(key)),
+      )
+    } catch (error) {
+      // Keyv 6 clears a namespace by this call, and hides the error.
+      this.#warn(error, 'a listing or a clear of')
+      throw error
+    }
   }
 
   async set(key: string, value: unknown, ttl: number): Promise<boolean> {
@@ -54,7 +64,7 @@ export class KeyvCache {
     } catch (error) {
       this.#warn(error)
       // After a timeout, the caller must not wait for a second one. A later write replaces the old value itself.
-      if (!isTimeout(error))
+      if (!isLostInOutage(error))
         await (this.#writing.get(key)?.catch(() => false) ?? this.#deleteOld(key))
       throw error
     }
@@ -72,13 +82,12 @@ export class KeyvCache {
   /** Deletes the keys that match. */
   async clear(matches: (key: string) => boolean): Promise<void> {
     try {
-      await this.#backend.runFresh(({ store }) => {
-        this.#store = store
-        return Promise.all([...store.keys()].filter(matches).map((key) => store.delete(key)))
-      })
+      await this.#backend.runFresh(({ store }) =>
+        Promise.all([...store.keys()].filter(matches).map((key) => store.delete(key))),
+      )
     } catch (error) {
       this.#warn(error)
-      if (isTimeout(error))
+      if (isLostInOutage(error))
         for (const key of this.#peek((store) => [...store.keys()]) ?? [])
           if (matches(key)) this.#noteStale(key)
       throw error
@@ -86,7 +95,7 @@ export class KeyvCache {
   }
 
   #read<R>(work: (store: Store<unknown>) => R): Promise<R> {
-    const run = ({ store }: Opened<unknown>): R => work((this.#store = store))
+    const run = ({ store }: Opened<unknown>): R => work(store)
     return this.#isFresh ? this.#backend.runFresh(run) : this.#backend.run(run)
   }
 
@@ -100,26 +109,26 @@ export class KeyvCache {
   }
 
   async #write(key: string, work: (store: Store<unknown>) => Promise<boolean>): Promise<boolean> {
-    const writing = this.#backend.run(({ store }) => work((this.#store = store)))
+    const writing = this.#backend.run(({ store }) => work(store))
     this.#writing.set(key, writing)
     try {
       const result = await writing
       this.#stale.delete(key)
       return result
     } catch (error) {
-      if (isTimeout(error)) this.#noteStale(key)
+      if (isLostInOutage(error)) this.#noteStale(key)
       throw error
     } finally {
       if (this.#writing.get(key) === writing) this.#writing.delete(key)
     }
   }
 
-  /** Never rejects. Only a timeout leaves the key stale: after another error, a repetition would fail too. */
+  /** Never rejects. The key stays stale only in an outage. After another error, a repetition would fail too. */
   async #deleteOld(key: string): Promise<void> {
     try {
       await this.#write(key, (store) => store.delete(key))
     } catch (error) {
-      if (!isTimeout(error)) this.#stale.delete(key)
+      if (!isLostInOutage(error)) this.#stale.delete(key)
     }
   }
 
@@ -142,13 +151,17 @@ export class KeyvCache {
   }
 
   /** Keyv 5 reports a failed write only to a listener for `error`. */
-  #warn(error: unknown): void {
+  #warn(error: unknown, call = 'a write to'): void {
     if (libraryNow() < this.#quietUntil) return
     this.#quietUntil = libraryNow() + WARNING_PAUSE_MS
-    // That error names the key, which may be a secret.
-    const reason = codeOf(error) === 'QUOTA_EXCEEDED' ? 'it is full' : reasonOf(error)
     warn(
-      `a write to the cache ${this.#path} has failed: ${reason}. This warning comes at most once a minute`,
+      `${call} the cache ${this.#path} has failed: ${withoutKey(error)}. This warning comes at most once a minute`,
     )
   }
+}
+
+/** Some errors name the key, which may be a secret. */
+function withoutKey(error: unknown): string {
+  if (codeOf(error) === 'QUOTA_EXCEEDED') return 'it is full'
+  return reasonOf(error).replace(/^the key .* (has \d+ characters)/s, 'the key $1')
 }

@@ -2,6 +2,7 @@
 /** The entry point of `vivarium/adapters/keyv`: a storage adapter for Keyv 5 and 6. */
 import { EventEmitter } from 'node:events'
 import { badArguments, checkBoolean, checkOptions } from '../app/api/arguments.js'
+import { microtask } from '../app/api/microtask.js'
 import { warn } from '../app/api/warning.js'
 import { storeTtlOf } from './backend.js'
 import type { BackendOptions } from './backend.js'
@@ -50,10 +51,13 @@ export class KeyvStore extends EventEmitter {
     checkBoolean('evict', evict)
     this.#path = path
     this.#cache = new KeyvCache(session, path, { maxKeys, timeout, sync, evict })
-    // Each Keyv adds a listener for `error` before it sets its namespace.
+    // Each Keyv adds a listener for `error`, and sets its namespace in the same turn.
     this.on('newListener', (name: unknown) => {
-      if (name === 'error' && this.#knowsNamespace && this.listenerCount(name) > 0)
-        this.#earlierPrefixes.add(this.#prefix)
+      const prefix = this.#prefix
+      const isFurther = name === 'error' && this.#knowsNamespace && this.listenerCount(name) > 0
+      if (!isFurther || this.#earlierPrefixes.has(prefix)) return
+      this.#earlierPrefixes.add(prefix)
+      microtask(() => this.#prefix === prefix && this.#earlierPrefixes.delete(prefix))
     })
   }
 

@@ -1,14 +1,19 @@
 /** The requests of one socket.io server that wait for the answers of other servers. */
 // The timeouts belong to socket.io, so they run in its time. A session may have another time.
 import timers from 'node:timers'
+import { Deferred } from '../app/api/deferred.js'
 import { TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
+
+/** A shutdown does not wait longer for answers. Acknowledgements of clients may have a timeout of minutes. */
+const WAIT_MS_MAX = 2000
 
 interface Request {
   /** For each server, the number of answers that it still owes. */
   readonly owed: Map<string, number>
   readonly onAnswer: (answer: Message) => void
   readonly end: () => void
+  readonly ended: Promise<number>
 }
 
 export class Requests {
@@ -25,17 +30,28 @@ export class Requests {
     timeoutMs: number | undefined,
     onAnswer: (answer: Message) => void,
   ): Promise<number> {
-    return new Promise((resolve) => {
-      const owed = new Map(uids.map((uid) => [uid, 1]))
-      const end = (): void => {
-        timers.clearTimeout(timer)
-        this.#open.delete(requestId)
-        resolve(owed.size)
-      }
-      const timer = timers.setTimeout(end, timeoutMs)
-      this.#open.set(requestId, { owed, onAnswer, end })
-      if (owed.size === 0) end()
-    })
+    const owed = new Map(uids.map((uid) => [uid, 1]))
+    const ending = new Deferred<number>()
+    const end = (): void => {
+      timers.clearTimeout(timer)
+      this.#open.delete(requestId)
+      ending.resolve(owed.size)
+    }
+    const timer = timers.setTimeout(end, timeoutMs)
+    this.#open.set(requestId, { owed, onAnswer, end, ended: ending.promise })
+    if (owed.size === 0) end()
+    return ending.promise
+  }
+
+  /** Resolves when the requests that are open now have ended, or after `WAIT_MS_MAX`. */
+  async whenIdle(): Promise<void> {
+    const late = new Deferred<void>()
+    const timer = timers.setTimeout(() => late.resolve(), WAIT_MS_MAX)
+    await Promise.race([
+      Promise.all([...this.#open.values()].map(({ ended }) => ended)),
+      late.promise,
+    ])
+    timers.clearTimeout(timer)
   }
 
   /** The ids of the requests that wait for this server. */

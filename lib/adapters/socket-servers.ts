@@ -101,6 +101,9 @@ export class SocketServers {
       await membership?.leave().catch(this.#report)
       this.#users -= 1
       if (this.#users > 0) return
+      // A listener for `disconnect` may have made a request. Its answers come through the subscription.
+      await this.#requests.whenIdle()
+      if (this.#users > 0) return
       this.#closing.abort()
       this.#link?.group.close()
     }
@@ -208,7 +211,7 @@ export class SocketServers {
     const roomBytes = Math.min(MESSAGE_BYTES_MAX, roomBytesOf(session))
     if (fits(text, roomBytes)) return outbox.publish(text)
     const hasOld = (to === undefined ? this.#others(message.nsp) : [to]).some(isOld)
-    // An old server would also use the room that a client leaves spare.
+    // An old server cannot join parts. So it gets a message whole if that fits into a request at all.
     const requestBytes = session.hasWholeTree ? Infinity : session.origin.requestBytesMax
     if (hasOld && fits(text, Math.min(MESSAGE_BYTES_MAX, requestBytes))) return outbox.publish(text)
     await Promise.all(divide(message, text, to, roomBytes).map((part) => outbox.publish(part)))

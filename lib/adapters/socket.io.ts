@@ -25,8 +25,8 @@ export interface AdapterOptions {
 type AdapterClass = new (namespace: Namespace, servers: SocketServers) => Peer.Adapter
 
 /**
- * Each call goes to the other servers, and then socket.io's own adapter makes it at once for the own clients. In this
- * order, the calls that listeners make meanwhile come later at all servers.
+ * Each call goes to the other servers, and then socket.io's own adapter makes it at once for the own clients. A listener
+ * may make further calls during that second step. The other servers then get those after the first one.
  */
 function extend(BuiltIn: typeof Peer.Adapter): AdapterClass {
   return class VivariumAdapter extends BuiltIn {

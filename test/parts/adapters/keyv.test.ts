@@ -232,3 +232,31 @@ test.serial('the stored keys and values are those of 0.2.0', async (t) => {
     keys.map((key) => [key, '{"value":1}']),
   )
 })
+
+test.serial(
+  'a clear that is the first call of its store is repeated after an outage',
+  async (t) => {
+    const [a, b, world] = await start(t)
+    const near = new KeyvStore(a, '/k')
+    await near.set('key', 'old')
+    await b.sync()
+    await world.partition([1], [2])
+    await t.throwsAsync(new KeyvStore(b, '/k', IMPATIENT).clear(), {
+      name: 'TimeoutError',
+      any: true,
+    })
+    await world.heal()
+    await world.advance(10_000)
+    t.is(await near.get('key'), undefined)
+  },
+)
+
+test.serial("a program's own listener does not count as a second Keyv", async (t) => {
+  const [a] = await start(t)
+  const store = new KeyvStore(a, '/k')
+  const keyv = keyvOf(5, store)
+  store.on('error', () => undefined)
+  await keyv.get('key')
+  keyv.namespace = 'other'
+  await t.notThrowsAsync(store.clear())
+})

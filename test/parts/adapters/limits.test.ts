@@ -56,3 +56,17 @@ test('a hit that one maximum has refused counts for a greater one', async (t) =>
   await countAfter(store, 'incr incr incr')
   t.is(await countAfter(store, 'incr', 5), 4)
 })
+
+test('a decrement of a key without hits does not take back the next hit', async (t) => {
+  const store = new RateLimitStore((await scene(t)).sessions[0], '/limits')
+  await Promise.all([store.decrement('key'), store.increment('key')])
+  t.like(await store.get('key'), { totalHits: 1 })
+})
+
+test('a key is refused from memory while another one is reset', async (t) => {
+  const store = new RateLimitStore((await scene(t)).sessions[0], '/limits')
+  store.init({ windowMs: HOUR_MS, limit: 1 })
+  await store.increment('key')
+  await Promise.all([store.resetKey('other'), store.increment('key')])
+  t.like(await store.get('key'), { totalHits: 1 })
+})

@@ -526,3 +526,11 @@ test('a program that emits and drains ends by itself, without io.close', async (
   const child = Child.start(t, '--input-type=module', args, { cwd: rootPath() })
   t.is((await child.end()).code, 0)
 })
+
+test('a request that is open at `io.close` gets its answer', async (t) => {
+  const [a, b] = await start(t)
+  await b.client()
+  const fetching = a.io.fetchSockets()
+  await a.io.close()
+  t.is((await fetching).length, 1)
+})
