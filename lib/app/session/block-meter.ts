@@ -24,6 +24,7 @@ export class BlockMeter implements Clock {
   #runMono: number
   /** The latest long block. */
   #block: Block | undefined
+  #reported: Block | undefined
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -55,17 +56,19 @@ export class BlockMeter implements Clock {
     if (this.#timers.delete(timer as Timer)) this.#clock.clearTimer((timer as Timer).handle)
   }
 
-  /**
-   * Warns if a block has caused the expiry of a session. Sessions that expire together share the warning.
-   *
-   * @param leaseUntil The end of that session's lease, by the monotonic clock.
-   */
-  onExpiry(timeoutMs: number, leaseUntil: number): void {
+  /** True if the latest block explains why the lease of a session has ended. */
+  explains(timeoutMs: number, leaseUntil: number): boolean {
     this.#measure()
     const block = this.#block
-    if (block === undefined || block.lateMs < timeoutMs / 2) return
-    if (block.endMono < leaseUntil - timeoutMs / 2) return
-    this.#block = undefined
+    if (block === undefined || block.lateMs < timeoutMs / 2) return false
+    return block.endMono >= leaseUntil - timeoutMs / 2
+  }
+
+  /** Warns if a block has caused the expiry of a session. Sessions that expire together share the warning. */
+  onExpiry(timeoutMs: number, leaseUntil: number): void {
+    const block = this.explains(timeoutMs, leaseUntil) ? this.#block : undefined
+    if (block === undefined || block === this.#reported) return
+    this.#reported = block
     const seconds = (ms: number): string => (ms / 1000).toFixed(1)
     warn(
       `a session has expired, because this thread was blocked or its process was paused for up to ${seconds(block.longestMs)} s. ` +

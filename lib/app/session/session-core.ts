@@ -169,6 +169,11 @@ export class SessionCore implements ViewSession, WatchOwner {
       : this.#reportedState
   }
 
+  /** True if a blocked thread is the reason why the lease has ended. */
+  get wasBlocked(): boolean {
+    return !this.#hasLease && this.#host.blocks.explains(this.timeoutMs, this.leaseUntil)
+  }
+
   get #hasLease(): boolean {
     const { clock, isGone } = this.#host
     return this.#id !== 0 && !isGone && this.lease.alive(clock.mono(), clock.wall())

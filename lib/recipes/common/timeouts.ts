@@ -106,10 +106,12 @@ export class SharingCall<T> extends Deferred<T> {
 /** One request for several calls. If all of them have timeouts, the last one that ends withdraws it. */
 export class SharedRequest {
   readonly #withdrawal: Withdrawal | undefined
+  readonly #isWrite: boolean
   #calls: number
   #sending: Promise<unknown> | undefined
 
-  constructor(calls: readonly Pick<SharingCall<unknown>, 'isTimed' | 'request'>[]) {
+  constructor(calls: readonly Pick<SharingCall<unknown>, 'isTimed' | 'request'>[], isWrite = true) {
+    this.#isWrite = isWrite
     this.#calls = calls.length
     if (calls.length > 0 && calls.every(({ isTimed }) => isTimed))
       this.#withdrawal = new Withdrawal()
@@ -129,7 +131,10 @@ export class SharedRequest {
   }
 
   leave(reason: unknown, reject: (error: unknown) => void): void {
-    const late = (): void => reject(outcomeUnknown('it was aborted after it had been sent', reason))
+    const late = (): void =>
+      reject(
+        this.#isWrite ? outcomeUnknown('it was aborted after it had been sent', reason) : reason,
+      )
     this.#calls -= 1
     if (this.#calls > 0 || this.#withdrawal === undefined) return late()
     this.#withdrawal.abort(reason)

@@ -41,7 +41,7 @@ export interface RateLimiterOptions {
   readonly limit: number
   /** The length of the interval in ms. */
   readonly interval: number
-  /** If the keys of `consume` have no more room, the oldest ones are forgotten. Default: a new key rejects. */
+  /** If the keys of `consume` have no more room, those that came first are forgotten. Default: a new key rejects. */
   readonly evict?: boolean | undefined
 }
 
@@ -164,6 +164,7 @@ export class RateLimiter {
   #keys(): SharedKeys {
     if (this.#shared?.isOpen !== true)
       this.#shared = SharedKeys.of(this.#session, this.path, 'limits')
+    if (this.#evicts) this.#shared.copy.room.markEvicting()
     return this.#shared
   }
 

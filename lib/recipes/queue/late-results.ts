@@ -9,8 +9,8 @@ import { leave } from '../common/entry.js'
 import { isLostWithSession } from '../common/session-life.js'
 import { withTimeout } from '../common/timeouts.js'
 import { multiInFolders } from './queue-folders.js'
-import type { Lapse, LockedPlace } from './queue-item.js'
-import { hasMarkAfter, noteSurvival } from './queue-mark.js'
+import type { LockedPlace } from './queue-item.js'
+import { noteSurvival } from './queue-mark.js'
 
 /** Other processes finish most of the remembered items, and this one does not learn of that. */
 const SUCCESSES_MAX = 1000
@@ -30,19 +30,16 @@ export class LateResults {
     return this.#successes.delete(czxid)
   }
 
-  /** The consumer has resolved. Never rejects. */
-  onResolved(place: LockedPlace, { mayHaveStopped, mayBeFenced }: Lapse): Promise<void> {
-    if (mayHaveStopped) return this.onFailed(place)
+  /** Never rejects. */
+  onSuccess(place: LockedPlace): Promise<void> {
     return this.#write(place, async (session) => {
-      const isRemoved = await removeUnlessTaken(session, place, mayBeFenced)
-      if (!isRemoved && mayBeFenced) return noteSurvival(session, place.mark.path)
-      if (!isRemoved) this.#remember(place.czxid)
+      if (!(await removeUnlessTaken(session, place))) this.#remember(place.czxid)
       if (place.mark.wasSet) await leave(session, place.mark.path)
     })
   }
 
-  /** The consumer has not done its work, but its process has not died either. Never rejects. */
-  async onFailed(place: LockedPlace): Promise<void> {
+  /** The consumer may not have done its work, but its process has not died either. Never rejects. */
+  async onFailure(place: LockedPlace): Promise<void> {
     if (place.mark.wasSet)
       await this.#write(place, (session) => noteSurvival(session, place.mark.path))
   }
@@ -87,16 +84,11 @@ async function inOwnSession(
   }
 }
 
-/**
- * @param isStrict Also looks for the marks of takers that have come and died.
- * @returns false if another process has taken the item, and has not removed it.
- */
+/** @returns false if another process holds the item, or has failed with it. */
 async function removeUnlessTaken(
   session: Coordinator,
-  { claim: { item }, lock, mark, czxid, token, failures }: LockedPlace,
-  isStrict: boolean,
+  { claim: { item }, lock, czxid, failures }: LockedPlace,
 ): Promise<boolean> {
-  if (isStrict && (await hasMarkAfter(session, mark.path, token))) return false
   const ops = [
     checkSameZnode(item.path, czxid),
     op.create(lock, '', { ephemeral: true }),

@@ -174,10 +174,12 @@ export class Consumption {
     try {
       await this.#callConsumer(item)
       const lapse = item.lapse()
-      if (lapse !== undefined) await this.#unlessEnding(late.onResolved(item.place, lapse))
+      if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place))
+      // A consumer that stops at a loss may just return.
+      if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
       return true
     } catch (error) {
-      if (item.lapse() !== undefined) await this.#unlessEnding(late.onFailed(item.place))
+      if (item.lapse() !== undefined) await this.#unlessEnding(late.onFailure(item.place))
       if (retries !== undefined) {
         await retries.fail(item, error)
         return false

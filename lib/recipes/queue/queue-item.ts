@@ -34,24 +34,17 @@ export interface LockedPlace {
   readonly stored?: Buffer | undefined
 }
 
-/** Why a consumer may have resolved without doing its work, after its item was lost. */
-export interface Lapse {
-  /** It could see the loss. */
-  readonly mayHaveStopped: boolean
-  /** It has read its token, which a later taker makes worthless. */
-  readonly mayBeFenced: boolean
-}
-
 export class QueueItem<S extends Coordinator = DefaultSession> {
   readonly data: Buffer
   /** Used only by `Queue`. */
   readonly place: LockedPlace
   readonly #ownership: Ownership
   #stopping: AbortController | undefined
-  /** True if the ownership has ended while its session was not alive. */
-  #hasLapsed = false
-  /** What the consumer has done to find out about a loss. */
-  readonly #uses = { knowsLoss: false, signal: false, session: false, token: false }
+  /** Why the session was not alive when the ownership ended; `undefined` if it was. */
+  #lapse: 'block' | 'outage' | undefined
+  /** True if the consumer could learn of a loss: by `held`, by a write through `session`, or by a refused `token`. */
+  #mayKnow = false
+  #hasSignal = false
 
   /** Called only by `Queue`. */
   constructor(data: Buffer, place: LockedPlace, onEnd: () => void) {
@@ -59,7 +52,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.place = place
     const { claim, lock, token, mark } = place
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
-      this.#hasLapsed = !claim.session.alive
+      if (!claim.session.alive)
+        this.#lapse = claim.session.scope.core.wasBlocked ? 'block' : 'outage'
       mark.remove()
       claim.giveBack()
       onEnd()
@@ -74,13 +68,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
   get session(): S {
-    this.#uses.session = true
+    this.#mayKnow = true
     return this.place.claim.session as S
   }
 
   /** Fencing token. If another process locks the item later, its token is greater. */
   get token(): number {
-    this.#uses.token = true
+    this.#mayKnow = true
     return this.place.token
   }
 
@@ -95,13 +89,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /** True while no other process can have the item. Once false, it stays false, even if the session survives. */
   get held(): boolean {
     const { held } = this.#ownership
-    this.#uses.knowsLoss ||= !held
+    this.#mayKnow ||= !held
     return held
   }
 
   /** Aborted when the item is lost. */
   get lost(): AbortSignal {
-    this.#uses.signal = true
+    this.#hasSignal = true
     return this.#ownership.lost
   }
 
@@ -122,12 +116,15 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     onAbort(lost, () => callback(lost.reason))
   }
 
-  /** Call it as soon as the consumer has ended. Returns `undefined` unless the item was lost with its lease. Used only by `Queue`. */
-  lapse(): Lapse | undefined {
-    const { knowsLoss, signal, session, token } = this.#uses
-    const mayHaveStopped = knowsLoss || session || (signal && this.#ownership.lost.aborted)
-    const isLost = !this.#ownership.held && this.#ownership.lost.aborted && this.#hasLapsed
-    return isLost ? { mayHaveStopped, mayBeFenced: token } : undefined
+  /**
+   * Tells whether the item was lost with its session's lease. `unnoticed`: a blocked thread was the cause, and the consumer
+   * had no reason to stop its work. Call it as soon as the consumer has ended. Used only by `Queue`.
+   */
+  lapse(): 'unnoticed' | 'noticeable' | undefined {
+    const { lost } = this.#ownership
+    const mayKnow = this.#mayKnow || (this.#hasSignal && lost.aborted)
+    if (this.#ownership.held || !lost.aborted || this.#lapse === undefined) return undefined
+    return this.#lapse === 'block' && !mayKnow ? 'unnoticed' : 'noticeable'
   }
 
   /** Aborts `signal`. Used only by `Queue`. */
@@ -160,7 +157,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    */
   async requeue(options?: RequeueOptions): Promise<void> {
     const delayMs = requeueDelayMs(options)
-    this.#uses.knowsLoss = true
+    this.#mayKnow = true
     if (options?.atEnd !== true && delayMs === 0) return this.#ownership.release()
     if (!this.held) return
     const { session, queue, item } = this.place.claim

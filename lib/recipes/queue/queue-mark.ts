@@ -10,9 +10,8 @@
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { leave } from '../common/entry.js'
-import { fetchChildren, fetchZnode, unlessGone } from '../common/server-reads.js'
+import { fetchZnode, unlessGone } from '../common/server-reads.js'
 import { pathIn } from './queue-folders.js'
 import { MARKS } from '../common/znode-names.js'
 
@@ -110,18 +109,4 @@ export async function countSurvivors(
 ): Promise<number> {
   const stats = marks.map((mark) => session.patient.exists(mark).catch(() => null))
   return (await Promise.all(stats)).filter((stat) => (stat?.version ?? 0) > 0).length
-}
-
-/** True if the item has a mark besides `own` that was set after that zxid. */
-export async function hasMarkAfter(
-  session: Coordinator,
-  own: string,
-  zxid: number,
-): Promise<boolean> {
-  const [folder, ownName] = [parentOf(own), nameOf(own)]
-  await session.patient.sync()
-  const stats = (await fetchChildren(session, folder))
-    .filter((name) => name !== ownName && markedItem(name) === markedItem(ownName))
-    .map((name) => session.patient.exists(joinPath(folder, name)))
-  return (await Promise.all(stats)).some((stat) => stat !== null && stat.czxid > zxid)
 }

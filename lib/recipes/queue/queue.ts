@@ -178,7 +178,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   /**
    * Processes items, up to `concurrency` at a time. Each is locked while the consumer processes it, and removed when the
    * consumer has resolved. If the lock is lost meanwhile, `consume` continues with the next item. The success still counts
-   * if the consumer could not see the loss, and no other process has taken the item.
+   * if a blocked thread has caused the loss, the consumer could not see it, and no other process holds the item.
    *
    * If the consumer throws or exceeds its `timeout`, the item is unlocked and `consume` rejects with that error. With the
    * option `attempts`, `consume` continues instead, and the item is tried again after a delay. It becomes a dead letter

@@ -178,7 +178,7 @@ export class Retries {
     const data = item.storedData()
     await mark.removeWith((unmarking) =>
       this.#session.patient.multi([
-        checkSameZnode(lock, item.token),
+        checkSameZnode(lock, item.place.token),
         op.setData(item.path, data),
         ...unmarking,
       ]),
@@ -201,7 +201,7 @@ export class Retries {
   /** Keeps only the lock. Thousands of items may wait, and an ownership for each would make the session's end slow. */
   #keep(item: QueueItem<Coordinator>, ms: number): void {
     if (!item.surrender()) return
-    const lock = { path: item.place.lock, czxid: item.token }
+    const lock = { path: item.place.lock, czxid: item.place.token }
     const timer = this.#session.clock.setTimer(ms, () => this.#unlock(lock))
     this.#kept.set(lock, timer)
   }

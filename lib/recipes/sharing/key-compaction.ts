@@ -4,6 +4,7 @@
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { assert } from '../../core/base/assert.js'
+import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
@@ -73,6 +74,21 @@ export async function endHold(place: KeysPlace, { table, logBytes }: KeyCopy): P
       await send(place, [checkSameZnode(lock, stat.czxid), op.delete(lock)])
   } catch {
     // The lock is gone, or the calls of the application report the error.
+  }
+}
+
+/** Deletes all keys without reading them. Other processes take that for a deletion by hand. */
+export async function deleteZnodes(place: KeysPlace): Promise<void> {
+  const { session, path } = place
+  for (let names; (names = listKeysZnodes(place)).length > 0;) {
+    const ops = names.map(({ name }) => op.delete(joinPath(path, name)))
+    try {
+      for (const multi of multisOf(session, [], ops))
+        await send({ ...place, session: session.patient }, multi)
+      return
+    } catch (error) {
+      if (codeOf(error) !== 'NO_NODE') throw error
+    }
   }
 }
 

@@ -140,6 +140,11 @@ export class KeyCopy {
     return [scope.core.auth, znode?.czxid, znode?.aversion]
   }
 
+  /** True if the keys do not fit into this process's heap. */
+  get isOverflowing(): boolean {
+    return this.tryRead() === undefined && this.#overflow !== undefined
+  }
+
   /** True if an import has not kept the path's sequence number. New batches would not count until a compaction. */
   get isMisplaced(): boolean {
     return this.tryRead() !== undefined && nextPosition(this.#place) <= this.position
@@ -299,6 +304,7 @@ export class KeyCopy {
       this.room.count(undefined)
       throw error
     }
+    this.#overflow = undefined
     this.#tree = tree
     this.isLoaded = true
     folder?.checkPosition(this.position)

@@ -3,7 +3,7 @@
  * and each leaves room for the others. The writer decides, so the limits are no part of the stored format.
  *
  * All sets together have a share of the state's limit, and a share of the thread's heap. One set may take two thirds of
- * what the others have left of each.
+ * what the others have left of each. A set that evicts takes less, so that the others can still grow.
  */
 import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -23,8 +23,9 @@ const DECODED_SHARE = 0.15
 const GROWN_FULLNESS = 9 / 8
 /** An eviction ends at this fullness, so that not every batch needs one. */
 const EVICTED_FULLNESS = 0.99
-/** A set may take this much, however large the others are. */
+/** A set may take this much, and one that evicts this share, unless all sets together are beyond `GROWN_FULLNESS`. */
 const BYTES_MIN = 64 * 1024
+const EVICTING_SHARE_MIN = 1 / 16
 const WARNING_FULLNESS = 0.8
 /** Below this fullness, the warnings can come again. */
 const CALM_FULLNESS = 0.7
@@ -44,19 +45,26 @@ interface Measure {
   readonly describe: () => string
 }
 
+/** The bytes of several sets. */
+interface Sum {
+  all: number
+  evicting: number
+}
+
 /** The sets of this thread whose heap has a limit. */
-const thread = { rooms: new Set<KeyRoom>(), heapBytes: 0, decodedBytes: 0 }
-/** The bytes of all sets of a session. */
-const sessions = new WeakMap<object, { bytes: number }>()
+const thread = { rooms: new Set<KeyRoom>(), heap: { all: 0, evicting: 0 }, decodedBytes: 0 }
+/** The bytes of each session's sets in the state. */
+const sessions = new WeakMap<object, Sum>()
 
 export class KeyRoom {
   readonly #place: KeysPlace
-  readonly #session: { bytes: number }
+  readonly #state: Sum
   #table: KeyTable | undefined
   /** What this set has added to the sums. */
   #counted: Size = { bytes: 0, heapBytes: 0 }
   /** The growth by commands that are on their way. */
   readonly #coming: Size = { bytes: 0, heapBytes: 0 }
+  #evicts = false
   #hasWarned = false
   #hasRefused = false
   #isClosed = false
@@ -64,8 +72,20 @@ export class KeyRoom {
   constructor(place: KeysPlace) {
     const { target } = place.session.scope
     this.#place = place
-    this.#session = sessions.get(target) ?? { bytes: 0 }
-    sessions.set(target, this.#session)
+    this.#state = sessions.get(target) ?? { all: 0, evicting: 0 }
+    sessions.set(target, this.#state)
+  }
+
+  /** True if an object of this process uses the keys with the option `evict`. */
+  get evicts(): boolean {
+    return this.#evicts
+  }
+
+  markEvicting(): void {
+    if (this.#evicts) return
+    this.#addToSums(-1)
+    this.#evicts = true
+    this.#addToSums(1)
   }
 
   /**
@@ -79,16 +99,16 @@ export class KeyRoom {
     const bytes = table?.bytes ?? 0
     const heapBytes = roomBytes === Infinity ? 0 : (table?.heapBytes ?? 0)
     const hasGrown = heapBytes > this.#counted.heapBytes
-    this.#session.bytes += bytes - this.#counted.bytes
-    thread.heapBytes += heapBytes - this.#counted.heapBytes
+    this.#addToSums(-1)
     this.#counted = { bytes, heapBytes }
+    this.#addToSums(1)
     this.#table = table
     if (heapBytes > 0) thread.rooms.add(this)
     else thread.rooms.delete(this)
     // The others must go on, so only the largest set gives up.
-    if (!hasGrown || thread.heapBytes <= roomBytes) return
+    if (!hasGrown || thread.heap.all <= roomBytes) return
     if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
-    const message = `the keys of ${this.#place.path} do not fit into the ${mebibytes(roomBytes)} of this process's heap: raise --max-old-space-size`
+    const message = `the keys of ${this.#place.path} do not fit into the ${mebibytes(roomBytes)} of this process's heap: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
   }
 
@@ -162,6 +182,24 @@ export class KeyRoom {
     return Math.max(count, 1)
   }
 
+  #addToSums(sign: 1 | -1): void {
+    const { bytes, heapBytes } = this.#counted
+    this.#state.all += sign * bytes
+    thread.heap.all += sign * heapBytes
+    if (!this.#evicts) return
+    this.#state.evicting += sign * bytes
+    thread.heap.evicting += sign * heapBytes
+  }
+
+  /** Returns the limit for new keys, of a share that all sets have together. */
+  #limitOf(share: number, { all, evicting }: Sum, ownBytes: number): number {
+    // A set that does not evict gets a new key only while half its size is unused. The rest lets it grow.
+    const spare = this.#evicts ? 0.75 * (all - evicting) : 0
+    const least = this.#evicts ? EVICTING_SHARE_MIN * share : BYTES_MIN
+    const limit = OWN_SHARE * (share - (all - ownBytes) - spare)
+    return Math.max(limit, all < GROWN_FULLNESS * share ? least : 1)
+  }
+
   /** The heap that the tree has left. */
   get #heapRoomBytes(): number {
     const { heapBytes, tree } = this.#place.session.scope.core.localState
@@ -176,41 +214,26 @@ export class KeyRoom {
       heapBytes: counted.heapBytes + this.#coming.heapBytes,
     }
     const stateBytes = Math.max(session.origin.stateLimitBytes(), STATE_RESERVE_BYTES)
-    const [bytes, mayGrow] = limitOf(
-      own.bytes,
-      this.#session.bytes - counted.bytes,
-      STATE_SHARE * stateBytes,
-      OWN_STATE_SHARE_MAX * stateBytes,
+    const [state, heap] = [STATE_SHARE * stateBytes, HEAP_SHARE * this.#heapRoomBytes]
+    const ownBytesMax = OWN_STATE_SHARE_MAX * stateBytes
+    const limit = {
+      bytes: Math.min(this.#limitOf(state, this.#state, counted.bytes), ownBytesMax),
+      heapBytes: this.#limitOf(heap, thread.heap, counted.heapBytes),
+    }
+    // The limits fall while other sets grow, so the room of the present keys does not depend on them.
+    const grown = Math.max(
+      own.bytes / ownBytesMax,
+      (this.#state.all + this.#coming.bytes) / state,
+      (thread.heap.all + this.#coming.heapBytes) / heap,
     )
-    const [heapBytes, mayGrowInHeap] = limitOf(
-      own.heapBytes,
-      thread.heapBytes - counted.heapBytes,
-      HEAP_SHARE * this.#heapRoomBytes,
-    )
-    const limit = { bytes, heapBytes }
-    const [inState, inHeap] = [own.bytes / limit.bytes, own.heapBytes / limit.heapBytes]
+    const [inState, inHeap] = [(own.bytes + 1) / limit.bytes, (own.heapBytes + 1) / limit.heapBytes]
     const describe = (): string =>
       inState >= inHeap
         ? `the keys of ${path} take ${own.bytes} bytes; their limit is ${Math.floor(limit.bytes)}, which is at most a fifth of the limit on the state (option 'maxStateBytes')`
         : `the keys of ${path} take ${mebibytes(own.heapBytes)} of the heap; their limit is ${mebibytes(limit.heapBytes)} (flag --max-old-space-size)`
     const fullness = Math.max(inState, inHeap)
-    return { own, limit, fullness, mayGrow: mayGrow && mayGrowInHeap, describe }
+    return { own, limit, fullness, mayGrow: grown < GROWN_FULLNESS, describe }
   }
-}
-
-/**
- * Returns the limit for new keys, and whether the present ones may grow. The limit falls while other sets grow, so the
- * second result does not depend on it.
- */
-function limitOf(
-  ownBytes: number,
-  otherBytes: number,
-  allBytesMax: number,
-  ownBytesMax = OWN_SHARE * allBytesMax,
-): [number, boolean] {
-  const limit = Math.min(OWN_SHARE * (allBytesMax - otherBytes), ownBytesMax)
-  const fullness = Math.max(ownBytes / ownBytesMax, (ownBytes + otherBytes) / allBytesMax)
-  return [Math.max(limit, BYTES_MIN), fullness < GROWN_FULLNESS]
 }
 
 function mebibytes(bytes: number): string {

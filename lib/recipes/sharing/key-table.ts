@@ -54,8 +54,9 @@ export type OnChange = (before: Row | undefined, after: Row | undefined) => void
 export const KEY_UNITS_MAX = 1024
 /** The approximate bytes of a row in a checkpoint, without its key and value. */
 const ROW_BYTES = 40
-/** The same in the heap, with its version, its expiry and its places in the maps. */
-const ROW_HEAP_BYTES = 360
+/** The same in the heap, with its version and its place in the map. An expiry takes further bytes. */
+const ROW_HEAP_BYTES = 220
+const EXPIRY_HEAP_BYTES = 140
 /** V8 stores a string with such a character in two bytes for each unit. */
 const WIDE = /[\u0100-\uFFFF]/
 const NOT_PLAIN = /[^ !#-[\]-~]/
@@ -119,7 +120,8 @@ export class KeyTable {
     version = this.#version,
   ): void {
     const bytes = ROW_BYTES + lengthOf(key) + lengthOf(value)
-    const heapBytes = ROW_HEAP_BYTES + heapBytesOf(key) + heapBytesOf(value)
+    const ownBytes = ROW_HEAP_BYTES + (expiresAt === Infinity ? 0 : EXPIRY_HEAP_BYTES)
+    const heapBytes = ownBytes + heapBytesOf(key) + heapBytesOf(value)
     this.bytes += bytes - (before?.bytes ?? 0)
     this.heapBytes += heapBytes - (before?.heapBytes ?? 0)
     // The Map keeps its first string for the key. Another one would double the memory.
@@ -206,9 +208,10 @@ export class KeyTable {
     const points = typeof row?.value === 'object' ? (row.value as number[]) : []
     const consumption = judge(points, this.time, count, limit, intervalMs)
     if (!consumption.allowed) return consumption
+    const { length } = points
     addPoints(points, this.time, count, intervalMs)
-    // Most keys never get a second pair, and `push` has made room for eight.
-    this.#putPoints(row, key, points.length === 2 ? points.slice() : points)
+    // `push` leaves space for eight more pairs, which most keys never get.
+    this.#putPoints(row, key, points.length > length ? points.slice() : points)
     return consumption
   }
 
@@ -260,14 +263,15 @@ export function growthOf([, key, value]: Command): Pick<Row, 'bytes' | 'heapByte
   const text = typeof value === 'string' ? value : ''
   return {
     bytes: ROW_BYTES + lengthOf(key) + lengthOf(text),
-    heapBytes: ROW_HEAP_BYTES + heapBytesOf(key) + heapBytesOf(text),
+    heapBytes: ROW_HEAP_BYTES + EXPIRY_HEAP_BYTES + heapBytesOf(key) + heapBytesOf(text),
   }
 }
 
 function heapBytesOf(value: Stored): number {
   if (typeof value === 'number') return 0
   if (typeof value === 'string') return WIDE.test(value) ? 2 * value.length : value.length
-  return value.length === 2 ? 64 : 176 + 12 * value.length
+  // The first pairs count from the start, so that a second hit does not grow a key.
+  return 48 + 8 * Math.max(value.length, 12)
 }
 
 function pointsIn(row: Row | undefined): Points {

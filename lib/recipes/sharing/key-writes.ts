@@ -36,7 +36,7 @@ export const SYNC: Command = ['refund', '', 0]
 export type Convert<T> = (result: Result, key: string) => T
 
 export interface CallOptions extends TimeoutOptions {
-  /** For a `take`: if the keys have no room, the oldest ones are deleted. Other commands say that by their room. */
+  /** For a `take`: in a full set, the oldest keys are deleted. Other commands have a negative field `room` for that. */
   readonly evicts?: boolean | undefined
 }
 
@@ -174,14 +174,20 @@ export class KeyWrites {
     const sending = writes.length > 0 ? this.#send(writes, false) : undefined
     if (writes.length < calls.length) {
       const syncs = calls.filter(({ command }) => command === SYNC)
+      const request = new SharedRequest(
+        syncs.map(({ answer }) => answer),
+        false,
+      )
       try {
         // The batch may have to be sent again. So its own answer must come first.
-        await Promise.all([sending, scope.core.held.overtake(() => patient.sync())])
+        const sync = (signal: AbortSignal | undefined): Promise<unknown> =>
+          scope.core.held.overtake(() => patient.sync('/', { signal }))
+        await Promise.all([sending, request.send(sync)])
         this.#copy.checkAccess()
         if (this.#place.folder !== undefined) await this.#catchUp()
         for (const call of syncs) settle(call, true)
       } catch (error) {
-        this.#reject(syncs, error)
+        if (!request.isAbandoned) this.#reject(syncs, error)
       }
     }
     await sending
@@ -306,8 +312,8 @@ export class KeyWrites {
   }
 
   /**
-   * In a full set, the commands that evict get the number of keys that fit as their room. So all processes evict the same
-   * keys, also those of an earlier release. A `take` has no room, so a key that exists only for a moment evicts for it.
+   * In a full set, the commands that evict get the number of keys that fit in their field `room`. So all processes evict the same
+   * keys, also those of an earlier release. A `take` lacks that field. So its batch first adds a key with the field, and deletes it.
    */
   #commandsOf(calls: readonly Call[]): Command[] {
     const commands = calls.map(({ command }) => command)

@@ -11,7 +11,7 @@ import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
-import { compact, dropAnswers, endHold } from './key-compaction.js'
+import { compact, deleteZnodes, dropAnswers, endHold } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KeyReaders } from './key-readers.js'
@@ -95,6 +95,23 @@ export class SharedKeys {
     return new SharedKeys({ ...place, folder: new KeyFolder(session, path, lockPath(place)) })
   }
 
+  /** Deletes all keys, also if they do not fit into the heap. */
+  deleteAll(): Promise<void> {
+    return deleteZnodes(this.#place)
+  }
+
+  /** A process that cannot read the keys cannot evict only the oldest. Never rejects. */
+  async #evictAll(): Promise<void> {
+    if (this.#compaction !== undefined) return
+    const { path } = this.#place
+    if (!this.#isWarned)
+      warn(`the keys of ${path} do not fit into this process's heap, and are all evicted`)
+    this.#isWarned = true
+    this.#compaction = this.deleteAll().catch(() => undefined)
+    await this.#compaction
+    this.#compaction = undefined
+  }
+
   get #isWanted(): boolean {
     return this.writes.isBusy || this.copy.listeners.size > 0 || !this.readers.isEmpty
   }
@@ -109,6 +126,7 @@ export class SharedKeys {
       this.copy.read()
       if (session.alive && !session.draining) this.#check()
     } catch {
+      if (this.copy.room.evicts && this.copy.isOverflowing) void this.#evictAll()
       // The calls of the application report why the znodes cannot be read.
       if (!this.#isWanted && this.#compaction === undefined) this.#close()
     }

@@ -1,4 +1,5 @@
 /** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
+import { isWithdrawal } from '../../app/api/abort.js'
 import { explain } from '../../core/base/explanation.js'
 import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import {
@@ -16,6 +17,7 @@ import { Listeners } from '../../app/api/listeners.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
+import { abortable } from '../common/requests.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
@@ -161,12 +163,11 @@ export class Store<T = unknown> {
   }
 
   values(): IterableIterator<T> {
-    return Array.from(this.entries(), ([, value]) => value).values()
+    return this.#decodeEach(this.#rows(), (_, value) => value)
   }
 
   entries(): IterableIterator<[string, T]> {
-    const all = this.#rows().map((row) => [row.key, this.#valueOf(row)])
-    return all.filter((entry): entry is [string, T] => entry[1] !== undefined).values()
+    return this.#decodeEach(this.#rows(), (key, value) => [key, value])
   }
 
   [Symbol.iterator](): IterableIterator<[string, T]> {
@@ -234,7 +235,12 @@ export class Store<T = unknown> {
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
-          const next = await change(this.#valueOf(row))
+          const changing = Promise.resolve(change(this.#valueOf(row)))
+          const next = await abortable(
+            changing,
+            isWithdrawal(signal) ? signal : undefined,
+            () => undefined,
+          )
           const command: Command =
             next === undefined
               ? ['delete', key, condition]
@@ -275,6 +281,9 @@ export class Store<T = unknown> {
   clear(options?: TimeoutOptions): Promise<void> {
     return attempt(() => {
       checkOptions(options, CALL_OPTIONS)
+      const shared = this.#keys()
+      if (shared.copy.isOverflowing)
+        return writing(this.#session, this.path, undefined, shared.deleteAll())
       return this.#submit(['clear', ''], () => undefined, options)
     })
   }
@@ -331,6 +340,7 @@ export class Store<T = unknown> {
 
   #keys(): SharedKeys {
     if (!this.#shared.isOpen) this.#shared = SharedKeys.of(this.#session, this.path, 'store')
+    if (this.#room < 0) this.#shared.copy.room.markEvicting()
     if (!this.#session.hasWholeTree) this.#claim ??= this.#shared.readers.add()
     return this.#shared
   }
@@ -361,6 +371,25 @@ export class Store<T = unknown> {
     const { rows } = copy.read()
     const now = copy.now()
     return [...rows.values()].filter(({ expiresAt }) => expiresAt > now)
+  }
+
+  /** Decodes one value at a time, because the heap may have no room for all of them. */
+  #decodeEach<R>(
+    rows: readonly Row[],
+    resultOf: (key: string, value: T) => R,
+  ): IterableIterator<R> {
+    const stored = rows.map(({ value }) => value)
+    // A write changes its row in place.
+    const valueAt = (row: Row, index: number): T | undefined =>
+      row.value === stored[index]
+        ? this.#valueOf(row)
+        : this.#decode({ ...row, value: stored[index]! })
+    return (function* () {
+      for (const [index, row] of rows.entries()) {
+        const value = valueAt(row, index)
+        if (value !== undefined) yield resultOf(row.key, value)
+      }
+    })()
   }
 
   #encode(value: unknown): number | string {

@@ -150,7 +150,8 @@ class Publisher {
       else if (this.#audience?.onMissing() === 'nobody')
         for (const { answer } of batch.messages) answer.resolve()
       else (this.#held ??= { refused: new Map(), later: new Set() }).refused.set(batch, error)
-      const refusal = await creation
+      // In an outage the creation does not end, and would keep each batch that has timed out.
+      const refusal = batch.request?.isAbandoned === true ? undefined : await creation
       if (refusal !== undefined && this.#held?.refused.delete(batch) === true)
         this.#reject(batch, refusal)
     }

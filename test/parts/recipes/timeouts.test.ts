@@ -142,3 +142,14 @@ test('a timeout must be a number of ms', async (t) => {
     for (const code of await Promise.all(calls.map(codeOf))) t.is(code, 'BAD_ARGUMENTS')
   }
 })
+
+test('`update` times out while its function runs', async (t) => {
+  const { world, other } = await simulated(t)
+  const store = new Store(other, '/store')
+  const slow = (): Promise<number> => world.advance(5000).then(() => 1)
+  const begun = world.now
+  t.like(await reasonOf(store.update('key', slow, { timeout })), { name: 'TimeoutError' })
+  t.is(Math.round(world.now - begun), timeout)
+  await world.advance(6000)
+  t.false(store.has('key'))
+})

@@ -103,6 +103,19 @@ test.serial('a job that stops at its signal runs again', async (t) => {
   )
 })
 
+test.serial('a job that gives up in an outage runs again', async (t) => {
+  const { world, session, consume, runs } = await start(t, 'replica')
+  void consume(async () => {
+    if (runs() > 1) return
+    await world.partition([1, 2], [3])
+    await world.until(() => !session.alive)
+  })
+  await world.advance(JOB_MS)
+  await world.heal()
+  await world.advance(JOB_MS)
+  t.is(runs(), 2)
+})
+
 for (const isFenced of [false, true]) {
   const title = isFenced
     ? 'runs again if it has used its token'

@@ -80,22 +80,69 @@ for (const kind of ['replica', 'client'] as const) {
   })
 }
 
+test.serial('further hits of strangers do not lock the present users out', async (t) => {
+  const { world, session } = await start(t, 'replica')
+  const limiter = new RateLimiter(session, '/limits', { ...RATE, limit: 100 })
+  await limiter.consume('regular')
+  const keys = await flood((key) => limiter.consume(key))
+  for (let round = 0; round < 10; round++) {
+    await world.advance(10)
+    t.is(await flood((key) => limiter.consume(key), keys), keys)
+  }
+  t.like(await limiter.consume('regular'), { allowed: true })
+})
+
+test.serial('limiters that evict leave room for new logins', async (t) => {
+  const { session } = await start(t, 'replica')
+  const logins = new Store(session, '/logins')
+  await flood((key) => logins.set(key, 1), 4000)
+  for (const path of ['/first', '/second']) {
+    const limiter = new RateLimiter(session, path, { ...RATE, evict: true })
+    await flood((key) => limiter.consume(key), 4000)
+  }
+  t.true(await logins.set('new', 1))
+})
+
+test.serial('very many small stores share the limit', async (t) => {
+  const { session } = await start(t, 'replica')
+  let keys = 0
+  for (let n = 0; n < 100; n++) {
+    const store = new Store(session, `/tenants/${n}`)
+    keys += await flood((key) => store.set(key, 1), 200)
+  }
+  t.true(keys < 13_000, `${keys} keys`)
+})
+
+for (const evict of [false, true]) {
+  const title = evict ? 'evicts them all' : 'can clear them'
+  test.serial(`a process whose heap is too small for the keys ${title}`, async (t) => {
+    const { world, other, client } = await simulated(t)
+    t.teardown(() => client.close())
+    const large = new Store(other, '/store')
+    await flood((key) => large.set(key, 1), 12_000)
+    const small = await new Store(limitHeap(client, 2 * MIB), '/store', { evict }).ready()
+    await (evict ? world.advance(2000) : small.clear())
+    await small.set('key', 1)
+    t.deepEqual([...(await large.ready()).keys()], ['key'])
+  })
+}
+
 test.serial('processes that evict at the same time stay within the limit', async (t) => {
   const { sessions } = await scene(t)
   const stores = sessions.map(
     (one) => new Store(limitHeap(one, 12 * MIB), '/cache', { evict: true }),
   )
   await Promise.all(
-    stores.map((store, index) => flood((key) => store.set(`${index} ${key}`, 1), 8000)),
+    stores.map((store, index) => flood((key) => store.set(`${index} ${key}`, 1), 10_000)),
   )
   const { size } = await stores[0]!.ready()
-  t.true(size > 3000 && size < 7000, `${size} keys`)
+  t.true(size > 5000 && size < 11_000, `${size} keys`)
 })
 
 test.serial('large values evict as many small ones as they need', async (t) => {
   const { session } = await start(t, 'replica')
   const cache = new Store(session, '/cache', { evict: true })
-  await flood((key) => cache.set(key, 1), 6000)
+  await flood((key) => cache.set(key, 1), 8000)
   for (let n = 0; n < 20; n++) await cache.set(`page ${n}`, 'x'.repeat(200_000))
   t.true(cache.size <= 10 && cache.has('page 19'), `${cache.size} keys`)
 })
@@ -132,7 +179,7 @@ test.serial('keys that do not fit into the heap give an error until they are few
   const { world, other, client } = await simulated(t)
   t.teardown(() => client.close())
   const large = new Store(other, '/store')
-  await flood((key) => large.set(key, 1), 8000)
+  await flood((key) => large.set(key, 1), 12_000)
   const small = new Store(limitHeap(client, 2 * MIB), '/store')
   t.like(await reasonOf(small.set('key', 1)), { code: 'QUOTA_EXCEEDED' })
   t.throws(() => small.get('key'), { message: /raise --max-old-space-size/ })
