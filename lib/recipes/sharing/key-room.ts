@@ -19,6 +19,8 @@ const OWN_STATE_SHARE_MAX = 1 / 5
 /** All sets may take this share of the heap's room, and their decoded values `DECODED_SHARE`. */
 const HEAP_SHARE = 0.6
 const DECODED_SHARE = 0.15
+/** A compaction keeps a copy of its set in the heap. One that can wait does so while others take this share. */
+const COMPACTING_SHARE = 1 / 16
 /** The present keys may grow until the shares are exceeded by this factor. So strangers cannot lock their users out. */
 const GROWN_FULLNESS = 9 / 8
 /** An eviction ends at this fullness, so that not every batch needs one. */
@@ -52,7 +54,12 @@ interface Sum {
 }
 
 /** The sets of this thread whose heap has a limit. */
-const thread = { rooms: new Set<KeyRoom>(), heap: { all: 0, evicting: 0 }, decodedBytes: 0 }
+const thread = {
+  rooms: new Set<KeyRoom>(),
+  heap: { all: 0, evicting: 0 },
+  decodedBytes: 0,
+  compactingBytes: 0,
+}
 /** The bytes of each session's sets in the state. */
 const sessions = new WeakMap<object, Sum>()
 
@@ -79,6 +86,17 @@ export class KeyRoom {
   /** True if an object of this process uses the keys with the option `evict`. */
   get evicts(): boolean {
     return this.#evicts
+  }
+
+  get mayCompact(): boolean {
+    return thread.compactingBytes <= COMPACTING_SHARE * this.#heapRoomBytes
+  }
+
+  /** Returns the function to call when the compaction has ended. */
+  beginCompaction(): () => void {
+    const { heapBytes } = this.#counted
+    thread.compactingBytes += heapBytes
+    return () => void (thread.compactingBytes -= heapBytes)
   }
 
   markEvicting(): void {
@@ -108,7 +126,7 @@ export class KeyRoom {
     // The others must go on, so only the largest set gives up.
     if (!hasGrown || thread.heap.all <= roomBytes) return
     if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
-    const message = `the keys of ${this.#place.path} do not fit into the ${mebibytes(roomBytes)} of this process's heap: raise --max-old-space-size, or give them up by deleteRecursive`
+    const message = `the keys of ${this.#place.path} do not fit into the ${sizeText(roomBytes)} of this process's heap: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
   }
 
@@ -229,13 +247,17 @@ export class KeyRoom {
     const [inState, inHeap] = [(own.bytes + 1) / limit.bytes, (own.heapBytes + 1) / limit.heapBytes]
     const describe = (): string =>
       inState >= inHeap
-        ? `the keys of ${path} take ${own.bytes} bytes; their limit is ${Math.floor(limit.bytes)}, which is at most a fifth of the limit on the state (option 'maxStateBytes')`
-        : `the keys of ${path} take ${mebibytes(own.heapBytes)} of the heap; their limit is ${mebibytes(limit.heapBytes)} (flag --max-old-space-size)`
+        ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)} (option 'maxStateBytes')`
+        : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)`
     const fullness = Math.max(inState, inHeap)
     return { own, limit, fullness, mayGrow: grown < GROWN_FULLNESS, describe }
   }
 }
 
-function mebibytes(bytes: number): string {
-  return `${(bytes / 2 ** 20).toFixed(1)} MiB`
+function limitText(bytes: number): string {
+  return bytes > 1 ? `their limit is ${sizeText(bytes)}` : 'other stores have taken the rest'
+}
+
+function sizeText(bytes: number): string {
+  return bytes < 2 ** 20 / 2 ? `${Math.floor(bytes)} bytes` : `${(bytes / 2 ** 20).toFixed(1)} MiB`
 }

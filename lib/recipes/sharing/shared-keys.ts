@@ -158,7 +158,7 @@ export class SharedKeys {
     const isDue = isEmpty
       ? hasLog || expired > 0 || answers.size === 0 || writes.done !== undefined
       : hasLog && isOld
-    if (isDue) void this.#compact()
+    if (isDue && copy.room.mayCompact) void this.#compact()
     else if (expired > 0 && isQuiet) writes.flush()
   }
 
@@ -224,6 +224,7 @@ export class SharedKeys {
   async #compact(): Promise<void> {
     const { session, path } = this.#place
     const endJob = session.jobs.begin({ name: `the compaction of ${path}` })
+    const endCompaction = this.copy.room.beginCompaction()
     this.#compaction = compact(this.#place, this.copy, this.writes.done).catch((error: unknown) => {
       const isRace = ['NODE_EXISTS', 'NO_NODE', 'CONNECTION_LOSS'].includes(codeOf(error) ?? '')
       if (isRace || isExpected(session, undefined, error)) return
@@ -235,6 +236,7 @@ export class SharedKeys {
     })
     await this.#compaction
     this.#compaction = undefined
+    endCompaction()
     endJob()
   }
 
