@@ -167,7 +167,7 @@ export class KeyRoom {
     if (fullness < CALM_FULLNESS && this.#hasWarned) this.#hasWarned = this.#hasRefused = false
     if (fullness >= WARNING_FULLNESS && !this.#hasWarned) {
       this.#hasWarned = true
-      warn(`${describe()}. At the limit, new keys are refused, or replace old ones with 'evict'`)
+      warn(`${describe()}. At the limit, new keys are refused. With 'evict', they replace old ones`)
     }
     if (fullness < 1) return undefined
     const error = refusalError({ code: 'QUOTA_EXCEEDED', message: describe() })
@@ -247,7 +247,7 @@ export class KeyRoom {
     const [inState, inHeap] = [(own.bytes + 1) / limit.bytes, (own.heapBytes + 1) / limit.heapBytes]
     const describe = (): string =>
       inState >= inHeap
-        ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)} (option 'maxStateBytes')`
+        ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)}. A store gets at most a fifth of 'maxStateBytes'`
         : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)`
     const fullness = Math.max(inState, inHeap)
     return { own, limit, fullness, mayGrow: grown < GROWN_FULLNESS, describe }
