@@ -27,6 +27,8 @@ interface Save {
   copy: Login
   ttl: number
   done?: Promise<void>
+  /** The `done` of the last save that creates the login. */
+  creation?: Promise<void>
 }
 
 type Callback<R = void> = (error: Error | null, result?: R) => void
@@ -44,7 +46,7 @@ const DAY_MS = 86_400_000
 /** A touch is written only if it moves the expiry by this share of the lifetime, or by this time. */
 const TOUCH_SHARE = 0.01
 const TOUCH_MS = 60_000
-/** So many failed logouts wait for the end of an outage. Strangers can log out without a login. */
+/** At most this many failed logouts wait for the end of an outage. Strangers can log out without a login. */
 const LATE_LOGOUTS_MAX = 10_000
 
 /**
@@ -107,8 +109,11 @@ export class SessionStore extends Base {
 
   destroy(id: string, callback?: Callback): void {
     const deleting = this.#backend.run(async ({ store }) => void (await store.delete(id)))
+    const creation = this.#saves.get(id)?.creation
     // Few programs look at the error of a logout.
-    deleting.catch((error: unknown) => (isLostInOutage(error) ? this.#destroyLater(id) : undefined))
+    deleting.catch((error: unknown) =>
+      isLostInOutage(error) ? this.#destroyLater(id, creation) : undefined,
+    )
     callBack(deleting, callback)
   }
 
@@ -131,16 +136,24 @@ export class SessionStore extends Base {
     callBack(clearing, callback)
   }
 
-  /** Deletes the login when the outage has ended. Never rejects. */
-  async #destroyLater(id: string): Promise<void> {
+  /**
+   * Deletes the login when the outage has ended, unless this process has created it again since the logout. Never rejects.
+   *
+   * @param earlier The creation that was running at the logout.
+   */
+  async #destroyLater(id: string, earlier: Promise<void> | undefined): Promise<void> {
     if (this.#lateLogouts.has(id) || this.#lateLogouts.size >= LATE_LOGOUTS_MAX) return
     this.#lateLogouts.add(id)
     const { store } = await this.#backend.opening
-    const destroy = (): Promise<unknown> =>
-      store
-        .delete(id, { timeout: Infinity })
-        .catch((error: unknown) => isLostInOutage(error) && destroy())
-    await destroy()
+    for (let known = earlier, isDone = false; !isDone;) {
+      const creation = this.#saves.get(id)?.creation ?? known
+      const isNew = creation !== known
+      known = creation
+      const [outcome] = await Promise.allSettled([
+        isNew ? creation : store.delete(id, { timeout: Infinity }),
+      ])
+      isDone = outcome.status === 'fulfilled' || (!isNew && !isLostInOutage(outcome.reason))
+    }
     this.#lateLogouts.delete(id)
   }
 
@@ -152,17 +165,18 @@ export class SessionStore extends Base {
 
   async #save(id: string, login: Login, copy: Login, ttl: number): Promise<void> {
     const isStored = this.#storedIds.get(login) === id
-    // Only a request's object is marked. A program may use one object of its own for several logins.
+    // `#storedIds` gets only the object of a request. A program may use one object of its own for several logins.
     const isFirst = !isStored && 'req' in login && 'id' in login && login.id === id
     if (isFirst) this.#storedIds.set(login, id)
     const save: Save = Object.assign(this.#saves.get(id) ?? {}, { copy, ttl })
     const earlier = save.done
     const done = this.#backend.run(async ({ store }) => {
       await (isStored ? replace(store, id, save) : store.set(id, copy, { ttl }))
-      // If the first save has failed, this one has found nothing to replace.
+      // If the first save has failed, this one has found nothing to replace. It then throws the error of the first.
       if (isStored && earlier !== undefined && !store.has(id)) await earlier
     })
     save.done = done
+    if (!isStored) save.creation = done
     this.#saves.set(id, save)
     try {
       await done

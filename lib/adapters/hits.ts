@@ -27,8 +27,8 @@ export class Hits {
   readonly #backend: Backend<number>
   /** The number of running calls that lower a count, by key; `undefined` stands for all keys. Memory does not show them yet. */
   readonly #lowering = new Map<string | undefined, number>()
-  /** For each key, the `ready` that its latest `subtract` is waiting for. */
-  readonly #syncs = new Map<string, Promise<unknown>>()
+  /** A `subtract` may have to wait for a sync. Later calls for its key then wait for the same promise, and so keep their order. */
+  readonly #barriers = new Map<string | undefined, Promise<unknown>>()
 
   constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
     checkOptions(options, ['maxKeys', 'timeout', 'evict'])
@@ -40,8 +40,8 @@ export class Hits {
   add(key: string, windowMs: number, ceiling: number): Promise<Window> {
     return this.#backend.run(async ({ store }) => {
       const own = storedKeyOf(key)
-      const syncing = this.#syncs.get(own)
-      if (syncing !== undefined) await syncing
+      const barrier = this.#barrierOf(own)
+      if (barrier !== undefined) await barrier
       const known = windowOf(store, own)
       const isLowered = this.#lowering.has(own) || this.#lowering.has(undefined)
       if (known !== undefined && known.count >= ceiling && !isLowered)
@@ -55,8 +55,10 @@ export class Hits {
   subtract(key: string): Promise<Window | undefined> {
     const own = storedKeyOf(key)
     return this.#lower(own, async (store) => {
+      const barrier = this.#barrierOf(own)
       // This process may lack a hit of another one.
-      if (!windowOf(store, own)?.count || this.#syncs.has(own)) await this.#sync(store, own)
+      if (barrier !== undefined || !windowOf(store, own)?.count)
+        await this.#setBarrier(own, barrier?.then(() => store.ready()) ?? store.ready())
       const known = windowOf(store, own)
       if (known === undefined || known.count === 0) return known
       // A compare-and-set would keep losing against the hits of a busy key.
@@ -78,19 +80,32 @@ export class Hits {
 
   async reset(key: string): Promise<void> {
     const own = storedKeyOf(key)
-    await this.#lower(own, (store) => store.delete(own))
+    await this.#lower(own, async (store) => {
+      const barrier = this.#barrierOf(own)
+      if (barrier !== undefined) await barrier
+      await store.delete(own)
+    })
   }
 
   resetAll(): Promise<void> {
-    return this.#lower(undefined, (store) => store.clear())
+    return this.#lower(undefined, async (store) => {
+      const barriers = [...this.#barriers.values()]
+      this.#barriers.clear()
+      if (barriers.length > 0) await this.#setBarrier(undefined, Promise.all(barriers))
+      await store.clear()
+    })
   }
 
-  #sync(store: Store<number>, key: string): Promise<unknown> {
-    const syncing = store.ready().finally(() => {
-      if (this.#syncs.get(key) === syncing) this.#syncs.delete(key)
+  #barrierOf(key: string): Promise<unknown> | undefined {
+    return this.#barriers.get(key) ?? this.#barriers.get(undefined)
+  }
+
+  #setBarrier(key: string | undefined, until: Promise<unknown>): Promise<unknown> {
+    const barrier = until.finally(() => {
+      if (this.#barriers.get(key) === barrier) this.#barriers.delete(key)
     })
-    this.#syncs.set(key, syncing)
-    return syncing
+    this.#barriers.set(key, barrier)
+    return barrier
   }
 
   async #lower<R>(key: string | undefined, work: (store: Store<number>) => Promise<R>): Promise<R> {

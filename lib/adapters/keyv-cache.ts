@@ -23,7 +23,7 @@ export class KeyvCache {
   readonly #writing = new Map<string, Promise<boolean>>()
   /** Keys whose old value must still be deleted. They count as absent for this object. */
   readonly #stale = new Set<string>()
-  /** Is set when the session is there. */
+  /** `undefined` until the promise of the session has resolved. */
   #store: Store<unknown> | undefined
   #isDeleting = false
   #quietUntil = 0

@@ -16,9 +16,17 @@ import type { RemoteClient, RemoteEnd, RemoteSession } from '../app/view/gateway
 import { isClientHello } from '../shell/tls/acceptor.js'
 import { certifiedOf } from '../shell/tls/subject.js'
 import { wallMs } from '../shell/time/real-time.js'
-import { CONNECT_BYTES_MAX, OUTPUT_BYTES_LIMIT, OUTPUT_BYTES_MAX } from './bounds.js'
-import { GREETING_MS_MAX, LINGER_MS_MAX, STALLED_MS_MAX, WRITE_BYTES } from './bounds.js'
-import { OUTSTANDING_BYTES_MAX, OUTSTANDING_REQUESTS_MAX } from './bounds.js'
+import {
+  CONNECT_BYTES_MAX,
+  OUTPUT_BYTES_LIMIT,
+  OUTPUT_BYTES_MAX,
+  GREETING_MS_MAX,
+  LINGER_MS_MAX,
+  STALLED_MS_MAX,
+  WRITE_BYTES,
+  OUTSTANDING_BYTES_MAX,
+  OUTSTANDING_REQUESTS_MAX,
+} from './bounds.js'
 import type { CloseReason } from './close-reason.js'
 import { RequestProcessor } from './request-processor.js'
 import type { Link } from './request-processor.js'

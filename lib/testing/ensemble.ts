@@ -8,11 +8,19 @@ import { badArguments, describe } from '../app/api/arguments.js'
 import { Session } from '../app/session/session.js'
 import { DEFAULT_TIMING } from '../core/zab/options.js'
 import { Disk } from './disk.js'
-import { checkEnsembleOptions, checkMs } from './ensemble-options.js'
+import {
+  checkEnsembleOptions,
+  checkMs,
+  checkReplicaJoinOptions,
+  checkUntilOptions,
+} from './ensemble-options.js'
 import { performance, wallMs } from '../shell/time/real-time.js'
-import { checkReplicaJoinOptions, checkUntilOptions } from './ensemble-options.js'
-import type { CheckedEnsemble, EnsembleOptions } from './ensemble-options.js'
-import type { ReplicaJoinOptions, UntilOptions } from './ensemble-options.js'
+import type {
+  CheckedEnsemble,
+  EnsembleOptions,
+  ReplicaJoinOptions,
+  UntilOptions,
+} from './ensemble-options.js'
 import type { Flow } from './flow.js'
 import { InMemoryReplica } from './in-memory-replica.js'
 import { Scheduler } from './scheduler.js'

@@ -2,8 +2,13 @@
  * Turns the arguments of a call into the body of a request. It checks and copies them, so that later changes by the
  * application have no effect.
  */
-import { ACL_BYTES_MAX, ACL_ENTRIES_MAX, IDENTITY_UNITS_MAX } from '../../core/base/limits.js'
-import { MULTI_OPERATIONS_MAX, REQUEST_BYTES_MAX } from '../../core/base/limits.js'
+import {
+  ACL_BYTES_MAX,
+  ACL_ENTRIES_MAX,
+  IDENTITY_UNITS_MAX,
+  MULTI_OPERATIONS_MAX,
+  REQUEST_BYTES_MAX,
+} from '../../core/base/limits.js'
 import { PERMS } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import type {

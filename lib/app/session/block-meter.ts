@@ -56,8 +56,13 @@ export class BlockMeter implements Clock {
     if (this.#timers.delete(timer as Timer)) this.#clock.clearTimer((timer as Timer).handle)
   }
 
-  /** True if the latest block explains why the lease of a session has ended. */
-  explains(timeoutMs: number, leaseUntil: number): boolean {
+  /** True if the lease of a session has ended during a long block. */
+  hasEndedLease(timeoutMs: number, leaseUntil: number): boolean {
+    return this.#explains(timeoutMs, leaseUntil) && this.#block!.endMono >= leaseUntil
+  }
+
+  /** True if a long block has ended after the lease of a session, or shortly before it. */
+  #explains(timeoutMs: number, leaseUntil: number): boolean {
     this.#measure()
     const block = this.#block
     if (block === undefined || block.lateMs < timeoutMs / 2) return false
@@ -66,7 +71,7 @@ export class BlockMeter implements Clock {
 
   /** Warns if a block has caused the expiry of a session. Sessions that expire together share the warning. */
   onExpiry(timeoutMs: number, leaseUntil: number): void {
-    const block = this.explains(timeoutMs, leaseUntil) ? this.#block : undefined
+    const block = this.#explains(timeoutMs, leaseUntil) ? this.#block : undefined
     if (block === undefined || block === this.#reported) return
     this.#reported = block
     const seconds = (ms: number): string => (ms / 1000).toFixed(1)

@@ -171,7 +171,7 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   /** True if a blocked thread is the reason why the lease has ended. */
   get wasBlocked(): boolean {
-    return !this.#hasLease && this.#host.blocks.explains(this.timeoutMs, this.leaseUntil)
+    return !this.#hasLease && this.#host.blocks.hasEndedLease(this.timeoutMs, this.leaseUntil)
   }
 
   get #hasLease(): boolean {

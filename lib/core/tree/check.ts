@@ -13,8 +13,8 @@ import {
   hashMember,
   hashOutcome,
   hashSession,
+  hashZnode,
 } from './digest.js'
-import { hashZnode } from './digest.js'
 import { SYSTEM_RECORDS, isSystemPath } from './system-nodes.js'
 import { countQuotas } from './quotas.js'
 import type { SessionState } from './session-state.js'

@@ -1,8 +1,7 @@
 /** Steps that several recipes use for their requests. */
 import { checkUnchanged, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
-import { codeOf } from '../../core/base/kind.js'
-import { isError } from '../../core/base/kind.js'
+import { codeOf, isError } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'

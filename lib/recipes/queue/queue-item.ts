@@ -118,7 +118,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /**
    * Tells whether the item was lost with its session's lease. `unnoticed`: a blocked thread was the cause, and the consumer
-   * had no reason to stop its work. Call it as soon as the consumer has ended. Used only by `Queue`.
+   * had no reason to stop its work. `noticeable`: any other such loss, as in an outage. Call it as soon as the consumer has ended. Used only by `Queue`.
    */
   lapse(): 'unnoticed' | 'noticeable' | undefined {
     const { lost } = this.#ownership

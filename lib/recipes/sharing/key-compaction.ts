@@ -77,15 +77,27 @@ export async function endHold(place: KeysPlace, { table, logBytes }: KeyCopy): P
   }
 }
 
-/** Deletes all keys without reading them. Other processes take that for a deletion by hand. */
-export async function deleteZnodes(place: KeysPlace): Promise<void> {
+/**
+ * Deletes all keys if they do not fit into this process's heap. Other processes take that for a deletion by hand.
+ *
+ * @param begin Called right before the first write. Returns false to leave the keys.
+ */
+export async function deleteOverflow(
+  given: KeysPlace,
+  copy: KeyCopy,
+  begin: () => boolean,
+): Promise<void> {
+  const place = { ...given, session: given.session.patient }
   const { session, path } = place
-  for (let names; (names = listKeysZnodes(place)).length > 0;) {
-    const ops = names.map(({ name }) => op.delete(joinPath(path, name)))
+  await copy.catchUp()
+  while (copy.isOverflowing) {
+    // Another process may have replaced the keys by fewer ones.
+    await session.scope.core.held.overtake(() => session.sync())
+    await copy.catchUp()
+    if (!copy.isOverflowing || !begin()) return
+    const ops = listKeysZnodes(place).map(({ name }) => op.delete(joinPath(path, name)))
     try {
-      for (const multi of multisOf(session, [], ops))
-        await send({ ...place, session: session.patient }, multi)
-      return
+      for (const multi of multisOf(session, [], ops)) await send(place, multi)
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error
     }

@@ -299,7 +299,7 @@ export class KeyCopy {
         if (role === 'batch' && position > this.base) this.#apply(name, position)
       }
     } catch (error) {
-      if (codeOf(error) === 'QUOTA_EXCEEDED') this.#overflow = { czxid, error }
+      this.#overflow = codeOf(error) === 'QUOTA_EXCEEDED' ? { czxid, error } : undefined
       this.table = before
       this.room.count(undefined)
       throw error

@@ -19,13 +19,13 @@ const OWN_STATE_SHARE_MAX = 1 / 5
 /** All sets may take this share of the heap's room, and their decoded values `DECODED_SHARE`. */
 const HEAP_SHARE = 0.6
 const DECODED_SHARE = 0.15
-/** A compaction keeps a copy of its set in the heap. One that can wait does so while others take this share. */
+/** A compaction keeps a copy of its set in the heap. An idle compaction waits while the running ones take more than this share. */
 const COMPACTING_SHARE = 1 / 16
 /** The present keys may grow until the shares are exceeded by this factor. So strangers cannot lock their users out. */
 const GROWN_FULLNESS = 9 / 8
 /** An eviction ends at this fullness, so that not every batch needs one. */
 const EVICTED_FULLNESS = 0.99
-/** A set may take this much, and one that evicts this share, unless all sets together are beyond `GROWN_FULLNESS`. */
+/** The lowest limit of a set, in bytes or as a share if it evicts. It holds until all sets together reach `GROWN_FULLNESS`. */
 const BYTES_MIN = 64 * 1024
 const EVICTING_SHARE_MIN = 1 / 16
 const WARNING_FULLNESS = 0.8
@@ -58,7 +58,7 @@ const thread = {
   rooms: new Set<KeyRoom>(),
   heap: { all: 0, evicting: 0 },
   decodedBytes: 0,
-  compactingBytes: 0,
+  compacting: new Set<KeyRoom>(),
 }
 /** The bytes of each session's sets in the state. */
 const sessions = new WeakMap<object, Sum>()
@@ -89,14 +89,17 @@ export class KeyRoom {
   }
 
   get mayCompact(): boolean {
-    return thread.compactingBytes <= COMPACTING_SHARE * this.#heapRoomBytes
+    let bytes = 0
+    // A compaction whose session is cut off may wait for hours.
+    for (const room of thread.compacting)
+      if (room.#place.session.alive) bytes += room.#counted.heapBytes
+    return bytes <= COMPACTING_SHARE * this.#heapRoomBytes
   }
 
   /** Returns the function to call when the compaction has ended. */
   beginCompaction(): () => void {
-    const { heapBytes } = this.#counted
-    thread.compactingBytes += heapBytes
-    return () => void (thread.compactingBytes -= heapBytes)
+    thread.compacting.add(this)
+    return () => void thread.compacting.delete(this)
   }
 
   markEvicting(): void {
@@ -211,7 +214,8 @@ export class KeyRoom {
 
   /** Returns the limit for new keys, of a share that all sets have together. */
   #limitOf(share: number, { all, evicting }: Sum, ownBytes: number): number {
-    // A set that does not evict gets a new key only while half its size is unused. The rest lets it grow.
+    // By `OWN_SHARE`, a set that does not evict needs free room of half its size. A set that evicts leaves it three
+    // quarters, so that it can grow.
     const spare = this.#evicts ? 0.75 * (all - evicting) : 0
     const least = this.#evicts ? EVICTING_SHARE_MIN * share : BYTES_MIN
     const limit = OWN_SHARE * (share - (all - ownBytes) - spare)

@@ -270,7 +270,7 @@ export function growthOf([, key, value]: Command): Pick<Row, 'bytes' | 'heapByte
 function heapBytesOf(value: Stored): number {
   if (typeof value === 'number') return 0
   if (typeof value === 'string') return WIDE.test(value) ? 2 * value.length : value.length
-  // The first pairs count from the start, so that a second hit does not grow a key.
+  // Counts at least six pairs, so that the first hits do not make a key larger.
   return 48 + 8 * Math.max(value.length, 12)
 }
 

@@ -13,6 +13,7 @@ import { isExpected } from '../common/endings.js'
 import { roomBytesOf } from '../common/multis.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { SharedRequest, SharingCall } from '../common/timeouts.js'
+import { deleteOverflow } from './key-compaction.js'
 import type { KeyCopy } from './key-copy.js'
 import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
@@ -218,6 +219,18 @@ export class KeyWrites {
     }
   }
 
+  /** Lets a `clear` succeed although the keys do not fit into the heap. */
+  async #deleteOverflow(calls: readonly Call[]): Promise<void> {
+    const begin = (): boolean => {
+      const open = calls.filter((call) => isClear(call) && call.answer.isOpen)
+      // From here on, a timeout or an abort gives OUTCOME_UNKNOWN.
+      for (const { answer } of open) answer.request = new SharedRequest([])
+      return open.length > 0
+    }
+    this.#repeating += 1
+    await deleteOverflow(this.#place, this.#copy, begin).finally(() => (this.#repeating -= 1))
+  }
+
   #reject(calls: readonly Call[], error: unknown): void {
     const isQuiet = isExpected(this.#place.session, undefined, error)
     for (const { answer } of calls) {
@@ -258,6 +271,8 @@ export class KeyWrites {
     let calls = given
     let again: readonly Call[] = []
     try {
+      if (this.#copy.tryRead() === undefined && given.some(isClear))
+        await this.#deleteOverflow(given)
       if (!this.#isKnown) await this.#getToKnow()
       calls = given.filter(({ answer }) => answer.isOpen)
       const results =
@@ -377,6 +392,10 @@ function settle({ command, convert, answer }: Call, result: Result): void {
   } catch (error) {
     answer.reject(error)
   }
+}
+
+function isClear({ command: [kind] }: Call): boolean {
+  return kind === 'clear'
 }
 
 function isDeletion({ command: [kind] }: Call): boolean {

@@ -11,7 +11,7 @@ import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
-import { compact, deleteZnodes, dropAnswers, endHold } from './key-compaction.js'
+import { compact, deleteOverflow, dropAnswers, endHold } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KeyReaders } from './key-readers.js'
@@ -95,19 +95,16 @@ export class SharedKeys {
     return new SharedKeys({ ...place, folder: new KeyFolder(session, path, lockPath(place)) })
   }
 
-  /** Deletes all keys, also if they do not fit into the heap. */
-  deleteAll(): Promise<void> {
-    return deleteZnodes(this.#place)
-  }
-
-  /** A process that cannot read the keys cannot evict only the oldest. Never rejects. */
+  /** Deletes all keys, because a process that cannot read them cannot find the oldest. Never rejects. */
   async #evictAll(): Promise<void> {
     if (this.#compaction !== undefined) return
     const { path } = this.#place
-    if (!this.#isWarned)
-      warn(`the keys of ${path} do not fit into this process's heap, and are all evicted`)
-    this.#isWarned = true
-    this.#compaction = this.deleteAll().catch(() => undefined)
+    const begin = (): true => {
+      if (!this.#isWarned)
+        warn(`the keys of ${path} do not fit into this process's heap, and are all evicted`)
+      return (this.#isWarned = true)
+    }
+    this.#compaction = deleteOverflow(this.#place, this.copy, begin).catch(() => undefined)
     await this.#compaction
     this.#compaction = undefined
   }

@@ -281,9 +281,6 @@ export class Store<T = unknown> {
   clear(options?: TimeoutOptions): Promise<void> {
     return attempt(() => {
       checkOptions(options, CALL_OPTIONS)
-      const shared = this.#keys()
-      if (shared.copy.isOverflowing)
-        return writing(this.#session, this.path, undefined, shared.deleteAll())
       return this.#submit(['clear', ''], () => undefined, options)
     })
   }
@@ -384,12 +381,14 @@ export class Store<T = unknown> {
       row.value === stored[index]
         ? this.#valueOf(row)
         : this.#decode({ ...row, value: stored[index]! })
-    return (function* () {
+    const iterator = (function* () {
       for (const [index, row] of rows.entries()) {
         const value = valueAt(row, index)
         if (value !== undefined) yield resultOf(row.key, value)
       }
     })()
+    // Like the iterator of a Map, it goes on after a `break`.
+    return Object.assign(iterator, { return: undefined }) as IterableIterator<R>
   }
 
   #encode(value: unknown): number | string {

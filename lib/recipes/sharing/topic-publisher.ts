@@ -150,7 +150,7 @@ class Publisher {
       else if (this.#audience?.onMissing() === 'nobody')
         for (const { answer } of batch.messages) answer.resolve()
       else (this.#held ??= { refused: new Map(), later: new Set() }).refused.set(batch, error)
-      // In an outage the creation does not end, and would keep each batch that has timed out.
+      // In an outage, waiting for the znode's creation would keep each timed-out batch in memory.
       const refusal = batch.request?.isAbandoned === true ? undefined : await creation
       if (refusal !== undefined && this.#held?.refused.delete(batch) === true)
         this.#reject(batch, refusal)

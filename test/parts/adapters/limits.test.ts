@@ -70,3 +70,13 @@ test('a key is refused from memory while another one is reset', async (t) => {
   await Promise.all([store.resetKey('other'), store.increment('key')])
   t.like(await store.get('key'), { totalHits: 1 })
 })
+
+for (const method of ['resetKey', 'resetAll', 'decrement'] as const) {
+  test(`${method} does not overtake a hit that waits behind a decrement`, async (t) => {
+    const store = new RateLimitStore((await scene(t)).sessions[0], '/limits')
+    await Promise.all([store.decrement('key'), store.increment('key'), store[method]('key')])
+    t.is((await store.get('key'))?.totalHits ?? 0, 0)
+    await Promise.all([store.decrement('key'), store[method]('key'), store.increment('key')])
+    t.is((await store.get('key'))?.totalHits, 1)
+  })
+}

@@ -184,3 +184,18 @@ test('in a full store, both of two first saves fail', async (t) => {
   const saves = await Promise.allSettled([save(login, 1), save(login, 2)])
   t.like(saves, [{ status: 'rejected' }, { status: 'rejected' }])
 })
+
+test('a repeated logout spares a login that this process has created since', async (t) => {
+  const { world, near, far } = await start(t)
+  await save(newLogin(near), 1)
+  await world.partition([1], [2])
+  await world.advance(20_000)
+  const logout = t.throwsAsync(call(far, 'destroy', 'id'), { name: 'TimeoutError', any: true })
+  await world.advance(9000)
+  const saving = save(newLogin(far), 2)
+  await logout
+  await world.heal()
+  await saving
+  await world.advance(10_000)
+  t.is(await valueIn(near), 2)
+})

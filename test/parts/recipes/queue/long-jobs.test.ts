@@ -135,3 +135,21 @@ for (const isFenced of [false, true]) {
     t.deepEqual([runs(), left()], [isFenced ? 2 : 1, []])
   })
 }
+
+test.serial(
+  'a job that gives up in an outage runs again, also after a harmless block',
+  async (t) => {
+    const { world, session, consume, runs } = await start(t, 'replica')
+    void consume(async () => {
+      if (runs() > 1) return
+      await world.partition([1, 2], [3])
+      await world.blockMainThread(3, 0.7 * session.timeout)
+      t.true(session.alive)
+      await world.until(() => !session.alive)
+    })
+    await world.advance(JOB_MS)
+    await world.heal()
+    await world.advance(JOB_MS)
+    t.is(runs(), 2)
+  },
+)

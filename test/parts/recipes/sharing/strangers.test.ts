@@ -120,9 +120,9 @@ for (const evict of [false, true]) {
     t.teardown(() => client.close())
     const large = new Store(other, '/store')
     await flood((key) => large.set(key, 1), 12_000)
-    const small = await new Store(limitHeap(client, 2 * MIB), '/store', { evict }).ready()
-    await (evict ? world.advance(2000) : small.clear())
-    await small.set('key', 1)
+    const small = new Store(limitHeap(client, 2 * MIB), '/store', { evict })
+    if (evict) await world.advance(2000)
+    await Promise.all([evict || small.clear(), small.set('key', 1)])
     t.deepEqual([...(await large.ready()).keys()], ['key'])
   })
 }
@@ -208,4 +208,50 @@ test.serial('a limit holds for a year', async (t) => {
   t.is(Math.round((await limiter.consume('ada')).retryAfter / DAY_MS), 365)
   t.false(await limiter.tryAcquire())
   t.throws(() => new RateLimiter(other, '/resets', { limit: 1, interval: 367 * DAY_MS }))
+})
+
+/** The process of `small` cannot hold the keys, and is cut off. */
+async function overflowing(t: ExecutionContext, evict: boolean) {
+  const { world, other } = await simulated(t)
+  const large = new Store(other, '/store')
+  await flood((key) => large.set(key, 1), 12_000)
+  const session = limitHeap(await world.join(3, { resume: true }), 2 * MIB)
+  await session.sync()
+  await world.partition([1, 2], [3])
+  return { world, large, small: new Store(session, '/store', { evict }) }
+}
+
+test.serial('a `clear` of too many keys deletes nothing after its timeout', async (t) => {
+  const { world, large, small } = await overflowing(t, false)
+  await world.advance(5000)
+  t.like(await reasonOf(small.clear({ timeout: 1000 })), { name: 'TimeoutError' })
+  await world.heal()
+  await world.advance(10_000)
+  t.is(large.size, 12_000)
+})
+
+test.serial('a `clear` of too many keys also deletes those that its process lacks', async (t) => {
+  const { world, large, small } = await overflowing(t, false)
+  await large.set('late', 1)
+  await Promise.all([small.clear(), world.heal()])
+  t.is((await large.ready()).size, 0)
+})
+
+test.serial('a process that evicts all keys spares those that have replaced them', async (t) => {
+  const { world, large } = await overflowing(t, true)
+  await world.advance(5000)
+  await large.clear()
+  await large.set('fresh', 1)
+  await world.advance(20_000)
+  await world.heal()
+  await world.advance(15_000)
+  t.deepEqual([...large.keys()], ['fresh'])
+})
+
+test('an iterator of a store goes on after a `break`', async (t) => {
+  const store = new Store((await scene(t)).sessions[0], '/store')
+  await Promise.all([store.set('a', 1), store.set('b', 2)])
+  const values = store.values()
+  const [first] = values
+  t.deepEqual([first, ...values], [1, 2])
 })
