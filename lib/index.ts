@@ -10,7 +10,8 @@ export type { CreateOptions, CreatePathOptions } from './app/api/request-body.js
 export type { CloseOptions } from './app/session/session-chain.js'
 export type { DrainOptions } from './app/session/drain.js'
 export type { RequestOptions } from './app/api/arguments.js'
-export type { SessionEvents, SessionState } from './app/session/session-events.js'
+export type { SessionEvents, ReplicaHandle } from './app/session/session.js'
+export type { SessionState } from './app/session/session-events.js'
 export type { ReadOptions, ReadResult, ReadResults } from './app/session/read.js'
 export type {
   RemoveWatchesOptions,
@@ -22,11 +23,10 @@ export type {
   DiskRetry,
   Reconfiguration,
   ReplicaEvents,
-  ReplicaHandle,
-  SessionOptions,
   Status,
   Voter,
 } from './app/session/handle.js'
+export type { SessionOptions } from './app/session/origin.js'
 export type { RequestContext } from './app/api/diagnostics.js'
 export type { ElectionMessage, FsyncMessage, SnapshotMessage } from './app/view/replica-traces.js'
 export { op } from './app/api/op.js'
@@ -35,8 +35,7 @@ export type { Transaction } from './app/api/transaction.js'
 export { decodeName, encodeName } from './app/api/names.js'
 export { acl } from './app/api/acl.js'
 export type { Quota, QuotaLimits } from './app/session/quota.js'
-export { PERMS } from './core/protocol/acl.js'
-export { OPEN_ACL } from './core/protocol/acl.js'
+export { PERMS, OPEN_ACL } from './core/protocol/acl.js'
 export type { Acl, Identity } from './core/protocol/acl.js'
 export { ZooKeeperError } from './core/protocol/zookeeper-error.js'
 export type { ErrorCode } from './core/protocol/error-code.js'

@@ -7,7 +7,8 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
-import type { ReplicaHandle, Status } from '../app/session/handle.js'
+import type { ReplicaHandle } from '../app/session/session.js'
+import type { Status } from '../app/session/handle.js'
 import { JSON_TYPE, send } from './answer.js'
 import type { Answer } from './answer.js'
 import { Console } from './console/console.js'

@@ -2,7 +2,8 @@
 import type { StatusAnswer } from '../shell/directory/query-message.js'
 import { askDirectory } from '../app/tools/directory-members.js'
 import type { DirectoryMember } from '../app/tools/directory-members.js'
-import type { ReplicaHandle, Status } from '../app/session/handle.js'
+import type { ReplicaHandle } from '../app/session/session.js'
+import type { Status } from '../app/session/handle.js'
 import { timeoutSignal } from '../shell/time/real-time.js'
 
 /** A stopped process delays an answer by this long. Prometheus waits ten times as long by default. */

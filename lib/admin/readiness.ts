@@ -1,6 +1,6 @@
 /** Decides whether this process can do its work, for `/readyz`. */
 import { hasGateway } from '../app/view/gateway-count.js'
-import type { ReplicaHandle } from '../app/session/handle.js'
+import type { ReplicaHandle } from '../app/session/session.js'
 import { viewOf } from '../app/view/gateway-sessions.js'
 import { consoleSessionsOf } from './console/console-session.js'
 

@@ -3,8 +3,7 @@
  * application does not work in that session, so it must not make the process look ready.
  */
 import { once } from 'node:events'
-import type { ReplicaHandle } from '../../app/session/handle.js'
-import type { Session } from '../../app/session/session.js'
+import type { ReplicaHandle, Session } from '../../app/session/session.js'
 import { timeoutSignal } from '../../shell/time/real-time.js'
 
 /** How long a request waits for a new session. After that it is refused with the error of the expired one. */

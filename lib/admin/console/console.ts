@@ -5,7 +5,7 @@
 import type { IncomingMessage } from 'node:http'
 import { codeOf, isError } from '../../core/base/kind.js'
 import { badArguments } from '../../app/api/arguments.js'
-import type { ReplicaHandle } from '../../app/session/handle.js'
+import type { ReplicaHandle } from '../../app/session/session.js'
 import { Session } from '../../app/session/session.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'

@@ -3,7 +3,8 @@
  * a console also shows the minutes before it was opened.
  */
 import { counterOf, epochOf } from '../../core/protocol/zxid.js'
-import type { ReplicaHandle, Status } from '../../app/session/handle.js'
+import type { ReplicaHandle } from '../../app/session/session.js'
+import type { Status } from '../../app/session/handle.js'
 import { clearInterval, performance, setInterval, wallMs } from '../../shell/time/real-time.js'
 import type { Timer } from '../../shell/time/real-time.js'
 import { hostsLeader } from '../directory.js'

@@ -1,5 +1,6 @@
 /** The members of the ensemble for the console, as their leader sees them if it runs in this directory. */
-import type { ReplicaHandle, Status } from '../../app/session/handle.js'
+import type { ReplicaHandle } from '../../app/session/session.js'
+import type { Status } from '../../app/session/handle.js'
 import { withLeadersPeers } from '../directory.js'
 import type { Directory } from '../directory.js'
 import { Processes } from './processes.js'

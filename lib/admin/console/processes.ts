@@ -2,7 +2,7 @@
 import { hostname } from 'node:os'
 import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import type { DirectoryMember } from '../../app/tools/directory-members.js'
-import type { ReplicaHandle } from '../../app/session/handle.js'
+import type { ReplicaHandle } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
 import type { Directory } from '../directory.js'

@@ -1,5 +1,5 @@
 /** The sessions of the ensemble and their ephemerals, from the state of this replica. */
-import type { ReplicaHandle } from '../../app/session/handle.js'
+import type { ReplicaHandle } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { SessionEntry } from '../../app/view/whole-state.js'
 import type { ProcessReport, Processes } from './processes.js'

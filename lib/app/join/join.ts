@@ -15,7 +15,7 @@ import { exposureOf, makeDirectory } from '../../shell/directory/data-directory.
 import { badArguments, describe } from '../api/arguments.js'
 import { adviceFor } from './join-advice.js'
 import { Deferred } from '../api/deferred.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle, Session } from '../session/session.js'
 import { checkAttachOptions, checkJoinOptions, isAttaching } from './join-options.js'
 import type {
   AttachOptions,
@@ -26,7 +26,6 @@ import type {
 } from './join-options.js'
 import type { OpenReplica } from './replica-handle.js'
 import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
-import type { Session } from '../session/session.js'
 import { formsOfSecret } from './secret.js'
 import { SharedReplica } from './shared-replica.js'
 import type { Settings, Share } from './shared-replica.js'

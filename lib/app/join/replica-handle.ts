@@ -15,14 +15,9 @@ import type { ViewChannel } from '../../shell/thread/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
 import { decodeViewInputs, encodeViewOutputs } from '../../shell/wire/port.js'
 import { bindDirectory } from '../tools/backup.js'
-import type {
-  Reconfiguration,
-  ReplicaEvents,
-  ReplicaHandle,
-  SessionOptions,
-  Status,
-  Voter,
-} from '../session/handle.js'
+import type { Reconfiguration, ReplicaEvents, Status, Voter } from '../session/handle.js'
+import type { ReplicaHandle, Session } from '../session/session.js'
+import type { SessionOptions } from '../session/origin.js'
 import type { Jobs } from '../session/jobs.js'
 import type { ViewPort } from '../session/port.js'
 import { reconfigure } from './reconfigure.js'
@@ -30,7 +25,6 @@ import { CLOSED, refusalError, replicaFailed } from '../api/refusal.js'
 import { bindView } from '../view/gateway-sessions.js'
 import { ReplicaReports } from './replica-reports.js'
 import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
-import type { Session } from '../session/session.js'
 import { StallWarnings } from './stall-warnings.js'
 import { StateWarning } from '../api/state-limit.js'
 import { metricsOf, silent } from '../view/status.js'

@@ -39,16 +39,12 @@ import type { Quota, QuotaLimits } from './quota.js'
 import type { ReadOptions, ReadResults } from './read.js'
 import { closeTimeoutMs } from './session-chain.js'
 import type { CloseOptions, SessionTarget } from './session-chain.js'
-import type { SessionEvents, SessionState } from './session-events.js'
+import type { EventsOf, SessionState } from './session-events.js'
 import type { RemoveWatchesOptions, WatchMode, WatchOptions } from './session-watches.js'
-import type { Session } from './session.js'
 import { iterateEvents, removeWatches } from './watch-calls.js'
 
 /** A string is stored as UTF-8. */
 export type Data = string | Uint8Array
-
-/** The kind of session that the types of recipes assume if a program names none. */
-export type DefaultSession = Session
 
 /**
  * `Symbol.for` returns the same symbol in each copy of the package. So recipes of one copy accept sessions of another.
@@ -106,17 +102,17 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
    * `watch`: a watch set with `watch: true` has fired; a namespace reports only
    * watches that were set through it. If a listener throws, the other listeners still run.
    */
-  on<Name extends keyof SessionEvents>(name: Name, listener: SessionEvents<this>[Name]): this {
+  on<Name extends keyof EventsOf>(name: Name, listener: EventsOf<this>[Name]): this {
     this.#listeners(name).add(name, listener, false)
     return this
   }
 
-  once<Name extends keyof SessionEvents>(name: Name, listener: SessionEvents<this>[Name]): this {
+  once<Name extends keyof EventsOf>(name: Name, listener: EventsOf<this>[Name]): this {
     this.#listeners(name).add(name, listener, true)
     return this
   }
 
-  off<Name extends keyof SessionEvents>(name: Name, listener: SessionEvents<this>[Name]): this {
+  off<Name extends keyof EventsOf>(name: Name, listener: EventsOf<this>[Name]): this {
     this.#listeners(name).remove(name, listener)
     return this
   }
@@ -415,7 +411,7 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   abstract mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror
 
   /** Internal. The replica or the servers behind this session. */
-  abstract get origin(): Origin
+  abstract get origin(): Origin<Coordinator>
 
   /** Returns an object of this class for the namespace. */
   protected abstract objectFor(namespace: Namespace): this
@@ -461,10 +457,10 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
     return made
   }
 
-  #listeners(name: keyof SessionEvents): Listeners<SessionEvents<this>> {
+  #listeners(name: keyof EventsOf): Listeners<EventsOf<this>> {
     const listeners = name === 'watch' ? this.#namespace.listeners : this.#target.listeners
     // The owner of the chain emits `resume` with an object of this class.
-    return listeners as Listeners<SessionEvents<never>> as Listeners<SessionEvents<this>>
+    return listeners as Listeners<EventsOf<this>>
   }
 }
 

@@ -1,9 +1,10 @@
 /** The orderly end of a session: it takes no new work, waits for its running jobs, and closes. */
 import { checkDuration, checkOptions } from '../api/arguments.js'
 import type { Jobs } from './jobs.js'
+import type { Clock } from './port.js'
 import { TIMEOUT_MS_MAX } from './session-chain.js'
-import type { Coordinator } from './coordinator.js'
 import { warn } from '../api/warning.js'
+import type { SessionState } from './session-events.js'
 
 /** Together with the timeout of `close` this is less than the 10 s after which Docker kills a process. */
 const DRAIN_TIMEOUT_MS = 7000
@@ -13,6 +14,16 @@ const NAMES_MAX = 5
 export interface DrainOptions {
   /** ms to wait for running jobs. Default: 7000. */
   readonly timeout?: number | undefined
+}
+
+/** What a drain needs of its session. */
+interface Drainable {
+  readonly clock: Clock
+  readonly state: SessionState
+  readonly patient: { sync(): Promise<void> }
+  on(name: 'state', listener: () => void): unknown
+  off(name: 'state', listener: () => void): unknown
+  close(): Promise<void>
 }
 
 export function drainTimeoutMs(options: DrainOptions | undefined): number {
@@ -28,7 +39,7 @@ export function drainTimeoutMs(options: DrainOptions | undefined): number {
  * @returns false if a job was still running when the session ended.
  */
 export function drain(
-  session: Coordinator,
+  session: Drainable,
   timeoutMs: number,
   jobs: Jobs,
   hasUnsettled: () => boolean,
@@ -39,7 +50,7 @@ export function drain(
 }
 
 async function closeAfterJobs(
-  session: Coordinator,
+  session: Drainable,
   timeoutMs: number,
   jobs: Jobs,
   hasUnsettled: () => boolean,
@@ -73,7 +84,7 @@ async function closeAfterJobs(
 
 /** Waits for the jobs and for their last requests. The answer to a request may begin another job, such as a further write. */
 async function finished(
-  session: Coordinator,
+  session: Drainable,
   jobs: Jobs,
   hasUnsettled: () => boolean,
 ): Promise<void> {

@@ -1,10 +1,8 @@
-/** The application's interface to the replica behind its sessions. The code that opens a replica implements it. */
-import type { MessagePort } from 'node:worker_threads'
+/** What the handle of a replica reports and accepts. session.ts has the handle itself. */
 import type { PeerStatus, ReplicaRole, StalledVoter } from '../../core/replica/view-message.js'
 import type { Digest } from '../../core/tree/txn.js'
 import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 import type { AlwaysSet, Unchecked } from './compatible-types.js'
-import type { Session } from './session.js'
 
 interface Stalls {
   /** While there is no leader: the voters of this directory whose processes live and do not answer, ascending by id. */
@@ -68,18 +66,6 @@ export interface Status extends AlwaysSet<Stalls, readonly StalledVoter[]> {
   readonly error?: Error
   /** Wall clock, ms, of the replica's last report; 0 before the first. */
   readonly at: number
-}
-
-export interface SessionOptions {
-  /**
-   * Session timeout in ms. Default: 10,000. Limited to the range from 500 ms to one day: `session.timeout` has the
-   * actual value.
-   */
-  readonly timeout?: number | undefined
-  /** After an expiry, go on in the next session, as with the option `resume` of `join`. Default: false. */
-  readonly resume?: boolean | undefined
-  /** Aborts the wait for the session. Has no effect once the session is open. */
-  readonly signal?: AbortSignal | undefined
 }
 
 /** The disk of the replica has failed. The replica opens its database again after `delayMs`. */
@@ -146,31 +132,4 @@ export interface Reconfiguration {
   readonly timeout?: number | undefined
   /** Aborts the wait. A change that was sent may still take effect. */
   readonly signal?: AbortSignal | undefined
-}
-
-export interface ReplicaHandle {
-  status(): Status
-  /** Returns the counters and gauges by name. All names are present from the start. docs/metrics.md describes them. */
-  metrics(): Readonly<Record<string, number>>
-  openSession(options?: SessionOptions): Promise<Session>
-  /**
-   * Returns a port for another thread of this process. There, `join({ port })` gives a session that reads from that
-   * thread's own memory. Transfer the port to the thread; it can be used once. Throws `SESSION_CLOSED` or
-   * `REPLICA_FAILED` when the replica has ended, and `UNIMPLEMENTED` for a replica in memory (`vivarium/testing`).
-   */
-  attach(): MessagePort
-  /**
-   * Adds and removes voters, or changes the `size` of a shared directory. The ensemble serves meanwhile. The changes
-   * are made one after the other, additions first. Resolves with all voters after the last change. If it rejects, the
-   * changes before the refused one have taken effect.
-   *
-   * @throws ZooKeeperError `NEW_CONFIG_NO_QUORUM` if a new member, or a majority of the new voters, is not in sync;
-   *   `RECONFIG_DISABLED` if `add` or `remove` is used on a shared directory, or if a member runs a release that does
-   *   not support reconfiguration.
-   */
-  reconfigure(change: Reconfiguration): Promise<readonly Voter[]>
-  /** Ends the replica and all its sessions. In an attached thread: ends only that thread's sessions. */
-  close(): Promise<void>
-  on<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this
-  off<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this
 }

@@ -4,18 +4,21 @@
  *
  * @see org.apache.zookeeper.client.Chroot
  */
+import { codeOf } from '../../core/base/kind.js'
 import type { Identity } from '../../core/protocol/acl.js'
+import { parentOf } from '../../core/protocol/path.js'
 import type { Outcome, OutcomeResult, RequestBody } from '../../core/protocol/request.js'
+import { KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
+import { retentionOf } from '../../core/tree/leader/expired.js'
 import { payloadBytes } from '../../core/tree/size.js'
 import { checkPath } from '../api/arguments.js'
 import { Listeners } from '../api/listeners.js'
 import { refusalError } from '../api/refusal.js'
-import { keepWanted } from './scaffolds.js'
 import type { SessionTarget } from './session-chain.js'
 import type { SessionCore } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
-import type { SessionEvents } from './session-events.js'
+import type { EventsOf } from './session-events.js'
 import type { WatchOwner, SessionWatches } from './session-watches.js'
 import type { Requester } from './submission.js'
 
@@ -33,7 +36,7 @@ export class Namespace implements WatchOwner, Requester {
    * Listeners of the 'watch' event, which each namespace has for itself. Listeners of the other events belong to the
    * session, in `target.listeners`.
    */
-  readonly listeners: Listeners<SessionEvents>
+  readonly listeners: Listeners<EventsOf>
 
   /** @param twin A namespace with the same target and prefix. The new one shares its watches and listeners. */
   constructor(target: SessionTarget, prefix = '', isPatient = false, twin?: Namespace) {
@@ -42,7 +45,7 @@ export class Namespace implements WatchOwner, Requester {
     this.resumes = target.resumes
     this.isPatient = isPatient
     const shared = prefix === '' ? target : twin
-    this.listeners = shared?.listeners ?? new Listeners<SessionEvents>(SESSION_EVENTS)
+    this.listeners = shared?.listeners ?? new Listeners<EventsOf>(SESSION_EVENTS)
     this.watches = shared?.watches ?? target.watches.of(this)
   }
 
@@ -113,7 +116,38 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.read(operation, path, evaluate, signal, this)
   }
 
+  /**
+   * A scaffold is a parent that a recipe has created, and that the leader deletes when it is empty. The application may
+   * rely on such a znode without knowing who created it. So it is kept once the application creates it too, or creates a
+   * child in it.
+   */
   onSettled(body: RequestBody, outcome: Outcome): void {
-    keepWanted(this, body, outcome)
+    if (this.core.localState.tree.retained.size === 0) return
+    if (outcome.kind === 'error') {
+      if (outcome.code !== 'NODE_EXISTS' || body.kind !== 'create') return
+      if (!body.ephemeral && (body.retention ?? KEPT) === KEPT) void this.keep(body.path)
+      return
+    }
+    // Recipes send all their requests patiently, and their own znodes must not keep a scaffold.
+    if (this.isPatient) return
+    for (const operation of body.kind === 'multi' ? body.operations : [body]) {
+      if (operation.kind === 'create') void this.keep(parentOf(operation.path))
+    }
+  }
+
+  /**
+   * Keeps the znode at that path of the whole tree, if it is a scaffold. Setting its ACL again marks it as kept, and fires
+   * no watch. Never rejects.
+   *
+   * @returns false if the znode is gone.
+   */
+  keep(path: string): boolean | Promise<boolean> {
+    const znode = this.core.localState.tree.get(path)
+    if (znode?.retention !== SCAFFOLD || retentionOf(znode) === KEPT) return znode !== undefined
+    const body = { kind: 'setAcl', path, acl: znode.acl, version: 0 } as const
+    // BAD_VERSION means that another request has kept it.
+    return this.submit(body, undefined, () => true).catch(
+      (error: unknown) => codeOf(error) !== 'NO_NODE',
+    )
   }
 }

@@ -1,8 +1,6 @@
 /** What recipes need of a session besides its public methods, in a form that fits replicas and clients. */
 import type { AnySessionId, Stat } from '../../core/protocol/stat.js'
 import type { Decoded, Encoding } from '../api/data.js'
-import type { Coordinator } from './coordinator.js'
-import type { SessionOptions } from './handle.js'
 import type { ReadOptions } from './read.js'
 
 /** Reads that answer from memory. A replica has the whole tree. A client has the parts that recipes have asked for. */
@@ -15,13 +13,25 @@ export interface LocalReads<Id extends AnySessionId = AnySessionId> {
   getChildrenSync(path: string, options?: ReadOptions): { children: string[]; stat: Stat<Id> }
 }
 
+export interface SessionOptions {
+  /**
+   * Session timeout in ms. Default: 10,000. Limited to the range from 500 ms to one day: `session.timeout` has the
+   * actual value.
+   */
+  readonly timeout?: number | undefined
+  /** After an expiry, go on in the next session, as with the option `resume` of `join`. Default: false. */
+  readonly resume?: boolean | undefined
+  /** Aborts the wait for the session. Has no effect once the session is open. */
+  readonly signal?: AbortSignal | undefined
+}
+
 /** Opens further sessions: the handle of a replica, or a client. */
-export interface SessionOpener<S extends Coordinator = Coordinator> {
+export interface SessionOpener<S> {
   openSession(options?: SessionOptions): Promise<S>
 }
 
 /** The replica or the servers behind a session. Further sessions get its namespace and its identities. */
-export interface Origin extends SessionOpener {
+export interface Origin<S = unknown> extends SessionOpener<S> {
   /** The same object for all sessions of this thread with this origin. */
   readonly identity: object
   /** The limit on the size of the state; `Infinity` if it is unknown. */
@@ -30,6 +40,6 @@ export interface Origin extends SessionOpener {
   readonly requestBytesMax: number
   /** Apache ZooKeeper by default refuses the option `ttl`, and its sequence numbers have 32 bits. */
   isZooKeeper(): boolean
-  /** A number that never falls. The `id` of a session's core is the position at which it was opened. */
+  /** A number that never falls. `scope.openedAt` is the position at which a session was opened. */
   position(): number
 }

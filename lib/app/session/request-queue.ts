@@ -51,24 +51,24 @@ interface Budget {
   bytesInFlight: number
 }
 
-export interface Entry {
+export interface QueuedRequest {
   readonly request: PendingRequest
   readonly reads: WaitingRead[]
   isUnsent: boolean
   /** True if the request is not sent while there is no leader. */
   readonly needsLeader: boolean
   /** The neighbours of an unsent entry. Any of thousands of requests can be withdrawn in constant time. */
-  previous: Entry | undefined
-  next: Entry | undefined
+  previous: QueuedRequest | undefined
+  next: QueuedRequest | undefined
 }
 
 export class RequestQueue {
   /** The number of waiting reads that count toward their limit. */
   readsWaiting = 0
   readonly #budget: Budget
-  readonly #sent = new Fifo<Entry>()
-  #firstUnsent: Entry | undefined
-  #lastUnsent: Entry | undefined
+  readonly #sent = new Fifo<QueuedRequest>()
+  #firstUnsent: QueuedRequest | undefined
+  #lastUnsent: QueuedRequest | undefined
   #length = 0
   #patient = 0
   #lastCxid = 0
@@ -99,7 +99,7 @@ export class RequestQueue {
     return this.#lastCxid - this.#sent.length + 1
   }
 
-  push(request: PendingRequest, needsLeader = false): Entry {
+  push(request: PendingRequest, needsLeader = false): QueuedRequest {
     return this.#append({
       request,
       reads: [],
@@ -123,7 +123,7 @@ export class RequestQueue {
    * @returns `undefined` if it was sent. Otherwise the reads that need not wait any more. The caller must evaluate
    *   them.
    */
-  withdraw(entry: Entry): readonly WaitingRead[] | undefined {
+  withdraw(entry: QueuedRequest): readonly WaitingRead[] | undefined {
     if (!entry.isUnsent) return undefined
     const earlier = entry.previous ?? this.#sent.last
     this.#forget(entry)
@@ -175,7 +175,7 @@ export class RequestQueue {
   }
 
   /** Removes the oldest sent request. The caller settles it. */
-  shift(): Entry {
+  shift(): QueuedRequest {
     const entry = this.#sent.shift()
     assert(entry !== undefined, 'a request must be sent before it is settled')
     this.#forget(entry)
@@ -228,7 +228,7 @@ export class RequestQueue {
   }
 
   /** Removes and returns all requests. */
-  drain(): Entry[] {
+  drain(): QueuedRequest[] {
     const entries = this.#entries()
     this.#sent.clear()
     for (const entry of entries) this.#forget(entry)
@@ -261,13 +261,13 @@ export class RequestQueue {
     return { requests, reads }
   }
 
-  #entries(): Entry[] {
+  #entries(): QueuedRequest[] {
     const entries = this.#sent.toArray()
     for (let entry = this.#firstUnsent; entry !== undefined; entry = entry.next) entries.push(entry)
     return entries
   }
 
-  #append(entry: Entry): Entry {
+  #append(entry: QueuedRequest): QueuedRequest {
     const last = this.#lastUnsent
     entry.isUnsent = true
     entry.previous = last
@@ -281,7 +281,7 @@ export class RequestQueue {
   }
 
   /** Removes the entry from the unsent ones. */
-  #unlink(entry: Entry): void {
+  #unlink(entry: QueuedRequest): void {
     const { previous, next } = entry
     if (previous === undefined) this.#firstUnsent = next
     else previous.next = next
@@ -293,7 +293,7 @@ export class RequestQueue {
   }
 
   /** Takes the entry out of all counts. The caller removes a sent entry from `#sent`. */
-  #forget(entry: Entry): void {
+  #forget(entry: QueuedRequest): void {
     const { bytes, isPatient = false } = entry.request
     this.#length -= 1
     if (isPatient) this.#patient -= 1

@@ -13,9 +13,9 @@ import { callerFor } from './pending-sessions.js'
 import { CLOSED, refusalError } from '../api/refusal.js'
 import type { RequestQueue } from './request-queue.js'
 import { SessionCore } from './session-core.js'
-import type { Heir } from './session-core.js'
+import type { ResumeHooks } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
-import type { SessionEvents, SessionState } from './session-events.js'
+import type { EventsOf, SessionState } from './session-events.js'
 import { SessionWatches } from './session-watches.js'
 import type { SessionHost } from './session-host.js'
 
@@ -46,7 +46,7 @@ export interface SessionTarget {
   readonly resumes: boolean
   core: SessionCore
   readonly watches: SessionWatches
-  readonly listeners: Listeners<SessionEvents>
+  readonly listeners: Listeners<EventsOf>
   /** The result of the first `close`. */
   closing: Promise<void> | undefined
 }
@@ -61,7 +61,10 @@ export interface ChainOptions {
   /** Called by the first `drain`. Returns true if all sessions of the View will end with this chain. */
   readonly onLeave: (() => boolean) | undefined
   /** Default: a `SessionCore`. */
-  readonly createCore?: (heir: Heir | undefined, queue: RequestQueue | undefined) => SessionCore
+  readonly createCore?: (
+    hooks: ResumeHooks | undefined,
+    queue: RequestQueue | undefined,
+  ) => SessionCore
 }
 
 export class SessionChain {
@@ -153,14 +156,14 @@ export class SessionChain {
 
   #plain(queue: RequestQueue | undefined): SessionTarget {
     const { timeoutMs, resumes, createCore } = this.#options
-    const heir = resumes ? this.#heir() : undefined
-    const core = createCore?.(heir, queue) ?? new SessionCore(this.#host, timeoutMs, heir, queue)
+    const hooks = resumes ? this.#hooks() : undefined
+    const core = createCore?.(hooks, queue) ?? new SessionCore(this.#host, timeoutMs, hooks, queue)
     const { watches, listeners } = core
     return { chain: this, resumes: false, core, watches, listeners, closing: undefined }
   }
 
   #resuming(): SessionTarget {
-    const listeners = new Listeners<SessionEvents>(SESSION_EVENTS)
+    const listeners = new Listeners<EventsOf>(SESSION_EVENTS)
     const newest = (): SessionCore => this.#newest.core
     const watches = new SessionWatches(this.#host.localState.watches, {
       get auth() {
@@ -173,7 +176,7 @@ export class SessionChain {
   }
 
   /** Passes the requests and the events of each session on to the resuming object. */
-  #heir(): Heir {
+  #hooks(): ResumeHooks {
     return {
       onExpiry: (queue) => void this.#openNext(queue),
       onOpening: () => {
@@ -190,7 +193,7 @@ export class SessionChain {
     }
   }
 
-  #reportState(...[state, error]: Parameters<Heir['onState']>): void {
+  #reportState(...[state, error]: Parameters<ResumeHooks['onState']>): void {
     if (state === this.#reportedState || this.#reportedState === 'closed') return
     this.#reportedState = state
     if (error === undefined) this.first.listeners.emit('state', state)

@@ -39,17 +39,17 @@ import {
 } from '../api/refusal.js'
 import type { Refusal } from '../api/refusal.js'
 import { RequestQueue } from './request-queue.js'
-import type { Entry } from './request-queue.js'
+import type { QueuedRequest } from './request-queue.js'
 import { SessionWatches } from './session-watches.js'
 import type { WatchOwner } from './session-watches.js'
 import { SESSION_EVENTS } from './session-events.js'
-import type { SessionEvents, SessionState } from './session-events.js'
+import type { EventsOf, SessionState } from './session-events.js'
 import { abort, Submission } from './submission.js'
 import type { Requester } from './submission.js'
 import type { SessionEnd, SessionHost, ViewSession } from './session-host.js'
 
-/** Follows the sessions of a chain that resumes (session-chain.ts). No method may throw. */
-export interface Heir {
+/** The calls by which a session reports to its chain, if that resumes (session-chain.ts). No method may throw. */
+export interface ResumeHooks {
   /** The session has expired. `queue` has the requests for the next one. No listener has been called yet. */
   onExpiry(queue: RequestQueue): void
   /** The session has got its id. Returns what must run after the session has reported its state. */
@@ -58,7 +58,7 @@ export interface Heir {
   onState(state: SessionState, error: ZooKeeperError | undefined): void
 }
 
-/** The maker of the requests that a session sends for itself. */
+/** Stands for the caller of a request that the session itself sends. */
 const OWN: Requester = {
   resumes: false,
   isPatient: false,
@@ -70,7 +70,7 @@ export class SessionCore implements ViewSession, WatchOwner {
   timeoutMs: number
   readonly localState: LocalState
   lease: Lease
-  readonly listeners: Listeners<SessionEvents> = new Listeners<SessionEvents>(SESSION_EVENTS)
+  readonly listeners: Listeners<EventsOf> = new Listeners<EventsOf>(SESSION_EVENTS)
   readonly watches: SessionWatches
   readonly held: HeldWrites = new HeldWrites()
   /**
@@ -84,7 +84,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   syncRefusal: Refusal | undefined
   readonly #host: SessionHost
-  readonly #heir: Heir | undefined
+  readonly #hooks: ResumeHooks | undefined
   #queue: RequestQueue
   #id: SessionId = 0
   /** Why every call is refused: the session is closing or has ended. `undefined` while it is open. */
@@ -99,9 +99,9 @@ export class SessionCore implements ViewSession, WatchOwner {
   #collecting: (() => void) | undefined
 
   /** @param queue The requests that an expired session has left to this one. */
-  constructor(host: SessionHost, timeoutMs: number, heir?: Heir, queue?: RequestQueue) {
+  constructor(host: SessionHost, timeoutMs: number, hooks?: ResumeHooks, queue?: RequestQueue) {
     this.#host = host
-    this.#heir = heir
+    this.#hooks = hooks
     this.#queue = queue ?? new RequestQueue(host)
     this.timeoutMs = timeoutMs
     this.localState = host.localState
@@ -193,7 +193,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     // starts at `sent` ends before the session can expire.
     this.lease.confirm(sent)
     this.#flushUnsent()
-    const afterwards = this.#heir?.onOpening()
+    const afterwards = this.#hooks?.onOpening()
     this.refresh()
     afterwards?.()
   }
@@ -336,7 +336,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    * lease has lapsed. If it has expired, the requests can then move on even if a snapshot hides what was applied.
    */
   takeRequests(): SessionRequest[] {
-    const isInDoubt = this.#heir !== undefined && this.#refusal === undefined && !this.#hasLease
+    const isInDoubt = this.#hooks !== undefined && this.#refusal === undefined && !this.#hasLease
     if (this.#id === 0 || isInDoubt) return []
     return this.#queue.take(this.#id, this.#id, REQUESTS_PER_SESSION_MAX, this.#host.isEstablished)
   }
@@ -375,8 +375,8 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
     this.syncRefusal = this.#refusal
     if (this.#ended === 'expired') this.#host.blocks.onExpiry(this.timeoutMs, this.leaseUntil)
-    if (this.#ended === 'expired' && this.#heir !== undefined)
-      this.#bequeath(this.#heir, pendingError)
+    if (this.#ended === 'expired' && this.#hooks !== undefined)
+      this.#passOnRequests(this.#hooks, pendingError)
     this.#reportLapse()
     const error = this.#ended === 'closed' ? undefined : refusalError(refusal)
     for (const entry of this.#queue.drain()) {
@@ -427,11 +427,11 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /** Leaves the requests that resume to the next session, and rejects the others. */
-  #bequeath(heir: Heir, pendingError: ZooKeeperError): void {
+  #passOnRequests(hooks: ResumeHooks, pendingError: ZooKeeperError): void {
     const queue = this.#queue
     this.#queue = new RequestQueue(this.#host)
     const { requests, reads } = queue.restart(pendingError.code !== 'OUTCOME_UNKNOWN')
-    heir.onExpiry(queue)
+    hooks.onExpiry(queue)
     for (const request of requests) request.fail(pendingError)
     for (const read of reads) {
       if (read.resumes === true) read.evaluate()
@@ -455,7 +455,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     const onAbort = signal && ((reason: unknown): void => abort(queue, entry, answer, reason))
     const answer = new Deferred<T>(signal, onAbort, trace)
     const auth = this.auth.length === 0 ? undefined : this.auth
-    const entry: Entry = queue.push(
+    const entry: QueuedRequest = queue.push(
       new Submission(body, bytes, auth, answer, convert, owner, trace, this.localState),
       isWithdrawal(signal),
     )
@@ -507,7 +507,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     this.#wasAlive = this.alive
     if (!was || this.#wasAlive) return
     this.listeners.emit('lapse')
-    this.#heir?.onLapse()
+    this.#hooks?.onLapse()
   }
 
   #reportState(state: SessionState, error?: ZooKeeperError): void {
@@ -516,6 +516,6 @@ export class SessionCore implements ViewSession, WatchOwner {
     if (error === undefined) this.listeners.emit('state', state)
     else this.listeners.emit('state', state, error)
     // A listener may have closed the session, which has then reported its newer state.
-    if (state === this.#reportedState) this.#heir?.onState(state, error)
+    if (state === this.#reportedState) this.#hooks?.onState(state, error)
   }
 }

@@ -4,12 +4,11 @@
  */
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import type { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import type { Session } from './session.js'
 
 export type SessionState = 'connected' | 'suspended' | 'expired' | 'closed' | 'failed'
 
 // This is a type and not an interface, because only a type has the implicit index signature that `Listeners` requires.
-export type SessionEvents<S = Session> = {
+export type EventsOf<S = unknown> = {
   state: (state: SessionState, error?: ZooKeeperError) => void
   /**
    * `alive` has turned `false`, because the lease has lapsed, or the session is closing or has ended. Fires before the
@@ -25,9 +24,4 @@ export type SessionEvents<S = Session> = {
   watch: (event: WatchEvent) => void
 }
 
-export const SESSION_EVENTS: readonly (keyof SessionEvents)[] = [
-  'state',
-  'lapse',
-  'resume',
-  'watch',
-]
+export const SESSION_EVENTS: readonly (keyof EventsOf)[] = ['state', 'lapse', 'resume', 'watch']

@@ -5,6 +5,7 @@
  *
  * An asynchronous read waits for the session's earlier writes. A Sync method reads the state in memory at once.
  */
+import type { MessagePort } from 'node:worker_threads'
 import { isMarked } from '../../core/base/kind.js'
 import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import type { Acl, Identity } from '../../core/protocol/acl.js'
@@ -18,12 +19,12 @@ import type { Data } from './coordinator.js'
 import { decodeData } from '../api/data.js'
 import type { Decoded, Encoding } from '../api/data.js'
 import { attempt, handledOnAbort, settled } from '../api/deferred.js'
-import type { ReplicaHandle } from './handle.js'
+import type { Reconfiguration, ReplicaEvents, Status, Voter } from './handle.js'
 import { WHOLE_TREE } from './mirror.js'
 import type { Mirror } from './mirror.js'
 import type { Namespace } from './namespace.js'
 import type { ReadOp } from '../api/op.js'
-import type { LocalReads, Origin } from './origin.js'
+import type { LocalReads, Origin, SessionOptions } from './origin.js'
 import { getQuota, removeQuota, setQuota } from './quota.js'
 import type { Quota, QuotaLimits } from './quota.js'
 import {
@@ -45,12 +46,43 @@ import { refusalError } from '../api/refusal.js'
 import { checkCreatePathOptions } from '../api/request-body.js'
 import type { CreatePathOptions } from '../api/request-body.js'
 import type { SessionTarget } from './session-chain.js'
+import type { EventsOf } from './session-events.js'
 import type { WatchMode } from './session-watches.js'
 import { createPath, deleteRecursive } from './subtrees.js'
 import { addWatch } from './watch-calls.js'
 
 /** `Symbol.for` returns the same symbol in each copy of the package, so `instanceof` holds across copies. */
 const MARK = Symbol.for('vivarium.Session')
+
+export type SessionEvents<S = Session> = EventsOf<S>
+
+/** The application's interface to the replica behind its sessions. The code that opens a replica implements it. */
+export interface ReplicaHandle {
+  status(): Status
+  /** Returns the counters and gauges by name. All names are present from the start. docs/metrics.md describes them. */
+  metrics(): Readonly<Record<string, number>>
+  openSession(options?: SessionOptions): Promise<Session>
+  /**
+   * Returns a port for another thread of this process. There, `join({ port })` gives a session that reads from that
+   * thread's own memory. Transfer the port to the thread; it can be used once. Throws `SESSION_CLOSED` or
+   * `REPLICA_FAILED` when the replica has ended, and `UNIMPLEMENTED` for a replica in memory (`vivarium/testing`).
+   */
+  attach(): MessagePort
+  /**
+   * Adds and removes voters, or changes the `size` of a shared directory. The ensemble serves meanwhile. The changes
+   * are made one after the other, additions first. Resolves with all voters after the last change. If it rejects, the
+   * changes before the refused one have taken effect.
+   *
+   * @throws ZooKeeperError `NEW_CONFIG_NO_QUORUM` if a new member, or a majority of the new voters, is not in sync;
+   *   `RECONFIG_DISABLED` if `add` or `remove` is used on a shared directory, or if a member runs a release that does
+   *   not support reconfiguration.
+   */
+  reconfigure(change: Reconfiguration): Promise<readonly Voter[]>
+  /** Ends the replica and all its sessions. In an attached thread: ends only that thread's sessions. */
+  close(): Promise<void>
+  on<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this
+  off<Name extends keyof ReplicaEvents>(name: Name, listener: ReplicaEvents[Name]): this
+}
 
 export class Session extends Coordinator<SessionId> {
   readonly replica: ReplicaHandle
@@ -98,7 +130,7 @@ export class Session extends Coordinator<SessionId> {
   }
 
   /** Internal. */
-  get origin(): Origin {
+  get origin(): Origin<Coordinator> {
     const { replica } = this
     const { localState } = this.#target.core
     return {

@@ -6,7 +6,7 @@ import type { RequestTrace } from '../api/diagnostics.js'
 import { outcomeUnknown } from '../api/refusal.js'
 import type { LocalState } from './local-state.js'
 import { requestError } from '../api/outcome.js'
-import type { Entry, PendingRequest, RequestQueue } from './request-queue.js'
+import type { QueuedRequest, PendingRequest, RequestQueue } from './request-queue.js'
 
 /** The session object through which a request or a read was made. */
 export interface Requester {
@@ -84,7 +84,7 @@ export class Submission<T> implements PendingRequest {
 /** Withdraws the request if it is unsent, and rejects its promise. */
 export function abort<T>(
   queue: RequestQueue,
-  entry: Entry,
+  entry: QueuedRequest,
   answer: Deferred<T>,
   reason: unknown,
 ): void {

@@ -12,7 +12,6 @@ import { created, nothing } from '../api/outcome.js'
 import { bottomUp } from './permitted-reads.js'
 import { refusalError } from '../api/refusal.js'
 import { createBody } from '../api/request-body.js'
-import { keep } from './scaffolds.js'
 import type { Namespace } from './namespace.js'
 
 /** What a session knows of the tree without asking. */
@@ -25,7 +24,7 @@ export interface Knowledge {
 
 const LOCAL_TREE: Knowledge = {
   has: ({ core }, path) => core.localState.tree.get(path) !== undefined,
-  keep,
+  keep: (namespace, path) => namespace.keep(path),
 }
 
 /**

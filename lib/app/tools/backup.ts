@@ -10,7 +10,7 @@ import {
   checkSignal,
   describe,
 } from '../api/arguments.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
 
 /** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
 const directories = new WeakMap<ReplicaHandle, string>()

@@ -6,7 +6,7 @@ import type { QueryClient } from './query-client.js'
 import type { StatusAnswer } from '../../shell/directory/query-message.js'
 import { onAbort } from '../api/abort.js'
 import { directoryOf } from './backup.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
 
 export interface DirectoryMember {
   readonly id: number

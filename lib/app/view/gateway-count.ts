@@ -1,5 +1,5 @@
 /** Knows which replicas have an open gateway. A gateway serves its clients without a session of its own process. */
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
 
 const counts = new WeakMap<ReplicaHandle, number>()
 

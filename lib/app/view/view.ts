@@ -20,7 +20,9 @@ import type { Positioned } from '../../core/tree/tree.js'
 import { Deferred } from '../api/deferred.js'
 import { checkBoolean, checkDuration, checkOptions, checkSignal } from '../api/arguments.js'
 import { BlockMeter } from '../session/block-meter.js'
-import type { ReplicaHandle, DiskRetry, SessionOptions, Status } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
+import type { DiskRetry, Status } from '../session/handle.js'
+import type { SessionOptions } from '../session/origin.js'
 import {
   SESSION_TIMEOUT_MS_DEFAULT,
   SESSION_TIMEOUT_MS_MAX,

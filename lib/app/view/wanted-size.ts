@@ -3,7 +3,7 @@
  * that the change needs.
  */
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
 
 interface Resizes {
   readonly thread: ViewChannel

@@ -9,7 +9,7 @@ import type { Zxid } from '../../core/protocol/zxid.js'
 import type { MemberRecord } from '../../core/tree/record.js'
 import { retentionOf } from '../../core/tree/leader/expired.js'
 import { badArguments } from '../api/arguments.js'
-import type { ReplicaHandle } from '../session/handle.js'
+import type { ReplicaHandle } from '../session/session.js'
 import { viewOf } from './gateway-sessions.js'
 
 export interface SessionEntry {

@@ -17,7 +17,7 @@ import type { TimerHandle } from '../../app/session/port.js'
 import type { RequestQueue } from '../../app/session/request-queue.js'
 import { TIMEOUT_MS_MAX } from '../../app/session/session-chain.js'
 import { SessionCore } from '../../app/session/session-core.js'
-import type { Heir } from '../../app/session/session-core.js'
+import type { ResumeHooks } from '../../app/session/session-core.js'
 import type { Caller, SessionEnd } from '../../app/session/session-host.js'
 import type { Requester } from '../../app/session/submission.js'
 import type { Long } from '../../shell/jute/long.js'
@@ -58,8 +58,8 @@ export class ClientCore extends SessionCore {
   #isFlushDue = false
   #isEnded = false
 
-  constructor(host: ClientHost, heir: Heir | undefined, queue: RequestQueue | undefined) {
-    super(host, host.settings.sessionTimeoutMs, heir, queue)
+  constructor(host: ClientHost, hooks: ResumeHooks | undefined, queue: RequestQueue | undefined) {
+    super(host, host.settings.sessionTimeoutMs, hooks, queue)
     this.#host = host
   }
 

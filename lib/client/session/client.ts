@@ -21,10 +21,9 @@ import { checkCreatePathOptions } from '../../app/api/request-body.js'
 import type { CreatePathOptions } from '../../app/api/request-body.js'
 import { Coordinator } from '../../app/session/coordinator.js'
 import type { Data } from '../../app/session/coordinator.js'
-import type { SessionOptions } from '../../app/session/handle.js'
+import type { SessionOptions, LocalReads, Origin } from '../../app/session/origin.js'
 import type { Extent, Mirror, MirrorListener } from '../../app/session/mirror.js'
 import { Namespace } from '../../app/session/namespace.js'
-import type { LocalReads, Origin } from '../../app/session/origin.js'
 import { callerFor } from '../../app/session/pending-sessions.js'
 import type { Clock } from '../../app/session/port.js'
 import { removeQuota, setQuota } from '../../app/session/quota.js'
@@ -91,7 +90,7 @@ export class Client extends Coordinator {
   }
 
   /** Internal. */
-  get origin(): Origin {
+  get origin(): Origin<Coordinator> {
     const { clock, servers, requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
     const known = identities.get(clock) ?? new Map<string, object>()
     const key = String(servers.map(({ name }) => name).sort())
@@ -310,9 +309,8 @@ export function openClient(
   const chain: SessionChain = new SessionChain(host, {
     timeoutMs: settings.sessionTimeoutMs,
     resumes,
-    createCore: (heir, queue) => new ClientCore(host, heir, queue),
-    // The listeners get an object of the class that the application has.
-    onResume: () => chain.first.listeners.emit('resume', client.current as never),
+    createCore: (hooks, queue) => new ClientCore(host, hooks, queue),
+    onResume: () => chain.first.listeners.emit('resume', client.current),
     onLeave: () => parent === undefined,
     onClose: async (timeoutMs) => {
       siblings?.delete(chain)

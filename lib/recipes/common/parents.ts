@@ -2,7 +2,7 @@
  * Creates the missing parents of a recipe's znode.
  *
  * Paths often contain a key, as in `/orders/<id>/payment`. So the parents are scaffolds: the leader deletes them when
- * they are empty, unless the application uses them too (app/session/scaffolds.ts). A child of the tree's root and the root of
+ * they are empty, unless the application uses them too (app/session/namespace.ts). A child of the tree's root and the root of
  * a namespace stay, because applications list them and create their own znodes in them.
  */
 import { codeOf } from '../../core/base/kind.js'

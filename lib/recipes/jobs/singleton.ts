@@ -7,8 +7,8 @@ import {
   describe,
 } from '../../app/api/arguments.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { AnySession } from '../../app/session/compatible-types.js'
-import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderElection } from '../locks/leader-election.js'
 import type { Leadership } from '../locks/leader-election.js'
 import { endless } from '../common/endings.js'

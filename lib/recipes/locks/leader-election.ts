@@ -7,8 +7,8 @@ import {
   checkSignal,
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
-import type { AnySession } from '../../app/session/compatible-types.js'
-import type { Coordinator, Data, DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { checkSession, quiet, untilDrain } from '../common/endings.js'
 import type { Entry } from '../common/entry.js'
 import { notReady } from '../common/mirrors.js'

@@ -1,6 +1,7 @@
 /** The handle of a lock, or of a permit of a semaphore, that was acquired. */
 import type { AlwaysSet } from '../../app/session/compatible-types.js'
-import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { DefaultSession } from '../../app/session/any-session.js'
 
 interface HandleSession {
   /**

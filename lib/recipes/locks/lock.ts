@@ -1,6 +1,5 @@
 /** The lock without the herd effect: a release wakes only the next contender. */
-import type { AnySession } from '../../app/session/compatible-types.js'
-import type { DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import { oneAtATime } from './turn-rules.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'

@@ -1,8 +1,8 @@
 /** A lock that several readers hold together, or one writer alone. */
 import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
-import type { AnySession } from '../../app/session/compatible-types.js'
-import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Contender } from '../common/contenders.js'
 import { leave } from '../common/entry.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'

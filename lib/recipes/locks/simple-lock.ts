@@ -1,8 +1,8 @@
 /** The first lock of the ZooKeeper paper: one znode that all contenders try to create and watch. */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import type { AnySession } from '../../app/session/compatible-types.js'
-import type { Coordinator, DefaultSession } from '../../app/session/coordinator.js'
+import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { abortable, isThere } from '../common/requests.js'
 import { leave } from '../common/entry.js'
 import { awaitState } from '../common/await-state.js'

@@ -1,7 +1,7 @@
 /** A View that was attached while its replica served, like that of a worker thread. */
 import test from 'ava'
 import type { WatchEvent } from '../../../lib/core/protocol/watch-event.js'
-import type { ReplicaHandle } from '../../../lib/app/session/handle.js'
+import type { ReplicaHandle } from '../../../lib/app/session/session.js'
 import { Story } from './story.js'
 
 test('the watches of a View that was attached later report every change, also under a new leader', async (t) => {

@@ -2,7 +2,7 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import type { ReplicaStatus } from '../../../lib/core/replica/view-message.js'
-import type { ReplicaHandle } from '../../../lib/app/session/handle.js'
+import type { ReplicaHandle } from '../../../lib/app/session/session.js'
 import { ReplicaReports } from '../../../lib/app/join/replica-reports.js'
 import { ensemble } from '../../../lib/testing/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
