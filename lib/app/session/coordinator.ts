@@ -410,6 +410,19 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   /** Internal. Lets `local` read that part of the tree, until the mirror is released. */
   abstract mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror
 
+  /**
+   * Internal. Like `mirror`, but a replica also reports the changes, by watches of those modes. Returns the function that
+   * ends this, which is idempotent.
+   *
+   * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
+   */
+  abstract follow(
+    path: string,
+    modes: readonly WatchMode[],
+    extent: Extent,
+    listener: MirrorListener,
+  ): () => void
+
   /** Internal. The replica or the servers behind this session. */
   abstract get origin(): Origin<Coordinator>
 

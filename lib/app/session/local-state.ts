@@ -6,6 +6,7 @@ import { assert } from '../../core/base/assert.js'
 import { WATCH_BYTES_MAX, WATCH_BYTES_MIN } from '../../core/base/limits.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
+import type { SessionId } from '../../core/protocol/request.js'
 import { CONFIG_PATH } from '../../core/protocol/voter-list.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { Applied, Change } from '../../core/tree/change.js'
@@ -16,23 +17,32 @@ import type { Positioned } from '../../core/tree/tree.js'
 import type { CloseSessionTxn, OperationTxn, TxnBody } from '../../core/tree/txn.js'
 import { WatchTable } from '../../core/tree/watches.js'
 import type { Firing } from '../../core/tree/watches.js'
+import { WholeTree } from './mirror.js'
 import { notifyWatchers } from './session-watches.js'
 import type { Watcher } from './session-watches.js'
 
-const NO_CHANGES: readonly Change[] = []
+/** What recipes may know of the state without reading a znode. A client's state is always empty. */
+export type StateFacts = Readonly<
+  Pick<
+    LocalState,
+    'generation' | 'lastZxid' | 'unreported' | 'onSnapshot' | 'heapRoomBytes' | 'hasSession'
+  >
+>
 
 export class LocalState {
   /** The state for reads. Only `endSnapshot` replaces it. */
   tree: Tree = new Tree()
+  /** Counts how often `tree` was replaced. */
+  generation = 0
   readonly watches: WatchTable<Watcher>
+  /** Stands for every mirror of a replica. */
+  readonly mirror: WholeTree = new WholeTree()
   /** The bytes of this thread's heap that the state and the watches can take. */
   heapBytes: number = Infinity
-  /** The changes of the txn whose watches are firing. */
-  firing: readonly Change[] = NO_CHANGES
   /** Counts the txns that a watch may have missed: they have set an ACL, or an ACL has hidden one of their events. */
   unreported = 0
-  /** Called after a snapshot has replaced the tree, also if no watch has fired. They must not throw. */
-  readonly onSnapshot: Set<() => void> = new Set()
+  /** Called after a snapshot has replaced the tree, and before any watch fires. They get the old `lastZxid`, and must not throw. */
+  readonly onSnapshot: Set<(sinceZxid: Zxid) => void> = new Set()
   /** The snapshot being loaded. */
   #next: Tree | undefined
   /** False once a part of the snapshot could not be loaded into `#next`. */
@@ -41,11 +51,22 @@ export class LocalState {
   #hasTail = false
 
   constructor(watches?: WatchTable<Watcher>) {
-    const limitBytes = (): number => {
-      const freeBytes = this.heapBytes - (this.tree.bytes - this.tree.dataBytes)
-      return Math.min(Math.max(freeBytes, WATCH_BYTES_MIN), WATCH_BYTES_MAX)
-    }
+    const limitBytes = (): number =>
+      Math.min(Math.max(this.heapRoomBytes, WATCH_BYTES_MIN), WATCH_BYTES_MAX)
     this.watches = watches ?? new WatchTable<Watcher>(limitBytes)
+  }
+
+  get lastZxid(): Zxid {
+    return this.tree.lastZxid
+  }
+
+  /** The part of `heapBytes` that the tree has left. */
+  get heapRoomBytes(): number {
+    return this.heapBytes - (this.tree.bytes - this.tree.dataBytes)
+  }
+
+  hasSession(id: SessionId): boolean {
+    return this.tree.sessions.has(id)
   }
 
   /**
@@ -70,9 +91,9 @@ export class LocalState {
       for (const firing of this.watches.trigger(change, zxid)) firings.push(firing)
     }
     if (firings.length === 0) return
-    this.firing = changes
+    this.mirror.firing = changes
     if (!notifyWatchers(firings)) this.unreported += 1
-    this.firing = NO_CHANGES
+    this.mirror.firing = undefined
   }
 
   /** Fires the watches for the changes named in a txn that could not be applied to this state. */
@@ -86,6 +107,7 @@ export class LocalState {
   /** Frees the state before a snapshot replaces it. Only for a View that nobody can read yet. */
   drop(): void {
     this.tree = new Tree()
+    this.generation += 1
     this.isLoaded = false
   }
 
@@ -138,6 +160,7 @@ export class LocalState {
     if (next === undefined || !this.#isNextValid || next.isFuzzy) return undefined
     const before = this.tree
     this.tree = next
+    this.generation += 1
     this.isLoaded = true
     return difference(before, next, this.watches, next.lastZxid)
   }

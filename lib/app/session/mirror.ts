@@ -17,7 +17,7 @@ import type { Change } from '../../core/tree/change.js'
  */
 export type Extent = 'znode' | 'children' | 'subtree' | 'atomicSubtree'
 
-/** Only a client calls these functions, and never during a call of the recipe. */
+/** No function is called during a call of the recipe. A replica calls only `onEvent`, and only for `follow`. */
 export interface MirrorListener {
   /**
    * Reports a change of the copy within the extent, after the copy has it. The first loading has no events.
@@ -28,7 +28,7 @@ export interface MirrorListener {
   readonly onState?: (() => void) | undefined
 }
 
-/** The changes of one update of the copy, with paths of the whole tree. `data` can also mean only a new stat. */
+/** The changes of one txn, or of one update of a client's copy, with paths of the whole tree. `data` can also mean only a new stat. */
 export type Firing = readonly Change[]
 
 export interface Mirror {
@@ -36,16 +36,17 @@ export interface Mirror {
   readonly isLoaded: boolean
   /** For the extent `atomicSubtree`: true if its names and data are those of one moment. Otherwise like `isLoaded`. */
   readonly isExact: boolean
-  /** The update whose events are firing. A listener may run before another has got its events. */
+  /** The changes whose events are firing. A listener may run before another has got its events. */
   readonly firing: Firing | undefined
   /** Idempotent. */
   release(): void
 }
 
 /** The mirror of a replica. */
-export const WHOLE_TREE: Mirror = Object.freeze({
-  isLoaded: true,
-  isExact: true,
-  firing: undefined,
-  release: () => undefined,
-})
+export class WholeTree implements Mirror {
+  readonly isLoaded = true
+  readonly isExact = true
+  firing: Firing | undefined
+
+  release(): void {}
+}

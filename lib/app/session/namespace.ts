@@ -12,9 +12,12 @@ import { KEPT, SCAFFOLD } from '../../core/protocol/retention.js'
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import { retentionOf } from '../../core/tree/leader/expired.js'
 import { payloadBytes } from '../../core/tree/size.js'
+import type { Znode } from '../../core/tree/znode.js'
 import { checkPath } from '../api/arguments.js'
 import { Listeners } from '../api/listeners.js'
 import { refusalError } from '../api/refusal.js'
+import type { HeldWrites } from './held-writes.js'
+import type { StateFacts } from './local-state.js'
 import type { SessionTarget } from './session-chain.js'
 import type { SessionCore } from './session-core.js'
 import { SESSION_EVENTS } from './session-events.js'
@@ -52,6 +55,42 @@ export class Namespace implements WatchOwner, Requester {
   /** The session that takes requests now. If the namespace resumes, it can be another one after each `await`. */
   get core(): SessionCore {
     return this.target.core
+  }
+
+  get held(): HeldWrites {
+    return this.core.held
+  }
+
+  get state(): StateFacts {
+    return this.core.localState
+  }
+
+  /** The `origin.position()` at which the present session was opened. */
+  get openedAt(): number {
+    return this.core.id
+  }
+
+  /** True if the session's lease has ended while this thread was blocked. */
+  get wasBlocked(): boolean {
+    return this.core.wasBlocked
+  }
+
+  /** False while the Sync methods throw, because the session has ended or its replica has diverged. */
+  get isReadable(): boolean {
+    return this.core.syncRefusal === undefined
+  }
+
+  /** @throws The error of the Sync methods, unless `isReadable` is true. */
+  checkReadable(): void {
+    const { syncRefusal } = this.core
+    if (syncRefusal !== undefined) throw refusalError(syncRefusal)
+  }
+
+  /** Looks into the tree of a replica, without checking the ACL or the session. `created` counts all children ever. */
+  peek(
+    path: string,
+  ): Readonly<Pick<Znode, 'stat' | 'acl' | 'created' | 'czxid' | 'aversion'>> | undefined {
+    return this.core.localState.tree.get(this.toTreePath(path))
   }
 
   /** Returns the namespace of a subtree of this one. */

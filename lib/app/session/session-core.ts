@@ -26,7 +26,6 @@ import type { Moment } from '../api/lease.js'
 import { Listeners } from '../api/listeners.js'
 import { HeldWrites } from './held-writes.js'
 import type { LocalState } from './local-state.js'
-import { microtask } from '../api/microtask.js'
 import type { Clock, TimerHandle } from './port.js'
 import {
   CLOSED,
@@ -95,8 +94,6 @@ export class SessionCore implements ViewSession, WatchOwner {
   #closing: Promise<void> | undefined
   #closed: (() => void) | undefined
   #closeTimer: TimerHandle
-  /** Submits the write that a recipe is still collecting. */
-  #collecting: (() => void) | undefined
 
   /** @param queue The requests that an expired session has left to this one. */
   constructor(host: SessionHost, timeoutMs: number, hooks?: ResumeHooks, queue?: RequestQueue) {
@@ -238,27 +235,6 @@ export class SessionCore implements ViewSession, WatchOwner {
   }
 
   /**
-   * Keeps a place in the order of requests for a write that collects several calls. `submit` is called once: in a
-   * microtask, or before the session's next request, waiting read or end.
-   */
-  collect(submit: () => void): void {
-    this.#submitEarlier()
-    this.#collecting = submit
-    microtask(() => this.#collecting === submit && this.submitCollected())
-  }
-
-  submitCollected(): void {
-    const submit = this.#collecting
-    this.#collecting = undefined
-    submit?.()
-  }
-
-  #submitEarlier(): void {
-    this.submitCollected()
-    this.held.submitAll()
-  }
-
-  /**
    * Queues a request. It is sent in a microtask, once the session has its id.
    *
    * @param trace Publishes how the request settles. Created here if absent and `vivarium:request` has subscribers.
@@ -271,7 +247,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
-    this.#submitEarlier()
+    this.held.submitAll()
     if (trace === undefined && isTracing())
       return traced(contextOf(body, this.tracedId), (started) =>
         this.submit(body, bytes, signal, convert, owner, started),
@@ -301,7 +277,7 @@ export class SessionCore implements ViewSession, WatchOwner {
     owner: Requester,
     trace?: RequestTrace,
   ): Promise<T> {
-    this.submitCollected()
+    this.held.submitCollected()
     if (trace === undefined && isTracing())
       return traced({ operation, path, session: this.#id }, (started) =>
         this.read(operation, path, evaluate, signal, owner, started),
@@ -326,7 +302,7 @@ export class SessionCore implements ViewSession, WatchOwner {
       this.#host.isEstablished &&
       this.#id !== 0 &&
       this.#queue.length === 0 &&
-      this.#collecting === undefined &&
+      !this.held.isCollecting &&
       !isTracing()
     )
   }
@@ -369,7 +345,7 @@ export class SessionCore implements ViewSession, WatchOwner {
    */
   end(why: SessionEnd, refusal: Refusal, pendingError: ZooKeeperError): void {
     if (this.#ended !== undefined) return
-    this.#submitEarlier()
+    this.held.submitAll()
     assert(why !== 'moved', 'a session of the application must not move between Views')
     this.#ended = this.#closing === undefined ? why : 'closed'
     this.#refusal = this.#ended === 'closed' ? CLOSED : refusal
@@ -392,7 +368,7 @@ export class SessionCore implements ViewSession, WatchOwner {
 
   /** Asks the ensemble to end the session, and waits until that txn is applied, at most `timeoutMs`. Never rejects. */
   close(timeoutMs: number): Promise<void> {
-    this.submitCollected()
+    this.held.submitCollected()
     this.#closing ??= this.#close(timeoutMs)
     return this.#closing
   }

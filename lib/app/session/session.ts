@@ -20,8 +20,7 @@ import { decodeData } from '../api/data.js'
 import type { Decoded, Encoding } from '../api/data.js'
 import { attempt, handledOnAbort, settled } from '../api/deferred.js'
 import type { Reconfiguration, ReplicaEvents, Status, Voter } from './handle.js'
-import { WHOLE_TREE } from './mirror.js'
-import type { Mirror } from './mirror.js'
+import type { Extent, Mirror, MirrorListener } from './mirror.js'
 import type { Namespace } from './namespace.js'
 import type { ReadOp } from '../api/op.js'
 import type { LocalReads, Origin, SessionOptions } from './origin.js'
@@ -49,7 +48,7 @@ import type { SessionTarget } from './session-chain.js'
 import type { EventsOf } from './session-events.js'
 import type { WatchMode } from './session-watches.js'
 import { createPath, deleteRecursive } from './subtrees.js'
-import { addWatch } from './watch-calls.js'
+import { addWatch, keepWatching } from './watch-calls.js'
 
 /** `Symbol.for` returns the same symbol in each copy of the package, so `instanceof` holds across copies. */
 const MARK = Symbol.for('vivarium.Session')
@@ -126,7 +125,17 @@ export class Session extends Coordinator<SessionId> {
 
   /** Internal. */
   mirror(): Mirror {
-    return WHOLE_TREE
+    return this.#target.core.localState.mirror
+  }
+
+  /** Internal. */
+  follow(
+    path: string,
+    modes: readonly WatchMode[],
+    _: Extent,
+    { onEvent }: MirrorListener,
+  ): () => void {
+    return keepWatching(this.#namespace, path, modes, onEvent)
   }
 
   /** Internal. */

@@ -49,3 +49,28 @@ export function removeWatches(
   if (namespace.watches.remove(at, listener, options?.type ?? 'any', lastZxid)) return
   throw new ZooKeeperError('NO_WATCHER', `no such watch on ${path}`, { path })
 }
+
+/** Adds watches that come back if the application removes all watches of the path. Returns the function that removes them. */
+export function keepWatching(
+  namespace: Namespace,
+  path: string,
+  modes: readonly WatchMode[],
+  onEvent: WatchListener | undefined,
+): () => void {
+  const at = namespace.toTreePath(path)
+  let isOpen = true
+  const listener = (event: WatchEvent): void => {
+    if (!isOpen) return
+    if (event.type === 'PersistentWatchRemoved') add()
+    else onEvent?.(event)
+  }
+  const add = (): void => {
+    if (namespace.core.refusal !== undefined) return
+    for (const mode of modes) namespace.watches.add(at, mode, listener)
+  }
+  add()
+  return () => {
+    isOpen = false
+    namespace.watches.remove(at, listener, 'any', namespace.state.lastZxid)
+  }
+}

@@ -414,6 +414,7 @@ export class View implements SessionHost {
   }
 
   #onSnapshotEnd(tail: SnapshotTail, entries: readonly Positioned[]): void {
+    const { lastZxid } = this.localState
     const firings = this.localState.endSnapshot(tail, entries)
     if (firings === undefined) {
       this.#outbox.push({ kind: 'diverged', zxid: tail.end })
@@ -424,7 +425,7 @@ export class View implements SessionHost {
     }
     this.#isDiverged = false
     for (const core of this.#sessions.readers()) core.refreshRefusal()
-    for (const listener of Array.from(this.localState.onSnapshot)) listener()
+    for (const listener of Array.from(this.localState.onSnapshot)) listener(lastZxid)
     notifyWatchers(firings)
     this.#sessions.onSnapshot(this.localState.tree)
     if (this.isReadOnly) this.#sessions.requested.answerAll()

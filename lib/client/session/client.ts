@@ -90,6 +90,12 @@ export class Client extends Coordinator {
   }
 
   /** Internal. */
+  follow(path: string, _: unknown, extent: Extent, listener: MirrorListener): () => void {
+    const mirror = this.mirror(path, extent, listener)
+    return () => mirror.release()
+  }
+
+  /** Internal. */
   get origin(): Origin<Coordinator> {
     const { clock, servers, requestBytesMax = FRAME_BYTES_MAX_DEFAULT } = this.#host.settings
     const known = identities.get(clock) ?? new Map<string, object>()

@@ -8,19 +8,9 @@
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Extent, Mirror } from '../../app/session/mirror.js'
-import { WHOLE_TREE } from '../../app/session/mirror.js'
 
-/** Runs an asynchronous function with a mirror. On a replica it only calls the function. */
-export function mirrored<T>(
-  session: Coordinator,
-  path: string,
-  extent: Extent,
-  run: (mirror: Mirror) => Promise<T>,
-): Promise<T> {
-  return session.hasWholeTree ? run(WHOLE_TREE) : runWithCopy(session, path, extent, run)
-}
-
-async function runWithCopy<T>(
+/** Runs an asynchronous function with a mirror. */
+export async function mirrored<T>(
   session: Coordinator,
   path: string,
   extent: Extent,

@@ -9,7 +9,6 @@ import type { WatchListener } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Extent } from '../../app/session/mirror.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
-import { addWatch } from '../../app/session/watch-calls.js'
 
 /** The event that a watch delivers. */
 export type WatchEvent = Parameters<WatchListener>[0]
@@ -45,21 +44,9 @@ export function observe(
   { onEvent, onState, onEnd }: WatchCallbacks,
   extent: Extent = extentOf(mode),
 ): () => void {
-  if (!session.hasWholeTree && session.endReason !== undefined) return () => undefined
+  if (session.endReason !== undefined) return () => undefined
+  const stopFollowing = session.follow(path, [mode].flat(), extent, { onEvent, onState })
   let isOpen = true
-  const listener = (event: WatchEvent): void => {
-    if (!isOpen) return
-    if (event.type === 'PersistentWatchRemoved') add()
-    else onEvent(event)
-  }
-  const add = (): void => {
-    try {
-      for (const each of [mode].flat()) addWatch(session.scope, path, each, listener)
-    } catch (error) {
-      // `stateListener` reports the end of the session.
-      if (session.endReason === undefined) throw error
-    }
-  }
   const stateListener = (state: Coordinator['state'], error?: Error): void => {
     if (!isOpen) return
     if (state === 'connected' || state === 'suspended') return onState?.()
@@ -67,16 +54,10 @@ export function observe(
     onEnd(error ?? session.endReason ?? new Error('the session has ended'))
   }
   const stop = (): void => {
-    if (!isOpen) return
     isOpen = false
     session.off('state', stateListener)
-    if (mirror !== undefined) mirror.release()
-    else void session.removeWatches(path, listener).catch(() => undefined)
+    stopFollowing()
   }
-  const mirror = session.hasWholeTree
-    ? undefined
-    : session.mirror(path, extent, { onEvent, onState })
-  if (mirror === undefined) add()
   session.on('state', stateListener)
   return stop
 }

@@ -11,8 +11,8 @@ import type { Origin } from '../../app/session/origin.js'
 export interface RecipeIdentity {
   readonly kind: string
   readonly path: string
-  /** Distinguishes namespaces: the czxid of the session's root znode, or on a client its path. */
-  readonly root: number | string | undefined
+  /** The root of the session's namespace. */
+  readonly root: string
   /** A group member's name or metadata. A `join` with the same text replaces a lost membership, even a renewed one. */
   readonly text?: string
 }
@@ -64,7 +64,7 @@ export class ResumableObject {
   ): ResumableObject[] {
     const { text } = wanted
     // A session that resumes was not opened to replace an expired one, so it counts as older than every loss.
-    const id = session.resumes ? 1 : session.scope.core.id
+    const id = session.resumes ? 1 : session.scope.openedAt
     return [...(resumable.get(session.origin.identity)?.get(keyOf(wanted)) ?? [])].filter(
       (object) => {
         const isSame = text !== undefined && text === object.#place.text
@@ -102,11 +102,6 @@ function keyOf({ kind, path, root }: RecipeIdentity): string {
   return JSON.stringify([kind, path, root])
 }
 
-export function placeOf(session: Coordinator, kind: string, path: string): RecipeIdentity {
-  if (!session.hasWholeTree) return { kind, path, root: session.scope.prefix }
-  try {
-    return { kind, path, root: session.local.existsSync('/')?.czxid }
-  } catch {
-    return { kind, path, root: undefined }
-  }
+export function identityOf(session: Coordinator, kind: string, path: string): RecipeIdentity {
+  return { kind, path, root: session.scope.prefix }
 }

@@ -9,7 +9,7 @@ import type { WatchMode } from '../../app/session/session-watches.js'
 import { inSessions } from './session-life.js'
 import { extentOf, observe } from './persistent-watch.js'
 import type { WatchCallbacks } from './persistent-watch.js'
-import { placeOf, ResumableObject } from './resumable-object.js'
+import { identityOf, ResumableObject } from './resumable-object.js'
 import type { RecipeIdentity } from './resumable-object.js'
 
 export interface ResumingWatchOptions extends Omit<WatchCallbacks, 'onEnd'> {
@@ -46,7 +46,7 @@ export class ResumingWatch {
     this.#path = path
     this.#mode = mode
     this.#options = options
-    this.#place = placeOf(session, options.kind, path)
+    this.#place = identityOf(session, options.kind, path)
     this.mirror = session.mirror(path, options.extent ?? extentOf(mode))
     this.#replace(false)
     this.#watch(session)

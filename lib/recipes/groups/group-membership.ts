@@ -23,7 +23,7 @@ import { leave } from '../common/entry.js'
 import type { Membership } from './membership.js'
 import { PersistentMembership } from './persistent-membership.js'
 import type { OwnZnode } from './persistent-membership.js'
-import { placeOf, ResumableObject } from '../common/resumable-object.js'
+import { identityOf, ResumableObject } from '../common/resumable-object.js'
 import type { RecipeIdentity } from '../common/resumable-object.js'
 import { LABEL } from '../common/znode-names.js'
 
@@ -110,7 +110,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     this.#isTemporary = options?.temporary ?? session.resumes
     this.path = path
     this.#first = session
-    this.#place = placeOf(session, 'member', path)
+    this.#place = identityOf(session, 'member', path)
     this.#session = session
     this.#cache = new Cache(session, path, { encoding: 'json' }, 'group')
     this.#cache.on('change', (change) => this.#onChange(change))

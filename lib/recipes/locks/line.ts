@@ -125,9 +125,9 @@ export class Line {
   #comingEvent(): News | undefined {
     const { scope } = this.#session
     const queue = scope.toTreePath(this.#path)
-    const change = scope.core.localState.firing.find(
-      ({ kind, parent }) => kind !== 'data' && parent === queue,
-    )
+    const change = this.#session
+      .mirror(this.#path, 'children')
+      .firing?.find(({ kind, parent }) => kind !== 'data' && parent === queue)
     if (change === undefined) return undefined
     const type = change.kind === 'created' ? 'NodeCreated' : 'NodeDeleted'
     return { type, path: scope.toClientPath(change.path) }

@@ -53,8 +53,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.place = place
     const { claim, lock, token, mark } = place
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
-      if (!claim.session.alive)
-        this.#lapse = claim.session.scope.core.wasBlocked ? 'block' : 'outage'
+      if (!claim.session.alive) this.#lapse = claim.session.scope.wasBlocked ? 'block' : 'outage'
       mark.remove()
       claim.giveBack()
       onEnd()

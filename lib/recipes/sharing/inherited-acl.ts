@@ -16,7 +16,7 @@ export async function readAcl(
   path: string,
 ): Promise<InheritedAcl | undefined> {
   try {
-    return await session.scope.core.held.overtake(() => session.patient.getACL(path))
+    return await session.scope.held.overtake(() => session.patient.getACL(path))
   } catch (error) {
     if (codeOf(error) === 'NO_NODE') return undefined
     throw error

@@ -22,6 +22,7 @@ import {
   lockPath,
   nextPosition,
   storedIdOf,
+  syncAhead,
   useReserve,
 } from './key-znodes.js'
 import type { KeysPlace, RowFields } from './key-znodes.js'
@@ -92,7 +93,7 @@ export async function deleteOverflow(
   await copy.catchUp()
   while (copy.isOverflowing) {
     // Another process may have replaced the keys by fewer ones.
-    await session.scope.core.held.overtake(() => session.sync())
+    await syncAhead(place)
     await copy.catchUp()
     if (!copy.isOverflowing || !begin()) return
     const ops = listKeysZnodes(place).map(({ name }) => op.delete(joinPath(path, name)))
@@ -106,12 +107,11 @@ export async function deleteOverflow(
 
 /** Drops the results that no writer needs any more. */
 export function dropAnswers({ session, folder }: KeysPlace, { answers, table }: KeyCopy): void {
-  const { sessions } = session.scope.core.localState.tree
   const own = storedIdOf(session)
   for (const { position, session: writer, until = 0 } of answers.values()) {
     const isNeeded =
       folder === undefined
-        ? typeof writer === 'number' && sessions.has(writer)
+        ? typeof writer === 'number' && session.scope.state.hasSession(writer)
         : writer === own || until > table.time
     if (!isNeeded) answers.delete(position)
   }
@@ -173,9 +173,9 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
   ])
 }
 
-/** The calls that wait for a compaction must go on waiting. */
+/** Sends a multi that does not submit the calls which wait for the compaction. */
 function send({ session }: KeysPlace, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
-  return session.scope.core.held.overtake(() => session.multi(ops))
+  return session.scope.held.overtake(() => session.multi(ops))
 }
 
 /** Copies a row. JSON writes an expiry of `Infinity` as null. */

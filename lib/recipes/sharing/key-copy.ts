@@ -9,7 +9,6 @@ import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
-import { refusalError } from '../../app/api/refusal.js'
 import { KeyRoom } from './key-room.js'
 import { splitRuns } from './key-runs.js'
 import { KeyTable } from './key-table.js'
@@ -51,12 +50,12 @@ export class KeyCopy {
   readonly room: KeyRoom
   readonly #place: KeysPlace
   readonly #clock: Clock
-  /** The tree that the copy was read from; `undefined` if it must be read again. */
-  #tree: object | undefined
+  /** The generation of the tree that the copy was read from; `undefined` if it must be read again. */
+  #generation: number | undefined
   #readZxid = 0
   /** Why the keys of that checkpoint have not fitted into the heap. Only a new checkpoint is worth another reading. */
   #overflow: { readonly czxid: number | undefined; readonly error: unknown } | undefined
-  /** A client's first reading is no change. */
+  /** False until a client has read the keys once. Listeners get no events for that reading. */
   #hasShown: boolean
   /** What decided the session's permissions when the copy was read. */
   #access: readonly unknown[] = []
@@ -84,15 +83,15 @@ export class KeyCopy {
    * @throws The error of `session.getDataSync`, or `BAD_DATA`.
    */
   read(): KeyTable {
-    const { syncRefusal, localState } = this.#place.session.scope.core
-    if (syncRefusal !== undefined) throw refusalError(syncRefusal)
-    const { folder, path } = this.#place
+    const { session, folder, path } = this.#place
+    const { scope } = session
+    scope.checkReadable()
     if (folder?.isExact === false) {
       if (this.isLoaded) return this.table
       throw notReady(path)
     }
     if (folder !== undefined && this.#steps.length > 0) this.#applySteps()
-    if (this.#tree !== localState.tree) this.#readAll()
+    if (this.#generation !== scope.state.generation) this.#readAll()
     return this.table
   }
 
@@ -130,14 +129,15 @@ export class KeyCopy {
 
   /** A watch is silent about znodes that its session may not read. So the copy is read again if that may have changed. */
   checkAccess(): void {
-    if (this.#accessNow().some((part, at) => part !== this.#access[at])) this.#tree = undefined
+    if (this.#accessNow().some((part, at) => part !== this.#access[at]))
+      this.#generation = undefined
   }
 
   #accessNow(): readonly unknown[] {
     const { scope } = this.#place.session
     const { folder, path } = this.#place
-    const znode = folder?.stat ?? scope.core.localState.tree.get(scope.toTreePath(path))
-    return [scope.core.auth, znode?.czxid, znode?.aversion]
+    const znode = folder?.stat ?? scope.peek(path)
+    return [scope.auth, znode?.czxid, znode?.aversion]
   }
 
   /** True if the keys do not fit into this process's heap. */
@@ -168,7 +168,7 @@ export class KeyCopy {
     if (isCopied && session.id !== this.#eventSession) {
       // The new session may be that of a restored ensemble. Its positions then mean other batches.
       this.#eventSession = session.id
-      this.#tree = undefined
+      this.#generation = undefined
     }
     if (path === folder) {
       this.checkAccess()
@@ -181,9 +181,9 @@ export class KeyCopy {
       return this.refreshSoon()
     }
     if (type === 'NodeCreated') this.checkAccess()
-    if (this.#tree === session.scope.core.localState.tree) {
+    if (this.#generation === session.scope.state.generation) {
       if (zxid <= this.#readZxid || this.#follow(type, name)) return
-      this.#tree = undefined
+      this.#generation = undefined
     }
     if (type === 'NodeCreated' && name.role === 'batch') return void this.tryRead()
     this.refreshSoon()
@@ -205,7 +205,7 @@ export class KeyCopy {
     const steps = this.#steps.filter(([, { role }]) => role !== 'lock')
     this.#steps = []
     this.checkAccess()
-    if (this.#tree === undefined) return
+    if (this.#generation === undefined) return
     // The lock of a compaction may have come and gone.
     this.isCompacting = true
     const isUsual = steps.sort(byUrgency).every(([type, name]) => {
@@ -213,7 +213,7 @@ export class KeyCopy {
         type === 'NodeCreated' && name.role === 'head' && name.position > this.position
       return !isAhead && this.#follow(type, name)
     })
-    if (!isUsual) this.#tree = undefined
+    if (!isUsual) this.#generation = undefined
     this.isCompacting = session.local.existsSync(lockPath(this.#place)) !== null
     if (folder?.nextPosition !== Infinity) folder?.checkPosition(this.position)
   }
@@ -276,7 +276,7 @@ export class KeyCopy {
 
   #readAll(): void {
     const { session, path, folder } = this.#place
-    const { tree } = session.scope.core.localState
+    const { generation, lastZxid } = session.scope.state
     this.#steps = []
     this.isLoaded = folder === undefined
     const names = listKeysZnodes(this.#place)
@@ -305,11 +305,11 @@ export class KeyCopy {
       throw error
     }
     this.#overflow = undefined
-    this.#tree = tree
+    this.#generation = generation
     this.isLoaded = true
     folder?.checkPosition(this.position)
     this.#access = this.#accessNow()
-    this.#readZxid = tree.lastZxid
+    this.#readZxid = lastZxid
     if (this.listeners.size > 0 && this.#hasShown) this.#tellDifference(before, this.table)
     this.#hasShown = true
   }

@@ -159,7 +159,7 @@ export class KeyFolder {
     this.#heldAt = clock.mono()
     const create = (): Promise<Created<Coordinator['id']>> =>
       patient.create(this.#lock, HOLD, { ephemeral: true, stat: true })
-    const made = await scope.core.held.overtake(create).catch((error: unknown) => {
+    const made = await scope.held.overtake(create).catch((error: unknown) => {
       if (codeOf(error) !== 'NODE_EXISTS') throw error
     })
     if (made === undefined) return
@@ -167,14 +167,14 @@ export class KeyFolder {
       for (let waits = 0; waits < WAITS_MAX && (await this.#isStillInexact());) waits += 1
     } finally {
       this.#heldAt = clock.mono()
-      await scope.core.held.overtake(() => leave(patient, this.#lock, made.stat.czxid))
+      await scope.held.overtake(() => leave(patient, this.#lock, made.stat.czxid))
     }
   }
 
   /** Lets the copy catch up once, unless it has shown a moment already. */
   async #isStillInexact(): Promise<boolean> {
     const { patient, scope } = this.#session
-    if (this.#change !== undefined) await scope.core.held.overtake(() => patient.exists(this.#path))
+    if (this.#change !== undefined) await scope.held.overtake(() => patient.exists(this.#path))
     return this.#change !== undefined
   }
 

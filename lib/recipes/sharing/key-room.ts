@@ -222,10 +222,8 @@ export class KeyRoom {
     return Math.max(limit, all < GROWN_FULLNESS * share ? least : 1)
   }
 
-  /** The heap that the tree has left. */
   get #heapRoomBytes(): number {
-    const { heapBytes, tree } = this.#place.session.scope.core.localState
-    return heapBytes - (tree.bytes - tree.dataBytes)
+    return this.#place.session.scope.state.heapRoomBytes
   }
 
   #measure(): Measure {

@@ -19,7 +19,7 @@ import { judge } from './key-points.js'
 import type { Consumption } from './key-points.js'
 import type { Command, Result } from './key-table.js'
 import { KEY_UNITS_MAX } from './key-table.js'
-import { batchIdOf, createBatch, useReserve } from './key-znodes.js'
+import { batchIdOf, createBatch, syncAhead, useReserve } from './key-znodes.js'
 import type { Answer, KeysPlace } from './key-znodes.js'
 import { createScaffolds } from '../common/parents.js'
 
@@ -101,11 +101,7 @@ export class KeyWrites {
     this.#waiting.push(call)
     this.#countRefund(command, 1)
     this.flush()
-    if (this.#place.kind === 'store') {
-      const { core } = this.#place.session.scope
-      core.submitCollected()
-      core.held.add(this.#sendInOrder)
-    }
+    if (this.#place.kind === 'store') this.#place.session.scope.held.hold(this.#sendInOrder)
     return answer.promise as Promise<T>
   }
 
@@ -119,7 +115,7 @@ export class KeyWrites {
     return consumption.allowed ? undefined : consumption
   }
 
-  /** Sends the waiting calls at the end of this turn. Without calls the batch is empty, and only tells the time. */
+  /** Sends the waiting calls in a microtask. If there are none, it writes an empty batch, which gives all copies the leader's time. */
   flush(): void {
     if (this.#isBusy) return
     this.#isBusy = true
@@ -137,7 +133,7 @@ export class KeyWrites {
       this.#early = undefined
       await (early ?? this.#sendNext())
     }
-    this.#place.session.scope.core.held.delete(this.#sendInOrder)
+    this.#place.session.scope.held.release(this.#sendInOrder)
     this.#isBusy = false
   }
 
@@ -170,7 +166,6 @@ export class KeyWrites {
 
   /** Sends one batch, and one sync for all calls that want one. Never rejects. */
   async #sendNext(calls = this.#takeCalls()): Promise<void> {
-    const { patient, scope } = this.#place.session
     const writes = calls.filter(({ command }) => command !== SYNC)
     const sending = writes.length > 0 ? this.#send(writes, false) : undefined
     if (writes.length < calls.length) {
@@ -181,9 +176,7 @@ export class KeyWrites {
       )
       try {
         // The batch may have to be sent again. So its own answer must come first.
-        const sync = (signal: AbortSignal | undefined): Promise<unknown> =>
-          scope.core.held.overtake(() => patient.sync('/', { signal }))
-        await Promise.all([sending, request.send(sync)])
+        await Promise.all([sending, request.send((signal) => syncAhead(this.#place, signal))])
         this.#copy.checkAccess()
         if (this.#place.folder !== undefined) await this.#catchUp()
         for (const call of syncs) settle(call, true)
@@ -291,15 +284,13 @@ export class KeyWrites {
 
   /** While a batch that has timed out is on its way, later calls must stay here. They would not be withdrawn any more. */
   async #awaitAbandoned(error: unknown): Promise<void> {
-    const { patient, scope } = this.#place.session
-    if (codeOf(error) === 'OUTCOME_UNKNOWN')
-      await scope.core.held.overtake(() => patient.sync()).catch(() => undefined)
+    if (codeOf(error) === 'OUTCOME_UNKNOWN') await syncAhead(this.#place).catch(() => undefined)
   }
 
   async #write(calls: readonly Call[], usesReserve: boolean): Promise<readonly Result[]> {
     const { session, path } = this.#place
     // Nothing may be written after a batch that cannot be read.
-    if (session.scope.core.syncRefusal === undefined) this.#copy.read()
+    if (session.scope.isReadable) this.#copy.read()
     if (this.#copy.isMisplaced) {
       const message = `${path} takes no writes until its imported znodes have been compacted`
       throw refusalError({ code: 'BAD_DATA', message })
@@ -350,7 +341,7 @@ export class KeyWrites {
     let isRepeating = false
     try {
       for (;;) {
-        const [parents, writing] = session.scope.core.held.overtake(
+        const [parents, writing] = session.scope.held.overtake(
           () =>
             [
               createScaffolds(session, path),
@@ -365,10 +356,7 @@ export class KeyWrites {
           if (codeOf(error) !== 'NO_NODE') throw error
           if (!isRepeating) this.#repeating += 1
           isRepeating = true
-          await Promise.all([
-            ...parents,
-            session.scope.core.held.overtake(() => session.patient.sync()),
-          ])
+          await Promise.all([...parents, syncAhead(this.#place)])
           if (this.#written > number) throw error
         }
       }

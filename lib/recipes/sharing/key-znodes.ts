@@ -110,7 +110,12 @@ export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
 /** The position that the next batch gets; `Infinity` if the path is missing. */
 export function nextPosition({ session: { scope }, path, folder }: KeysPlace): number {
   if (folder !== undefined) return folder.nextPosition
-  return scope.core.localState.tree.get(scope.toTreePath(path))?.created ?? Infinity
+  return scope.peek(path)?.created ?? Infinity
+}
+
+/** Sends a sync that may overtake the waiting calls of the session's stores. */
+export function syncAhead({ session }: KeysPlace, signal?: AbortSignal): Promise<void> {
+  return session.scope.held.overtake(() => session.patient.sync('/', { signal }))
 }
 
 export function lockPath({ path, kind }: KeysPlace): string {
@@ -167,7 +172,7 @@ function aclOf({ session: { scope }, path, folder }: KeysPlace): readonly Acl[] 
   const error = folder?.aclError
   if (error !== undefined) throw error
   if (folder !== undefined) return folder.acl
-  const acl = scope.core.localState.tree.get(scope.toTreePath(path))?.acl
+  const acl = scope.peek(path)?.acl
   return acl === OPEN_ACL ? undefined : acl
 }
 

@@ -5,8 +5,6 @@ import { observe } from '../common/persistent-watch.js'
 import { reportWrites } from './topic-writes.js'
 import type { FeedCallbacks, Position } from './topic-writes.js'
 
-type Tree = Coordinator['scope']['core']['localState']['tree']
-
 const SNAPSHOT = 'its replica has caught up by a snapshot'
 
 /**
@@ -16,43 +14,39 @@ const SNAPSHOT = 'its replica has caught up by a snapshot'
  * @returns A function that ends the reports. Idempotent.
  */
 export function feed(session: Coordinator, path: string, callbacks: FeedCallbacks): () => void {
-  const { localState } = session.scope.core
-  const at = session.scope.toTreePath(path)
-  let { tree } = localState
+  const { scope } = session
+  const { state } = scope
   const position = (): Position | undefined => {
-    const znode = tree.get(at)
+    const znode = scope.peek(path)
     return znode && { stat: znode.stat, created: znode.created, countedZxid: znode.stat.pzxid }
   }
   let last = position()
-
   const read = (cause: string, isGap: boolean): void => {
+    // A state that has diverged must not be read. The snapshot that repairs it follows.
+    if (!scope.isReadable) return
     const before = last
     last = position()
     reportWrites({ session, path, callbacks }, before, last, cause, isGap)
   }
-  const onEvent = (): void => {
-    // A state that has diverged must not be read. The snapshot that repairs it follows.
-    if (session.scope.core.syncRefusal === undefined) read('it could not read a write', false)
+  const onEvent = (): void => read('it could not read a write', false)
+  const onSnapshot = (sinceZxid: number): void => {
+    const isGap =
+      last === undefined
+        ? mayHaveExisted(session.whole, scope.toTreePath(path), sinceZxid)
+        : last.stat.czxid !== scope.peek(path)?.stat.czxid
+    read(SNAPSHOT, isGap)
   }
-  const onSnapshot = (): void => {
-    const since = tree.lastZxid
-    tree = localState.tree
-    const isKept = last !== undefined && last.stat.czxid === tree.get(at)?.stat.czxid
-    if (session.scope.core.syncRefusal === undefined)
-      read(SNAPSHOT, !isKept && (last !== undefined || mayHaveExisted(tree, at, since)))
-  }
-
   const stop = observe(session, path, 'persistentRecursive', { onEvent, onEnd: callbacks.onEnd })
-  localState.onSnapshot.add(onSnapshot)
+  state.onSnapshot.add(onSnapshot)
   return () => {
-    localState.onSnapshot.delete(onSnapshot)
+    state.onSnapshot.delete(onSnapshot)
     stop()
   }
 }
 
 /** False if the nearest ancestor that exists has got and lost no child since that zxid. */
-function mayHaveExisted(tree: Tree, path: string, since: number): boolean {
+function mayHaveExisted(whole: Coordinator, path: string, sinceZxid: number): boolean {
   const parent = parentOf(path)
-  const stat = tree.get(parent)?.stat
-  return stat === undefined ? mayHaveExisted(tree, parent, since) : stat.pzxid >= since
+  const stat = whole.scope.peek(parent)?.stat
+  return stat === undefined ? mayHaveExisted(whole, parent, sinceZxid) : stat.pzxid >= sinceZxid
 }

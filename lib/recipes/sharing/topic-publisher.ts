@@ -104,7 +104,7 @@ class Publisher {
 
   #begin(signal: AbortSignal | undefined, isTimed: boolean): Batch {
     const batch: Batch = { messages: [], signal, isTimed, request: undefined, units: 0 }
-    this.#session.scope.core.collect(() => {
+    this.#session.scope.held.collect(() => {
       this.#open = undefined
       if (this.#held !== undefined) this.#held.later.add(batch)
       else if (this.#audience?.isKnown === false) void this.#learn(this.#audience, [batch])
@@ -162,24 +162,24 @@ class Publisher {
     const [session, data] = [this.#session, lines.join('\n')]
     const acl = this.#audience === undefined ? this.#aclToKeep() : this.#audience.aclToKeep
     if (acl === undefined) return session.setData(this.#path, data, -1, { signal })
-    const ttl = session.hasWholeTree || this.#audience?.hasTtl === true ? IDLE_MS : undefined
+    const ttl = this.#audience?.hasTtl === false ? undefined : IDLE_MS
     return session.create(keptPath(this.#path), data, { sequential: true, ttl, acl, signal })
   }
 
   /** Returns the ACL for a kept write; `undefined` if no client subscribes. */
   #aclToKeep(): readonly Acl[] | undefined {
     const { scope } = this.#session
-    const { tree } = scope.core.localState
-    const at = scope.toTreePath(this.#path)
-    const znode = tree.get(at)
+    const znode = scope.peek(this.#path)
     if (znode === undefined || znode.created === 0) return undefined
-    return (tree.get(subscribersPath(at))?.stat.numChildren ?? 0) > 0 ? znode.acl : undefined
+    return (scope.peek(subscribersPath(this.#path))?.stat.numChildren ?? 0) > 0
+      ? znode.acl
+      : undefined
   }
 
   /** True unless the znode is so young that the leader will keep it until the write arrives. */
   #mayExpire(): boolean {
     const { scope, clock, state } = this.#session
-    const znode = scope.core.localState.tree.get(scope.toTreePath(this.#path))
+    const znode = scope.peek(this.#path)
     // A client's entry keeps the znode.
     if (this.#aclToKeep() !== undefined) return false
     if (znode === undefined || state !== 'connected') return true
@@ -195,8 +195,7 @@ class Publisher {
     // If the znode exists, the create fails, and the leader could delete the znode right after that. A write prevents it.
     void handled(session.setData(this.#path, ''))
     const parents = createScaffolds(session, parentOf(this.#path))
-    const { scope } = session
-    const acl = scope.core.localState.tree.get(scope.toTreePath(parentOf(this.#path)))?.acl
+    const acl = session.scope.peek(this.#topic)?.acl
     const created = session
       .create(this.#path, '', { ttl: IDLE_MS, acl })
       .catch((error: unknown) => {
@@ -231,7 +230,7 @@ class Publisher {
     if (this.#unanswered > 0) return
     const held = this.#held
     // The open batch joins the held ones, so that it does not overtake them.
-    if (held !== undefined) this.#session.scope.core.submitCollected()
+    if (held !== undefined) this.#session.scope.held.submitCollected()
     this.#held = undefined
     const batches = held === undefined ? [] : [...held.refused.keys(), ...held.later]
     if (batches.length > 0 && this.#audience?.isKnown === false)

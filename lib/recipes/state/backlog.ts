@@ -11,10 +11,8 @@ export class Backlog {
   readonly #path: string
   /** While all of these stay the same, the watch reports every change. */
   #basis: readonly unknown[] = []
-  /** The number of the latest txn that `take` has seen. */
-  #zxid = 0
-  /** On a client: the latest update that `take` has seen. */
-  #update: Firing | undefined
+  /** The changes of the latest txn that `take` has seen. */
+  #firing: Firing | undefined
 
   constructor(path: string) {
     this.#path = path
@@ -25,18 +23,19 @@ export class Backlog {
    *
    * @returns `undefined` if any znode may have changed.
    */
-  take(session: Coordinator, mirror: Mirror): string[] | undefined {
-    if (!session.hasWholeTree) return this.#takeUpdate(session, mirror)
-    const { scope } = session
-    const { tree, firing, unreported } = scope.core.localState
-    const basis = [tree, unreported, scope.target, scope.auth]
+  take({ scope }: Coordinator, { firing }: Mirror): string[] | undefined {
+    const basis = [scope.state.generation, scope.state.unreported, scope.target, scope.auth]
     const isSame = basis.every((part, index) => part === this.#basis[index])
-    const isNew = tree.lastZxid !== this.#zxid
+    const isNew = firing !== undefined && firing !== this.#firing
     this.#basis = basis
-    this.#zxid = tree.lastZxid
+    if (isNew) this.#firing = firing
     if (!isSame) return undefined
-    if (!isNew || firing.length === 0) return []
-    return this.#pathsIn(session, firing)
+    if (!isNew) return []
+    const root = scope.toTreePath(this.#path)
+    const below = root === '/' ? root : `${root}/`
+    return firing.flatMap(({ path }) =>
+      path === root || path.startsWith(below) ? scope.toClientPath(path) : [],
+    )
   }
 
   /** True if a read has failed since the last `take`. */
@@ -47,23 +46,5 @@ export class Backlog {
   /** Call this after a read has failed. The next `take` returns `undefined`. */
   reset(): void {
     this.#basis = []
-  }
-
-  #takeUpdate(session: Coordinator, { firing }: Mirror): string[] | undefined {
-    const { target } = session.scope
-    const isSame = this.#basis[0] === target
-    const isNew = firing !== undefined && firing !== this.#update
-    if (isNew) this.#update = firing
-    if (isSame) return isNew ? this.#pathsIn(session, firing) : []
-    this.#basis = [target]
-    return undefined
-  }
-
-  #pathsIn({ scope }: Coordinator, changes: Firing): string[] {
-    const root = scope.toTreePath(this.#path)
-    const below = root === '/' ? root : `${root}/`
-    return changes.flatMap(({ path }) =>
-      path === root || path.startsWith(below) ? scope.toClientPath(path) : [],
-    )
   }
 }

@@ -26,7 +26,6 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { WHOLE_TREE } from '../../app/session/mirror.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { warn } from '../../app/api/warning.js'
 import type { OperationResult } from '../../core/protocol/request.js'
@@ -123,7 +122,6 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
       ? { path, reserved: [READY, WRITING], ready: this.#at(READY) }
       : { path, reserved: [], ready: undefined }
     this.#copy = new ConfigCopy(this.#layout)
-    if (session.hasWholeTree) this.#load(WHOLE_TREE)
     this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
       kind: 'config-set',
       extent: EXTENT,

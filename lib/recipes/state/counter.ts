@@ -190,8 +190,9 @@ export class Counter {
 
   /** Returns the ACL that the znode has with that stat; `undefined` if it has changed since. */
   async #aclOf(stat: Stat, signal: AbortSignal | undefined): Promise<readonly Acl[] | undefined> {
-    const { scope, hasWholeTree, patient } = this.#session
-    if (hasWholeTree) return scope.core.localState.tree.get(scope.toTreePath(this.path))?.acl
+    const { scope, patient } = this.#session
+    const known = scope.peek(this.path)
+    if (known !== undefined && hasSameAcl(known.stat, stat)) return known.acl
     if (!hasSameAcl(this.#asked?.stat, stat))
       this.#asked = await patient.getACL(this.path, { signal }).catch(unlessGone)
     signal?.throwIfAborted()
