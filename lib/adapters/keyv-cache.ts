@@ -1,7 +1,7 @@
 /** The keys of a cache. If a write fails, the key's old value is deleted, because its program has a newer one. */
 import { handled } from '../app/api/deferred.js'
 import { codeOf, reasonOf } from '../core/base/kind.js'
-import { sleep } from '../recipes/common/time.js'
+import { sleep } from '../recipes/common/wait-for.js'
 import type { Store } from '../recipes/sharing/store.js'
 import { warn } from '../app/api/warning.js'
 import { Backend, isLostInOutage } from './backend.js'
@@ -143,7 +143,8 @@ export class KeyvCache {
     this.#isDeleting = true
     const session = await this.#source
     while (this.#stale.size > 0) {
-      await sleep(session, RETRY_MS, undefined)
+      // After the end of the session, each deletion fails for good.
+      await sleep(session, RETRY_MS).catch(() => undefined)
       const keys = [...this.#stale].filter((key) => !this.#writing.has(key))
       await Promise.all(keys.slice(0, STALE_MAX).map((key) => this.#deleteOld(key)))
     }

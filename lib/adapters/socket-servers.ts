@@ -212,7 +212,7 @@ export class SocketServers {
     if (fits(text, roomBytes)) return outbox.publish(text)
     const hasOld = (to === undefined ? this.#others(message.nsp) : [to]).some(isOld)
     // An old server cannot join parts. So it gets a message whole if that fits into a request at all.
-    const requestBytes = session.hasWholeTree ? Infinity : session.origin.requestBytesMax
+    const requestBytes = session.origin.requestBytesMax
     if (hasOld && fits(text, Math.min(MESSAGE_BYTES_MAX, requestBytes))) return outbox.publish(text)
     await Promise.all(divide(message, text, to, roomBytes).map((part) => outbox.publish(part)))
     if (!hasOld) return

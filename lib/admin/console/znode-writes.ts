@@ -55,14 +55,11 @@ export async function writeDeadLetter(session: Session, request: IncomingMessage
   const queue = queueOfDeadLetter(path)
   if (queue === undefined)
     throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
-  const letter = new DeadLetter(session, path, queue)
+  const znodes = [session.getDataSync(path), session.getDataSync(`${path}/failure`)] as const
+  const letter = new DeadLetter(session, path, queue, znodes)
   const signal = timeoutSignal(WAIT_MS)
   try {
-    await abortable(
-      request.method === 'POST' ? letter.retry() : letter.delete(),
-      signal,
-      () => undefined,
-    )
+    await abortable(request.method === 'POST' ? letter.retry() : letter.delete(), signal)
   } catch (error) {
     throw error === signal.reason ? outcomeUnknown(`no answer came within ${WAIT_MS} ms`) : error
   }

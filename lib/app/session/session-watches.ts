@@ -146,14 +146,14 @@ export class SessionWatches {
 
   iterate(path: string, mode: WatchMode, signal: AbortSignal | undefined): WatchIterator {
     this.#table.checkRoom(path, undefined)
-    const iterator = new WatchIterator(() => {
+    const iterator = new WatchIterator()
+    iterator.onEnd(() => {
       this.#table.removeAll(watcher)
       this.#iterators.delete(watcher)
-      stopListening?.()
       this.#leaveIfIdle()
     })
     const watcher = this.#watcher(true, (event) => iterator.push(event), undefined)
-    const stopListening = signal && onAbort(signal, () => iterator.end({ reason: signal.reason }))
+    iterator.onEnd(signal && onAbort(signal, () => iterator.end({ reason: signal.reason })))
     this.#iterators.set(watcher, iterator)
     this.#add(path, mode, watcher)
     return iterator

@@ -1,4 +1,5 @@
 /** How the calls of recipes end: by the caller's abort, by a drain, or with their session. */
+import type { Deferred } from '../../app/api/deferred.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -93,8 +94,7 @@ export async function untilDrain<T>(
   } catch (error) {
     endJob()
     const { drained } = jobs
-    if (drained !== undefined && error === stopping.signal.reason)
-      await abortable(drained, signal, () => undefined)
+    if (drained !== undefined && error === stopping.signal.reason) await abortable(drained, signal)
     throw error
   } finally {
     endJob()
@@ -140,4 +140,15 @@ class Listened<T> extends Promise<T> {
     this.hasListener = true
     return super.then(onValue, onError)
   }
+}
+
+/** Rejects a call. The rejection counts as handled if `isExpected` is true. */
+export function rejectCall<T>(
+  answer: Deferred<T>,
+  session: Coordinator | undefined,
+  signal: AbortSignal | undefined,
+  error: unknown,
+): void {
+  if (isExpected(session, signal, error)) answer.rejectQuietly(error)
+  else answer.reject(error)
 }

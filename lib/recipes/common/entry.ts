@@ -17,8 +17,9 @@ import { outcomeUnknown } from '../../app/api/refusal.js'
 import { createContender, createAtomically } from './new-queues.js'
 import { withParent } from './parents.js'
 import type { Stat } from './persistent-watch.js'
-import { abortable, isThere, replaceData } from './requests.js'
-import { isLostWithSession } from './session-life.js'
+import { abortable, replaceData } from './requests.js'
+import { isThere } from './reads.js'
+import { isLostWithSession, isWithoutReceipt } from './session-life.js'
 import { LAST_NUMBER, parseContender, usedUp } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { SharedWrites } from './shared-writes.js'
@@ -28,13 +29,13 @@ const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
 
 const deletes = new SharedWrites()
 
-export interface Entry extends Contender {
+export interface OwnContender extends Contender {
   /** The czxid of the znode. It differs from that of any later znode with the same name. */
   readonly czxid: number
 }
 
 /** The queue to enter, and the znode to create in it. */
-export interface EntryOptions {
+export interface EnterOptions {
   readonly session: Coordinator
   /**
    * Parent of the contenders. If missing, it is created as a container, which the ensemble deletes when the queue is
@@ -60,9 +61,9 @@ export interface EntryOptions {
  * name of the znode to delete.
  */
 export async function enter(
-  options: EntryOptions,
+  options: EnterOptions,
   signal: AbortSignal | undefined,
-): Promise<Entry> {
+): Promise<OwnContender> {
   signal?.throwIfAborted()
   return abortable(create(options, signal), signal, (entry) => {
     leave(options.session, entry.path).catch(() => undefined)
@@ -70,10 +71,10 @@ export async function enter(
 }
 
 async function create(
-  options: EntryOptions,
+  options: EnterOptions,
   signal: AbortSignal | undefined,
   isRepeat = false,
-): Promise<Entry> {
+): Promise<OwnContender> {
   const { session, path, data, queueData, acl, isOnce } = options
   // The session id in the name tells people who owns the znode. It also keeps names unique: when a queue was deleted
   // and created again, its sequence numbers start from 0.
@@ -86,7 +87,7 @@ async function create(
       session.patient.create(stem, data, FLAGS_WITH_STAT)
     const shared = options.sharesWrite === true ? op.create(stem, data, FLAGS) : undefined
     const alone = (): Promise<Created<Coordinator['id']>> =>
-      withParent(session, path, request, { signal, container: { data: queueData } })
+      withParent(session, path, request, { lifetime: 'container', data: queueData, signal })
     const made = await (session.hasWholeTree && acl === undefined
       ? createContender(session, path, shared, alone)
       : createAtomically(
@@ -99,11 +100,7 @@ async function create(
       if (isOnce === true) throw outcomeUnknown(`somebody has deleted the new znode in ${path}`)
       return await create(options, signal, isRepeat)
     }
-    if (
-      !session.hasWholeTree &&
-      isOnce !== true &&
-      LAST_NUMBER.test(made.path.slice(stem.length))
-    ) {
+    if (isOnce !== true && LAST_NUMBER.test(made.path.slice(stem.length))) {
       await leave(session, made.path)
       if (isRepeat) throw usedUp(path)
       return await create(options, signal, true)
@@ -111,8 +108,7 @@ async function create(
     const contender = parseContender(path, nameOf(made.path))
     if (contender === undefined)
       throw new Error(`a sequential znode's name must end in a number: ${made.path}`)
-    if (queueData !== undefined && session.hasWholeTree)
-      await initQueueData(session, path, queueData)
+    if (queueData !== undefined) await initQueueData(session, path, queueData)
     return Object.assign(contender, { czxid: made.stat.czxid })
   } catch (error) {
     if (isOnce === true || !isWithoutReceipt(session, error)) throw session.endReason ?? error
@@ -120,12 +116,6 @@ async function create(
     signal?.throwIfAborted()
     return create(options, signal, isRepeat)
   }
-}
-
-/** True if a client's write has lost its answer, although the session goes on. */
-function isWithoutReceipt(session: Coordinator, error: unknown): boolean {
-  if (session.hasWholeTree || session.resumes) return false
-  return session.endReason === undefined && codeOf(error) === 'OUTCOME_UNKNOWN'
 }
 
 /** Deletes the znode of a create with an unknown outcome. It would block the queue for as long as the session lives. */
@@ -142,7 +132,7 @@ async function leaveUnknown(session: Coordinator, queue: string, label: string):
 
 /**
  * Writes `data` to the queue's znode if that znode is empty, as it is when it was created only as a parent. Existing
- * data stays; `TurnRules.check` (turn-rules.ts) validates it.
+ * data stays; `ContendOptions.check` (line.ts) validates it.
  *
  * @param known The stat of that znode. Default: that of the local state.
  */
@@ -158,7 +148,7 @@ export async function initQueueData(
     await replaceData(session, path, data, stat)
   } catch {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
-    // `TurnRules.check` (turn-rules.ts) validates the znode's data later.
+    // `ContendOptions.check` (line.ts) validates the znode's data later.
   }
 }
 

@@ -2,15 +2,9 @@
  * Async iterators over a value that changes. Each returns the newest value. If a reader is slow, it misses values in
  * between.
  */
+import type { End } from '../../app/api/buffered-iterator.js'
+import { BufferedIterator } from '../../app/api/buffered-iterator.js'
 import { codeOf } from '../../core/base/kind.js'
-
-interface Waiting<T> {
-  readonly resolve: (result: IteratorResult<T, undefined>) => void
-  readonly reject: (error: unknown) => void
-}
-
-/** How the iterators end: they throw the reason, or are done if it is `undefined`. */
-type End = { readonly reason: unknown } | undefined
 
 export class Latest<T> {
   readonly #resumes: boolean
@@ -49,7 +43,8 @@ export class Latest<T> {
 
   /** @param first The first value, if there is one yet. */
   iterate(first: { readonly value: T } | undefined): AsyncIterableIterator<T, undefined> {
-    const iterator = new LatestIterator<T>(() => this.#iterators.delete(iterator))
+    const iterator = new LatestIterator<T>()
+    iterator.onEnd(() => this.#iterators.delete(iterator))
     if (first !== undefined) iterator.push(first.value)
     if (this.#end === undefined) this.#iterators.add(iterator)
     else iterator.end(this.#end.how)
@@ -58,61 +53,38 @@ export class Latest<T> {
 
   #endAll(how: End): void {
     for (const iterator of this.#iterators) iterator.end(how)
-    this.#iterators.clear()
   }
 }
 
-class LatestIterator<T> implements AsyncIterableIterator<T, undefined> {
+export class LatestIterator<T> extends BufferedIterator<T> {
+  readonly #isSame: ((left: T, right: T) => boolean) | undefined
   #next: { readonly value: T } | undefined
-  #end: { how: End } | undefined
-  readonly #waiting: Waiting<T>[] = []
-  readonly #forget: () => void
+  #taken: { readonly value: T } | undefined
 
-  constructor(forget: () => void) {
-    this.#forget = forget
+  /** @param isSame If it is given, the iterator never returns the same value twice in a row. */
+  constructor(isSame?: (left: T, right: T) => boolean) {
+    super()
+    this.#isSame = isSame
   }
 
   push(value: T): void {
-    const waiting = this.#waiting.shift()
-    if (waiting === undefined) this.#next = { value }
-    else waiting.resolve({ value, done: false })
+    if (this.isOver) return
+    const isOld = this.#taken !== undefined && this.#isSame?.(this.#taken.value, value) === true
+    this.#next = isOld ? undefined : { value }
+    this.deliver()
   }
 
-  end(how: End): void {
-    this.#end ??= { how }
-    for (const waiting of this.#waiting.splice(0)) this.#finish(waiting, this.#end)
+  protected get isEmpty(): boolean {
+    return this.#next === undefined
   }
 
-  next(): Promise<IteratorResult<T, undefined>> {
-    return new Promise((resolve, reject) => {
-      const next = this.#next
-      this.#next = undefined
-      if (next !== undefined) resolve({ value: next.value, done: false })
-      else if (this.#end === undefined) this.#waiting.push({ resolve, reject })
-      else this.#finish({ resolve, reject }, this.#end)
-    })
+  protected take(): { readonly value: T } | undefined {
+    this.#taken = this.#next
+    this.clear()
+    return this.#taken
   }
 
-  return(): Promise<IteratorResult<T, undefined>> {
-    this.#forget()
+  protected clear(): void {
     this.#next = undefined
-    this.#end = { how: undefined }
-    this.end(undefined)
-    return Promise.resolve({ value: undefined, done: true })
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return()
-  }
-
-  #finish(waiting: Waiting<T>, end: { how: End }): void {
-    const { how } = end
-    end.how = undefined
-    if (how === undefined) waiting.resolve({ value: undefined, done: true })
-    else waiting.reject(how.reason)
   }
 }

@@ -4,7 +4,7 @@ import { DATA_BYTES_MAX, MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
-/** A client leaves so much of a request for an ACL and its receipt, or a quarter if that is less. */
+/** These bytes of a request are left for an ACL and a client's receipt, but at most a quarter of it. */
 const SPARE_BYTES = 32 * 1024
 /** A client adds up to this many operations for its receipt. */
 const RECEIPT_OPERATIONS = 2
@@ -13,17 +13,15 @@ const OPERATION_BYTES = 64
 
 /** The bytes of data and paths that surely fit into one request, and into one znode. */
 export function roomBytesOf(session: Coordinator): number {
-  if (session.hasWholeTree) return DATA_BYTES_MAX
-  const bytes = Math.min(session.origin.requestBytesMax, DATA_BYTES_MAX)
-  return Math.floor(bytes - Math.min(SPARE_BYTES, bytes / 4))
+  const bytes = session.origin.requestBytesMax
+  return Math.min(Math.floor(bytes - Math.min(SPARE_BYTES, bytes / 4)), DATA_BYTES_MAX)
 }
 
 /** @param start The operations with which each multi begins. */
 export function multisOf(session: Coordinator, start: readonly Op[], ops: readonly Op[]): Op[][] {
-  const { hasWholeTree, scope } = session
-  const countMax = MULTI_OPERATIONS_MAX - (hasWholeTree ? 0 : RECEIPT_OPERATIONS)
+  const { scope } = session
+  const countMax = MULTI_OPERATIONS_MAX - RECEIPT_OPERATIONS
   const bytesOf = (op: Op): number => {
-    if (hasWholeTree) return 0
     const data = op.kind === 'create' ? (op.data ?? '') : ''
     return OPERATION_BYTES + Buffer.byteLength(scope.prefix + op.path) + Buffer.byteLength(data)
   }

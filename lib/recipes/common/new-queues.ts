@@ -11,7 +11,7 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { createScaffolds, isUnborn } from './parents.js'
+import { createParent, isUnborn } from './parents.js'
 import { PerPath } from './per-path.js'
 import { SharedWrites } from './shared-writes.js'
 
@@ -69,7 +69,7 @@ export function createAtomically(
   const alone = async (): Promise<Made> => {
     let made = (await attempt(session, [contender])) ?? (await attempt(session, withQueue))
     while (made === undefined) {
-      await Promise.all(createScaffolds(session, parentOf(queue.path)))
+      await Promise.all(createParent(session, parentOf(queue.path)))
       made = (await attempt(session, withQueue)) ?? (await attempt(session, [contender]))
     }
     return made
@@ -126,7 +126,7 @@ function together(
   contender: Op,
   alone: () => Promise<Made>,
 ): Promise<Made> {
-  void createScaffolds(session, parentOf(queue))
+  void createParent(session, parentOf(queue))
   const waiting: (() => void)[] = []
   const forget = followers.set(session, queue, waiting)
   return new Promise((resolve) => {

@@ -4,12 +4,12 @@
  */
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Mirror } from '../../app/session/mirror.js'
 import { leave, leaveTogether } from './entry.js'
-import type { Entry } from './entry.js'
+import type { OwnContender } from './entry.js'
+import { peekStat } from './reads.js'
 import { onAliveChange } from './session-life.js'
 import type { LockHandle } from '../locks/lock-handle.js'
-import { isThere } from './requests.js'
+import { onChange } from './wait-for.js'
 
 export class Ownership implements LockHandle<Coordinator> {
   readonly #session: Coordinator
@@ -18,11 +18,9 @@ export class Ownership implements LockHandle<Coordinator> {
   readonly token: number
   readonly #ending = new AbortController()
   readonly #onEnd: (() => void) | undefined
-  readonly #stopLife: () => void
-  /** On a client it replaces the watch. The znode counts as existing until the mirror is loaded. */
-  readonly #mirror: Mirror
-  /** On a client: whether the znode existed when the ownership ended. Its copy is gone from then on. */
-  #wasThere: boolean | undefined
+  readonly #stops: (() => void)[]
+  /** Whether the znode existed when the ownership ended. A client's copy of it is gone from then on. */
+  #wasThere = true
   #isOver = false
   #releasing: Promise<void> | undefined
 
@@ -34,7 +32,7 @@ export class Ownership implements LockHandle<Coordinator> {
    */
   constructor(
     session: Coordinator,
-    { path, czxid }: Pick<Entry, 'path' | 'czxid'>,
+    { path, czxid }: Pick<OwnContender, 'path' | 'czxid'>,
     onEnd?: () => void,
     token: number = czxid,
   ) {
@@ -43,8 +41,13 @@ export class Ownership implements LockHandle<Coordinator> {
     this.#czxid = czxid
     this.token = token
     this.#onEnd = onEnd
-    this.#stopLife = onAliveChange(session, this.check)
-    this.#mirror = session.mirror(path, 'znode', { onEvent: this.check, onState: this.check })
+    const { check } = this
+    this.#stops = [onAliveChange(session, check)]
+    try {
+      this.#stops.push(onChange(session, path)(check))
+    } catch {
+      // The thread has too many watches. `held` still reads the znode.
+    }
   }
 
   get path(): string {
@@ -80,13 +83,8 @@ export class Ownership implements LockHandle<Coordinator> {
     return this.#leave(leaveTogether)
   }
 
-  /**
-   * Checks that the ownership is still held, and if so watches the znode again. This function is also the listener of
-   * that watch. A change of the znode's data does not end the ownership.
-   */
-  readonly check = (): void => {
-    if (this.held && this.#session.hasWholeTree) this.#watch()
-  }
+  /** Ends the ownership if it is lost. A change of the znode's data does not end it. */
+  readonly check = (): void => void this.held
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release()
@@ -97,15 +95,8 @@ export class Ownership implements LockHandle<Coordinator> {
    * being repaired. `held` then depends on the session's lease alone.
    */
   get #isThere(): boolean {
-    return this.#wasThere ?? isThere(this.#session, this.#path, this.#czxid)
-  }
-
-  #watch(): void {
-    try {
-      this.#session.local.existsSync(this.#path, { watch: this.check })
-    } catch {
-      // Reads fail while the replica has diverged. The session's next `state` event calls `check` again.
-    }
+    const stat = peekStat(this.#session, this.#path)
+    return stat === undefined ? this.#wasThere : stat?.czxid === this.#czxid
   }
 
   #lose(): void {
@@ -146,11 +137,8 @@ export class Ownership implements LockHandle<Coordinator> {
   surrender(): boolean {
     if (this.#isOver) return false
     this.#isOver = true
-    this.#stopLife()
-    if (this.#session.hasWholeTree)
-      this.#session.removeWatches(this.#path, this.check, { type: 'data' }).catch(() => undefined)
-    else this.#wasThere = this.#isThere
-    this.#mirror.release()
+    this.#wasThere = this.#isThere
+    for (const stop of this.#stops) stop()
     this.#onEnd?.()
     return true
   }

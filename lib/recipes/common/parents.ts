@@ -1,53 +1,88 @@
-/**
- * Creates the missing parents of a recipe's znode.
- *
- * Paths often contain a key, as in `/orders/<id>/payment`. So the parents are scaffolds: the leader deletes them when
- * they are empty, unless the application uses them too (app/session/namespace.ts). A child of the tree's root and the root of
- * a namespace stay, because applications list them and create their own znodes in them.
- */
+/** Creates the missing parents of a recipe's znode. */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { handled } from '../../app/api/deferred.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { PerPath } from './per-path.js'
+import { peekStat } from './reads.js'
+import { abortable } from './requests.js'
 import { isLostWithSession } from './session-life.js'
 
+/**
+ * How long a new parent stays.
+ *
+ * - `scaffold`: the leader deletes it when it is empty, unless the application uses it too (app/session/namespace.ts). That
+ *   suits paths with a key, such as `/orders/<id>/payment`. A child of the tree's root and the root of a namespace stay,
+ *   because applications list them and create their own znodes in them.
+ * - `container`: the leader deletes it after its last child. Its ancestors are scaffolds.
+ * - `lasting`: it stays, like its ancestors.
+ */
+export type Lifetime = 'scaffold' | 'container' | 'lasting'
+
 export interface ParentOptions {
+  /** Default: 'scaffold'. */
+  readonly lifetime?: Lifetime
+  /** The data of a container. */
+  readonly data?: Data | undefined
   /** Stops further attempts. */
   readonly signal?: AbortSignal | undefined
-  /** The parent itself is a container with this data. */
-  readonly container?: { readonly data: Data | undefined } | undefined
 }
 
 /** The creates that are on their way. Concurrent calls share them. */
-const creating = new PerPath<Promise<void>>()
-/** The same for the searches of a client for missing parents. */
-const searching = new PerPath<Promise<void>>()
+const creating = new PerPath<Promise<unknown>>()
 
 /**
- * Sends the creates of `parent` and of its ancestors if they are missing, and then `request`, in one round trip.
- * Repeats that while `request` rejects with `NO_NODE`, because the leader may just have deleted the parent. A client
- * looks for missing parents only after such a rejection.
+ * Sends `request`, and creates `parent` and its ancestors if they are missing. Repeats that while `request` rejects with
+ * `NO_NODE`, because the leader may just have deleted the parent.
  *
  * @param request Creates a znode in `parent`. It must have no other reason for `NO_NODE`.
  */
-export async function withParent<T>(
+export function withParent<T>(
   session: Coordinator,
   parent: string,
   request: () => Promise<T>,
-  { signal, container }: ParentOptions = {},
+  options: ParentOptions = {},
+): Promise<T> {
+  return withParents(session, () => createParent(session, parent, options), request, options.signal)
+}
+
+/**
+ * Like `withParent`, for any number of parents.
+ *
+ * @param create Calls `createParent` for each.
+ * @param isParentMissing Tells whether a missing parent has caused that `NO_NODE`.
+ */
+export async function withParents<T>(
+  session: Coordinator,
+  create: () => Promise<unknown>[],
+  request: () => Promise<T>,
+  signal?: AbortSignal,
+  isParentMissing?: (error: unknown) => boolean,
 ): Promise<T> {
   for (;;) {
-    const parents = session.hasWholeTree ? createScaffolds(session, parent, container) : undefined
+    const awaitParents = prepareParents(session, create)
     try {
       return await request()
     } catch (error) {
-      if (codeOf(error) !== 'NO_NODE') throw error
+      if (codeOf(error) !== 'NO_NODE' || isParentMissing?.(error) === false) throw error
     }
-    await (parents === undefined ? search(session, parent, container) : Promise.all(parents))
-    signal?.throwIfAborted()
+    await abortable(awaitParents(), signal)
   }
+}
+
+/**
+ * A replica knows the missing parents, and sends their creates now. So they share a round trip with the next request.
+ * A client looks for them only after a request has missed one.
+ *
+ * @returns The function to call in that case. It resolves when the parents were created.
+ */
+export function prepareParents(
+  session: Coordinator,
+  create: () => Promise<unknown>[],
+): () => Promise<unknown> {
+  const sent = session.hasWholeTree ? create() : undefined
+  return () => Promise.all(sent ?? create())
 }
 
 /**
@@ -56,92 +91,80 @@ export async function withParent<T>(
  * A client first asks the server, unless its copy has `parent`. So there a request that follows at once can reject with
  * `NO_NODE`. Await the promises then, and repeat both.
  */
-export function createScaffolds(
+export function createParent(
   session: Coordinator,
   parent: string,
-  container?: ParentOptions['container'],
-): Promise<void>[] {
-  if (!session.hasWholeTree)
-    return isCopied(session, parent) ? [] : [search(session, parent, container)]
-  return missing(session, parent).map((path) =>
-    create(session, path, path === parent ? container : undefined),
-  )
+  options: ParentOptions = {},
+): Promise<unknown>[] {
+  if (peekStat(session, parent)) return []
+  const share = (kind: string, send: () => Promise<unknown>): Promise<unknown>[] => [
+    creating.ensure(session, parent, (forget) => handled(send().finally(forget)), kind),
+  ]
+  if (options.lifetime === 'lasting')
+    return share('lasting', () => session.patient.createPath(parent, ''))
+  const createAll = (paths: readonly string[]): Promise<unknown>[] =>
+    paths.map((path) => create(session, path, path === parent ? options : {}))
+  if (session.hasWholeTree) return createAll(missing(session, parent))
+  return share('search', async () => Promise.all(createAll(await fetchMissing(session, parent))))
 }
 
-/** True if the local state lacks the znode, and no create of it is on its way from here. A client cannot tell. */
-export function isUnborn(session: Coordinator, path: string): boolean {
-  if (!session.hasWholeTree) return false
+/** Creates a znode that has data of the application, and lasting parents. Resolves with false if the znode exists. */
+export async function createIfAbsent(
+  session: Coordinator,
+  path: string,
+  data: Data,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
   try {
-    return session.local.existsSync(path) === null && creating.get(session, path) === undefined
-  } catch {
+    const request = (): Promise<string> => session.patient.create(path, data, { signal })
+    await withParent(session, parentOf(path), request, { lifetime: 'lasting', signal })
+    return true
+  } catch (error) {
+    if (codeOf(error) !== 'NODE_EXISTS') throw error
     return false
   }
+}
+
+/** True if the local state lacks the znode, and no create of it is on its way from here. */
+export function isUnborn(session: Coordinator, path: string): boolean {
+  return peekStat(session, path) === null && creating.get(session, path) === undefined
 }
 
 /** Returns `path` and its ancestors as far as the local state lacks them, from the top down. */
 function missing(session: Coordinator, path: string): string[] {
   const paths: string[] = []
-  try {
-    for (let at = path; at !== paths[0] && session.local.existsSync(at) === null; at = parentOf(at))
-      paths.unshift(at)
-  } catch {
-    // The znode exists but may not be read, or the session refuses reads. The request reports what matters.
-  }
+  for (let at = path; at !== paths[0] && peekStat(session, at) === null; at = parentOf(at))
+    paths.unshift(at)
   return paths
 }
 
-function isCopied(session: Coordinator, path: string): boolean {
-  try {
-    return session.local.existsSync(path) !== null
-  } catch {
-    return false
-  }
-}
-
-/** Asks the server which of `parent` and its ancestors are missing, and creates those. */
-function search(
-  session: Coordinator,
-  parent: string,
-  container: ParentOptions['container'],
-): Promise<void> {
-  const known = searching.get(session, parent)
-  if (known !== undefined) return known
-  const paths = [parent]
-  for (let at = parent; at !== '/'; at = parentOf(at)) paths.unshift(parentOf(at))
+/** Like `missing`, but asks the server. */
+async function fetchMissing(session: Coordinator, path: string): Promise<string[]> {
+  const paths = [path]
+  for (let at = path; at !== '/'; at = parentOf(at)) paths.unshift(parentOf(at))
   // After an error the znode exists but may not be read, or the connection was lost. The caller's request decides.
-  const stats = paths.map((path) => session.patient.exists(path).catch(() => undefined))
-  const searched = Promise.all(stats)
-    .then(async (found) => {
-      const absent = paths.slice(found.findLastIndex((stat) => stat !== null) + 1)
-      await Promise.all(
-        absent.map((path) => create(session, path, path === parent ? container : undefined)),
-      )
-    })
-    .finally(() => forget())
-  const forget = searching.set(session, parent, searched)
-  return handled(searched)
+  const stats = await Promise.all(
+    paths.map((one) => session.patient.exists(one).catch(() => undefined)),
+  )
+  return paths.slice(stats.findLastIndex((stat) => stat !== null) + 1)
 }
 
 function create(
   session: Coordinator,
   path: string,
-  container: ParentOptions['container'],
-): Promise<void> {
-  const known = creating.get(session, path)
-  if (known !== undefined) return known
-  const stays = path === '/' || parentOf(session.scope.toTreePath(path)) === '/'
-  const scaffold = stays ? {} : { ttl: SCAFFOLD }
-  const options = container === undefined ? scaffold : { container: true }
-  const made = session.patient.create(path, container?.data, options).then(
-    (): void => forget(),
-    (error: unknown): void => {
+  { lifetime, data }: ParentOptions,
+): Promise<unknown> {
+  return creating.ensure(session, path, (forget) => {
+    const stays = path === '/' || parentOf(session.scope.toTreePath(path)) === '/'
+    const scaffold = stays ? {} : { ttl: SCAFFOLD }
+    const options = lifetime === 'container' ? { container: true } : scaffold
+    const onError = (error: unknown): void => {
       forget()
       // A namespace creates nothing above its root, so another attempt would fail too.
       const isRace =
         codeOf(error) === 'NODE_EXISTS' || (codeOf(error) === 'NO_NODE' && path !== '/')
       if (!isRace && !isLostWithSession(session, error)) throw error
-    },
-  )
-  const forget = creating.set(session, path, made)
-  return handled(made)
+    }
+    return handled(session.patient.create(path, data, options).then(forget, onError))
+  })
 }

@@ -3,25 +3,95 @@
  * the objects would not keep thousands of concurrent calls from disturbing each other.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Clock, TimerHandle } from '../../app/session/port.js'
 import { abortable } from './requests.js'
 
-/** A Map whose keys are a session and a path. Namespaces of one session share their entries. */
+/** A Map whose keys are a session and a path. */
 export class PerPath<T> {
   readonly #sessions = new WeakMap<object, Map<string, T>>()
+  readonly #isByNamespace: boolean
 
-  /** @param kind Distinguishes several entries of one path. */
-  get({ scope }: Coordinator, path: string, kind = ''): T | undefined {
-    return this.#sessions.get(scope.target)?.get(kind + scope.toTreePath(path))
+  /** @param sharedBy `namespace` is for values that contain paths. Then only namespaces with the same root share them. */
+  constructor(sharedBy: 'session' | 'namespace' = 'session') {
+    this.#isByNamespace = sharedBy === 'namespace'
   }
 
-  /** @returns The function that removes the entry, unless it was replaced. */
-  set({ scope }: Coordinator, path: string, value: T, kind = ''): () => void {
-    const entries = this.#sessions.get(scope.target) ?? new Map<string, T>()
-    const key = kind + scope.toTreePath(path)
-    this.#sessions.set(scope.target, entries.set(key, value))
+  /** @param kind Distinguishes several values of one path. */
+  get(session: Coordinator, path: string, kind = ''): T | undefined {
+    return this.#sessions.get(session.scope.target)?.get(this.#keyOf(session, path, kind))
+  }
+
+  /** @returns The function that removes the value, unless it was replaced. */
+  set(session: Coordinator, path: string, value: T, kind = ''): () => void {
+    const { target } = session.scope
+    const values = this.#sessions.get(target) ?? new Map<string, T>()
+    const key = this.#keyOf(session, path, kind)
+    this.#sessions.set(target, values.set(key, value))
     return () => {
-      if (entries.get(key) === value) entries.delete(key)
+      if (values.get(key) === value) values.delete(key)
     }
+  }
+
+  /** @param make Called if there is no value. The value calls `forget` later, when it is no longer in use. */
+  ensure(session: Coordinator, path: string, make: (forget: () => void) => T, kind = ''): T {
+    const known = this.get(session, path, kind)
+    if (known !== undefined) return known
+    const made = make(() => forget())
+    const forget = this.set(session, path, made, kind)
+    return made
+  }
+
+  /** No path contains the character 0. */
+  #keyOf({ scope }: Coordinator, path: string, kind: string): string {
+    const key = kind + scope.toTreePath(path)
+    return this.#isByNamespace ? `${key}\0${path}` : key
+  }
+}
+
+/** Counts the users of a shared object, and ends that object after the last one. */
+export class Users {
+  count = 0
+  /** The object waits this long for a new user. If that is not 0, it must call `end` when its session ends. */
+  lingerMs = 0
+  readonly #clock: Clock
+  #onEnd: (() => void) | undefined
+  #timer: TimerHandle
+
+  constructor({ clock }: Coordinator, onEnd: () => void) {
+    this.#clock = clock
+    this.#onEnd = onEnd
+  }
+
+  get isOver(): boolean {
+    return this.#onEnd === undefined
+  }
+
+  /** @returns The function that removes the user. Idempotent. */
+  add(): () => void {
+    let isUsing = true
+    this.count += 1
+    this.#clearTimer()
+    return () => {
+      if (!isUsing) return
+      isUsing = false
+      this.count -= 1
+      if (this.count > 0 || this.isOver) return
+      if (this.lingerMs === 0) this.end()
+      else this.#timer = this.#clock.setTimer(this.lingerMs, () => this.end())
+    }
+  }
+
+  /** Ends the object, also if it has users. Idempotent. */
+  end(): void {
+    const onEnd = this.#onEnd
+    this.#onEnd = undefined
+    this.#clearTimer()
+    onEnd?.()
+  }
+
+  #clearTimer(): void {
+    if (this.#timer !== undefined) this.#clock.clearTimer(this.#timer)
+    this.#timer = undefined
   }
 }
 
@@ -42,7 +112,7 @@ export function inTurn<T>(
   kind = '',
 ): Promise<T> {
   const before = lastCalls.get(session, path, kind) ?? Promise.resolve()
-  const running = abortable(before, signal, () => undefined).then(run)
+  const running = abortable(before, signal).then(run)
   // `then` drops the results. Otherwise each promise would keep the results of all earlier ones in memory.
   const last = Promise.allSettled([before, running]).then((): void => forget())
   const forget = lastCalls.set(session, path, last, kind)

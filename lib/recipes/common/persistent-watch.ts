@@ -20,14 +20,14 @@ export interface WatchCallbacks {
   /**
    * Called for each event, before the next txn is applied. The local state already contains the whole txn of the event.
    */
-  readonly onEvent: (event: WatchEvent) => void
+  readonly onEvent?: (event: WatchEvent) => void
   /**
    * The session has changed its state but not ended. Reads that failed while a diverged replica was being repaired may
    * succeed now. On a client it is also called when the copy was loaded or has become exact.
    */
   readonly onState?: () => void
   /** The session has ended. No event follows, and the watch need not be removed. */
-  readonly onEnd: (error: Error) => void
+  readonly onEnd?: (error: Error) => void
 }
 
 /**
@@ -51,7 +51,7 @@ export function observe(
     if (!isOpen) return
     if (state === 'connected' || state === 'suspended') return onState?.()
     stop()
-    onEnd(error ?? session.endReason ?? new Error('the session has ended'))
+    onEnd?.(error ?? session.endReason ?? new Error('the session has ended'))
   }
   const stop = (): void => {
     isOpen = false

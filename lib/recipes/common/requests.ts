@@ -2,7 +2,6 @@
 import { checkUnchanged, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import { codeOf, isError } from '../../core/base/kind.js'
-import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
@@ -18,7 +17,7 @@ import type { Stat } from './persistent-watch.js'
 export function abortable<T>(
   promise: Promise<T>,
   signal: AbortSignal | undefined,
-  undo: (late: T) => void,
+  undo?: (late: T) => void,
 ): Promise<T> {
   if (signal === undefined) return promise
   return new Promise((resolve, reject) => {
@@ -33,7 +32,7 @@ export function abortable<T>(
       (value) => {
         stop()
         if (isOpen) resolve(value)
-        else undo(value)
+        else undo?.(value)
       },
       (error: unknown) => {
         stop()
@@ -41,15 +40,6 @@ export function abortable<T>(
       },
     )
   })
-}
-
-/** Creates the missing ancestors of a znode. They stay, like the znode, which has data of the application. */
-export async function createParents(
-  session: Coordinator,
-  path: string,
-  signal: AbortSignal | undefined,
-): Promise<void> {
-  await session.patient.createPath(parentOf(path), '', { signal })
 }
 
 /**
@@ -100,23 +90,4 @@ export function toJson(value: unknown): string {
   }
   if (typeof json === 'string') return json
   throw badArguments(`the value to store must be serializable as JSON, not ${describe(value)}`)
-}
-
-/** True if the znode still exists. Also true if the read fails, as during the repair of a diverged replica. */
-export function isThere(session: Coordinator, path: string, czxid: number): boolean {
-  try {
-    return session.local.existsSync(path)?.czxid === czxid
-  } catch {
-    return true
-  }
-}
-
-/** Returns the names of the children; none if the znode does not exist. */
-export function childrenOf(session: Coordinator, path: string): readonly string[] {
-  try {
-    return session.local.getChildrenSync(path).children
-  } catch (error) {
-    if (codeOf(error) === 'NO_NODE') return []
-    throw error
-  }
 }

@@ -1,6 +1,5 @@
 /** The life of a session as recipes see it: whether it is alive, why it has ended, and which session comes next. */
 import { codeOf } from '../../core/base/kind.js'
-import { onAbort } from '../../app/api/abort.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
@@ -18,25 +17,6 @@ export function onAliveChange(session: Coordinator, callback: () => void): () =>
     session.off('lapse', callback)
     session.off('state', callback)
   }
-}
-
-/**
- * Resolves as soon as the session's lease is valid.
- *
- * @throws `signal.reason`, or the error that ended the session.
- */
-export function whenAlive(session: Coordinator, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const check = (): void => {
-      const end: unknown = signal.aborted ? signal.reason : session.endReason
-      if (end === undefined && !session.alive) return
-      for (const stop of stops) stop()
-      if (end === undefined) resolve()
-      else reject(end)
-    }
-    const stops = [onAliveChange(session, check), onAbort(signal, check)]
-    check()
-  })
 }
 
 interface SessionsOptions {
@@ -81,7 +61,16 @@ export async function inSessions<T, S extends Coordinator>(
  * Call it only for writes that have no signal, or whose signal was not aborted.
  */
 export function isLostWithSession(session: Coordinator, error: unknown): boolean {
-  return !session.hasWholeTree && session.resumes && codeOf(error) === 'OUTCOME_UNKNOWN'
+  return session.resumes && isAnswerLost(session, error)
+}
+
+/** True if a client's write has lost its answer, although the session goes on. Only a write without a receipt can. */
+export function isWithoutReceipt(session: Coordinator, error: unknown): boolean {
+  return !session.resumes && session.endReason === undefined && isAnswerLost(session, error)
+}
+
+function isAnswerLost(session: Coordinator, error: unknown): boolean {
+  return !session.hasWholeTree && codeOf(error) === 'OUTCOME_UNKNOWN'
 }
 
 function isExpired({ state }: Coordinator): boolean {

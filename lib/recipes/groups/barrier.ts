@@ -6,13 +6,13 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { checkOptions, checkPath } from '../../app/api/arguments.js'
-import { op } from '../../app/api/op.js'
+import { checkSameZnode, op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { mirrored } from '../common/mirrors.js'
+import { mirrored } from '../common/reads.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
-import { awaitState } from '../common/await-state.js'
+import { awaitState } from '../common/wait-for.js'
 import { checkSession, quiet, writing } from '../common/endings.js'
 
 export interface BarrierCloseOptions extends RequestOptions {
@@ -85,7 +85,6 @@ export class Barrier {
     checkOptions(options, ['signal'])
     // Without a sync, this process might not know yet that the barrier was closed.
     await this.#session.patient.sync(this.path, options)
-    const place = { session: this.#session, path: this.path }
     let seen: Stat | undefined
     const isOpen = (): true | undefined => {
       const stat = this.#session.local.existsSync(this.path)
@@ -94,7 +93,7 @@ export class Barrier {
       seen = stat
       return undefined
     }
-    await awaitState(place, isOpen, options?.signal)
+    await awaitState(this.#session, this.path, isOpen, options?.signal)
   }
 
   /**
@@ -102,7 +101,7 @@ export class Barrier {
    * ends. Both operations are one txn, so the barrier is not open in between.
    *
    * @param ephemeral The option of `close`. If true, the znode stays as it is.
-   * @returns false if the barrier is open by now.
+   * @returns false if that znode is gone by now.
    */
   async #keepClosed(
     ephemeral: boolean | undefined,
@@ -112,7 +111,13 @@ export class Barrier {
     if (stat === null) return false
     if (ephemeral === true || stat.ephemeralOwner === 0) return true
     try {
-      await this.#session.patient.multi([op.delete(this.path), op.create(this.path)], { signal })
+      // Without the check, a client could take a second replacement for an opening (`wasOpenBetween`).
+      const ops = [
+        checkSameZnode(this.path, stat.czxid),
+        op.delete(this.path),
+        op.create(this.path),
+      ]
+      await this.#session.patient.multi(ops, { signal })
       return true
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') throw error

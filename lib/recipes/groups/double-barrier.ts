@@ -25,16 +25,14 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { abortable } from '../common/requests.js'
-import { awaitState } from '../common/await-state.js'
 import { enter, leave } from '../common/entry.js'
-import type { Entry } from '../common/entry.js'
+import type { OwnContender } from '../common/entry.js'
 import { checkSession, quiet } from '../common/endings.js'
 import { inSessions, isLostWithSession } from '../common/session-life.js'
-import { mirrored } from '../common/mirrors.js'
-import { observe } from '../common/persistent-watch.js'
+import { mirrored } from '../common/reads.js'
+import { awaitAbsence, waitFor } from '../common/wait-for.js'
 import { EXTENT, Lobby, READY, roundOf } from './lobby.js'
 import type { Round } from './lobby.js'
-import type { WatchCallbacks } from '../common/persistent-watch.js'
 import { LABEL } from '../common/znode-names.js'
 
 /** This many members fit into the multi that begins a round. */
@@ -44,8 +42,6 @@ const SIZE_MAX = 500
 let entries = 0
 /** Matches the name of a member that uses the option `temporary`. */
 const TEMPORARY = /^\d+-\d+-/
-
-const SILENT: WatchCallbacks = { onEvent: () => undefined, onEnd: () => undefined }
 
 export interface DoubleBarrierOptions {
   /**
@@ -79,12 +75,12 @@ export class DoubleBarrier {
   readonly #session: Coordinator
   readonly #ready: string
   readonly #isTemporary: boolean
-  #entry: Entry | undefined
+  #entry: OwnContender | undefined
   /** Settles when the request that creates the znode of the latest `enter` was answered. */
   #lastCreate: Promise<unknown> = Promise.resolve()
   #isEnteringOrInside = false
-  /** Releases a client's copy of the barrier, which it keeps while this member is inside. */
-  #stopCopying: (() => void) | undefined
+  /** A client keeps its copy of the barrier while this member is inside. */
+  #mirror: Mirror | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
   constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
@@ -129,8 +125,7 @@ export class DoubleBarrier {
         this.#entry = await this.#createEntry(session, signal)
         await this.#awaitRound(mirror, this.#entry, signal)
       })
-      if (!this.#session.hasWholeTree && this.#entry !== undefined)
-        this.#stopCopying = observe(this.#session, this.path, 'persistentRecursive', SILENT, EXTENT)
+      if (this.#entry !== undefined) this.#mirror = this.#session.mirror(this.path, EXTENT)
     } catch (error) {
       this.#deleteEntry().catch(() => undefined)
       // When a session ends, its znodes disappear before its end is reported. So if the session has ended, throw that
@@ -160,7 +155,7 @@ export class DoubleBarrier {
       this.#deleteEntry().catch(() => undefined)
       throw error
     }
-    await abortable(this.#deleteEntry(), options?.signal, () => undefined)
+    await abortable(this.#deleteEntry(), options?.signal)
   }
 
   /** Leaves without waiting for the others. Has no effect if this member has not entered. */
@@ -172,8 +167,8 @@ export class DoubleBarrier {
    * Creates the znode of this member. The znode of an aborted `enter` is deleted first, so that this member is not
    * counted twice.
    */
-  async #createEntry(session: Coordinator, signal: AbortSignal | undefined): Promise<Entry> {
-    await abortable(this.#lastCreate, signal, () => undefined)
+  async #createEntry(session: Coordinator, signal: AbortSignal | undefined): Promise<OwnContender> {
+    await abortable(this.#lastCreate, signal)
     // Sequence numbers start again when the path is deleted. Members wait for each other by name, so no name may recur.
     const label = this.#isTemporary ? `${(entries += 1)}-${LABEL.member}` : LABEL.member
     const coming = enter({ session, path: this.path, label }, undefined)
@@ -186,15 +181,17 @@ export class DoubleBarrier {
     return come
   }
 
-  async #awaitRound(mirror: Mirror, entry: Entry, signal: AbortSignal | undefined): Promise<void> {
-    const follow = (callbacks: WatchCallbacks): (() => void) =>
-      this.#lobby.follow(entry.name, callbacks)
-    const place = { session: this.#session, path: this.path, follow }
+  async #awaitRound(
+    mirror: Mirror,
+    entry: OwnContender,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const wakers = [(wake: () => void) => this.#lobby.follow(entry.name, wake)]
     for (;;) {
       const read = (): Step | undefined => (mirror.isExact ? this.#nextStep(entry) : undefined)
-      const step = await awaitState(place, read, signal)
+      const step = await waitFor(this.#session, read, { wakers, signal })
       if (step.kind === 'in') return
-      await abortable(this.#begin(step), signal, () => undefined)
+      await abortable(this.#begin(step), signal)
     }
   }
 
@@ -202,7 +199,7 @@ export class DoubleBarrier {
     return Lobby.of(this.#session, this.path, this.size)
   }
 
-  #nextStep(entry: Entry): Step | undefined {
+  #nextStep(entry: OwnContender): Step | undefined {
     const session = this.#session
     const round = roundOf(this.#session, this.path)
     if (round.members.includes(entry.name)) return { kind: 'in' }
@@ -235,7 +232,7 @@ export class DoubleBarrier {
    * last remaining member. Every other member deletes its own znode and watches the first.
    */
   async #awaitEnd(
-    own: Entry,
+    own: OwnContender,
     members: readonly string[],
     signal: AbortSignal | undefined,
   ): Promise<void> {
@@ -255,12 +252,10 @@ export class DoubleBarrier {
         while (hasLeft(to)) to -= 1
         if (from === to) return
       } else {
-        await abortable(leave(this.#session, own.path), signal, () => undefined)
+        await abortable(leave(this.#session, own.path), signal)
       }
       const path = this.#at((isFirst ? members[to] : first) ?? '')
-      const isGone = (): true | undefined =>
-        this.#session.local.existsSync(path) === null || undefined
-      await awaitState({ session: this.#session, path }, isGone, signal)
+      await awaitAbsence(this.#session, path, signal)
     }
   }
 
@@ -277,14 +272,14 @@ export class DoubleBarrier {
     const entry = this.#entry
     this.#entry = undefined
     this.#isEnteringOrInside = false
-    const stopCopying = this.#stopCopying
-    this.#stopCopying = undefined
+    const mirror = this.#mirror
+    this.#mirror = undefined
     if (entry === undefined) return
     const deleting = mirrored(this.#session, this.path, EXTENT, async () => {
       await leave(this.#session, entry.path)
       if (this.#isTemporary) await this.#removeIfUnused()
     })
-    stopCopying?.()
+    mirror?.release()
     await deleting
   }
 
@@ -299,7 +294,7 @@ export class DoubleBarrier {
   }
 }
 
-function deleted({ path }: Entry): Error {
+function deleted({ path }: OwnContender): Error {
   return refusalError({
     code: 'NO_NODE',
     message: `the znode ${path} of this double barrier member was deleted`,

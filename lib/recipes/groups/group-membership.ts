@@ -15,8 +15,8 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkSession, quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { withParent } from '../common/parents.js'
-import { abortable, createParents, toJson } from '../common/requests.js'
-import { awaitState } from '../common/await-state.js'
+import { abortable, toJson } from '../common/requests.js'
+import { awaitAbsence } from '../common/wait-for.js'
 import { Cache } from '../state/cache.js'
 import type { CacheChange, CacheEntry } from '../state/cache.js'
 import { leave } from '../common/entry.js'
@@ -243,8 +243,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
         if (codeOf(error) !== 'NODE_EXISTS') throw error
       }
       if (chosen === undefined) return this.#create(session, undefined, data)
-      const isFree = (): true | undefined => session.local.existsSync(path) === null || undefined
-      await awaitState({ session, path }, isFree, signal)
+      await awaitAbsence(session, path, signal)
     }
   }
 
@@ -253,16 +252,14 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
     const create = (): Promise<Created<Coordinator['id']>> =>
       session.patient.create(path, data, options)
+    const lifetime = this.#isTemporary ? 'scaffold' : 'lasting'
     for (;;) {
       try {
-        const made = await (this.#isTemporary ? withParent(session, this.path, create) : create())
+        const made = await withParent(session, this.path, create, { lifetime })
         return { path: made.path, czxid: made.stat.czxid }
       } catch (error) {
-        if (codeOf(error) === 'NO_NODE' && !this.#isTemporary)
-          await createParents(session, path, undefined)
-        else if (codeOf(error) === 'NODE_EXISTS' && name === undefined)
-          await this.#skipNumber(session)
-        else throw error
+        if (codeOf(error) !== 'NODE_EXISTS' || name !== undefined) throw error
+        await this.#skipNumber(session)
       }
     }
   }

@@ -8,7 +8,7 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { contendersOf } from '../common/contenders.js'
 import { observe } from '../common/persistent-watch.js'
-import type { Stat, WatchCallbacks, WatchEvent } from '../common/persistent-watch.js'
+import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
 import { LABEL } from '../common/znode-names.js'
 
@@ -45,7 +45,7 @@ export class Lobby {
   readonly #session: Coordinator
   readonly #path: string
   readonly #size: number
-  readonly #followers = new Map<string, WatchCallbacks>()
+  readonly #followers = new Map<string, () => void>()
   #stops: (() => void)[] = []
   /** The stats of the barrier's znode and of `ready` for which `#next` is right. */
   #seen: readonly (Stat | null)[] = []
@@ -73,13 +73,13 @@ export class Lobby {
   }
 
   /**
-   * Reports the events that may let that member enter or begin a round, and the deletion of its znode.
+   * Calls `wake` when that member may enter or begin a round, and when its znode is deleted.
    *
-   * @returns The function that ends these reports.
+   * @returns The function that ends these calls.
    */
-  follow(name: string, callbacks: WatchCallbacks): () => void {
+  follow(name: string, wake: () => void): () => void {
     if (this.#followers.size === 0) this.#open()
-    this.#followers.set(name, callbacks)
+    this.#followers.set(name, wake)
     return () => {
       this.#followers.delete(name)
       if (this.#followers.size === 0) for (const stop of this.#stops) stop()
@@ -95,10 +95,9 @@ export class Lobby {
         'persistentRecursive',
         {
           onEvent: (event) => {
-            for (const name of this.#concerned(event)) this.#followers.get(name)?.onEvent(event)
+            for (const name of this.#concerned(event)) this.#followers.get(name)?.()
           },
-          onState: () => this.#followers.forEach(({ onState }) => onState?.()),
-          onEnd: (error) => this.#followers.forEach(({ onEnd }) => onEnd(error)),
+          onState: () => this.#followers.forEach((wake) => wake()),
         },
         EXTENT,
       ),

@@ -3,10 +3,10 @@
  *
  * @see org.apache.curator.framework.recipes.nodes.PersistentNode
  */
+import { Deferred } from '../../app/api/deferred.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { onAbort } from '../../app/api/abort.js'
 import { checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
 import type { SessionOptions, SessionOpener } from '../../app/session/origin.js'
 import { Listeners } from '../../app/api/listeners.js'
@@ -16,9 +16,9 @@ import { isCoordinator } from '../../app/session/coordinator.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { mirrored } from '../common/mirrors.js'
+import { mirrored } from '../common/reads.js'
 import { withParent } from '../common/parents.js'
-import { awaitState } from '../common/await-state.js'
+import { awaitState } from '../common/wait-for.js'
 import { checkSession, quiet } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 
@@ -55,7 +55,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
   readonly #closing = new AbortController()
   readonly #listeners = new Listeners<PersistentEphemeralEvents<S>>(['created', 'resume', 'failed'])
   readonly #running: Promise<void>
-  readonly #waiting = new Set<{ resolve: (token: number) => void; reject: (e: unknown) => void }>()
+  readonly #waiting = new Set<Deferred<number>>()
   #data: Uint8Array
   #session: S | undefined
   /** The latest session that has created the znode. */
@@ -116,25 +116,12 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     const { token } = this
     if (token !== undefined) return token
     if (this.#failure !== undefined) throw this.#failure.reason
-    return new Promise((resolve, reject) => {
-      const { signal } = options ?? {}
-      const settle = (): void => {
-        this.#waiting.delete(waiter)
-        stop?.()
-      }
-      const waiter = {
-        resolve: (made: number): void => {
-          settle()
-          resolve(made)
-        },
-        reject: (error: unknown): void => {
-          settle()
-          reject(error)
-        },
-      }
-      const stop = signal && onAbort(signal, () => waiter.reject(signal.reason))
-      this.#waiting.add(waiter)
+    const waiter = new Deferred<number>(options?.signal, (reason) => {
+      this.#waiting.delete(waiter)
+      waiter.reject(reason)
     })
+    this.#waiting.add(waiter)
+    return waiter.promise
   }
 
   /**
@@ -220,13 +207,12 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
         // If `update` was called while the create was in flight, it had no znode to write to. Write its data now.
         if (this.#data !== data) await this.#write(session)
         this.#notify(this.#czxid, session)
-        const place = { session, path: this.path }
         const isGone = (): true | undefined => {
           // Calls of `ready` wait while the session's lease has lapsed. Resolve them if the lease is valid again.
           this.#resolveWaiters()
           return !this.#isThere(session) || undefined
         }
-        await awaitState(place, isGone, signal)
+        await awaitState(session, this.path, isGone, signal)
         this.#czxid = undefined
       }
     } catch (error) {
@@ -240,6 +226,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
     const { token } = this
     if (token === undefined) return
     for (const waiter of this.#waiting) waiter.resolve(token)
+    this.#waiting.clear()
   }
 
   #notify(token: number, session: S): void {
@@ -274,7 +261,7 @@ export class PersistentEphemeral<S extends AnySession<S> = DefaultSession> {
       if (stat?.ephemeralOwner === 0) throw error
       return stat === null || undefined
     }
-    await awaitState({ session, path: this.path }, isVacant, signal)
+    await awaitState(session, this.path, isVacant, signal)
   }
 
   #isThere(session: S): boolean {

@@ -8,7 +8,8 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { isExpected } from '../common/endings.js'
 import { leave } from '../common/entry.js'
-import { inSessions, whenAlive } from '../common/session-life.js'
+import { inSessions } from '../common/session-life.js'
+import { waitFor } from '../common/wait-for.js'
 import { Membership } from './membership.js'
 import { Ownership } from '../common/ownership.js'
 import { ResumableObject } from '../common/resumable-object.js'
@@ -106,7 +107,7 @@ export class PersistentMembership {
       await inSessions(lost, { signal, resume: true }, async (session) => {
         // The sync adds a delay, in which an application that handles the expiry itself can join again.
         if (session !== lost) await session.patient.sync('/', { signal })
-        await whenAlive(session, signal)
+        await waitFor(session, () => session.alive || undefined, { signal })
         const own = await this.#options.create(session, this.data, before, signal)
         if (signal.aborted) return leave(session, own.path, own.czxid)
         const membership = this.adopt(session, own)

@@ -9,9 +9,9 @@ import { parentOf } from '../../core/protocol/path.js'
 import { badArguments, checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { mirrored } from '../common/mirrors.js'
+import { mirrored } from '../common/reads.js'
 import { withParent } from '../common/parents.js'
-import { awaitState } from '../common/await-state.js'
+import { awaitState } from '../common/wait-for.js'
 import { checkSession, quiet, writing } from '../common/endings.js'
 import { replaceData } from '../common/requests.js'
 
@@ -85,8 +85,7 @@ export class Rendezvous {
 
   async #wait(options: RequestOptions | undefined): Promise<Meeting> {
     checkOptions(options, ['signal'])
-    const place = { session: this.#session, path: this.path }
-    return awaitState(place, () => this.#accepted(), options?.signal)
+    return awaitState(this.#session, this.path, () => this.#accepted(), options?.signal)
   }
 
   /**

@@ -11,9 +11,9 @@ import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
-import type { Stat } from '../common/persistent-watch.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { fetchTexts } from '../common/reads.js'
 import { replaceData } from '../common/requests.js'
 import { Cron } from './cron.js'
 import { stepOf } from './due-time.js'
@@ -22,7 +22,8 @@ import { inSessions } from '../common/session-life.js'
 import { checkJob, runInTurn } from './singleton.js'
 import type { SingletonRun, Turn } from './singleton.js'
 import { SettledTimes } from './settled-times.js'
-import { dateOf, sleep } from '../common/time.js'
+import { dateOf } from '../../app/session/port.js'
+import { sleep } from '../common/wait-for.js'
 
 /**
  * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the process that runs the
@@ -173,9 +174,7 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
   let busyUntil = -Infinity
   for (;;) {
     signal.throwIfAborted()
-    const found = session.hasWholeTree
-      ? tryRead(session, path)
-      : await session.patient.getData(path, { encoding: 'utf8', signal })
+    const [found] = await fetchTexts(session, [path], signal).catch(unlessRepairing)
     if (found === undefined) {
       await sleep(session, REPAIR_MS, signal)
       continue
@@ -271,12 +270,7 @@ function fieldsIn(data: string): Partial<Record<string, unknown>> {
   }
 }
 
-/** @returns `undefined` while a diverged replica is being repaired. */
-function tryRead(session: Coordinator, path: string): { data: string; stat: Stat } | undefined {
-  try {
-    return session.local.getDataSync(path, { encoding: 'utf8' })
-  } catch (error) {
-    if (codeOf(error) === 'CONNECTION_LOSS') return undefined
-    throw error
-  }
+function unlessRepairing(error: unknown): [] {
+  if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+  return []
 }

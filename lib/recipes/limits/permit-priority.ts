@@ -29,7 +29,7 @@ export class PermitPriority {
     this.#rate = rate
   }
 
-  /** Call it after each look while calls wait. Asks for priority if they have waited too long, and nobody has it. */
+  /** Call it after each reading while calls wait. Asks for priority if they have waited too long, and nobody has it. */
   want(session: Coordinator, { log, first }: Stored): void {
     const now = session.clock.mono()
     const isLate = now - (this.#wantedSince ??= now) >= this.#rate.intervalMs + PATIENCE_MS

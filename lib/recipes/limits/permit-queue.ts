@@ -3,14 +3,16 @@ import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { quiet } from '../common/endings.js'
-import { LeaderTiming } from '../common/leader-timing.js'
-import { inSessions, onAliveChange } from '../common/session-life.js'
-import { observe } from '../common/persistent-watch.js'
+import { mirrored, peekStat } from '../common/reads.js'
+import type { Waker } from '../common/wait-for.js'
+import { onChange, sleep, waitFor } from '../common/wait-for.js'
+import { LeaderTiming } from './leader-timing.js'
+import { inSessions } from '../common/session-life.js'
 import { PermitPriority } from './permit-priority.js'
 import { PermitStock } from './permit-stock.js'
-import type { Look } from './permit-stock.js'
+import type { PermitState } from './permit-stock.js'
 import type { Found, Rate } from './permit-znodes.js'
-import { WriteTurns } from './write-turns.js'
+import { Fifo } from '../../core/base/fifo.js'
 
 /** The usual pause before a batch. It lets another process finish a write, unless answers are slow. */
 const PAUSE_MS = 20
@@ -18,6 +20,8 @@ const PAUSE_MS = 20
 const RIVALRY = 20
 /** Delay before a failed read is repeated. Reads fail while a diverged replica is being repaired. */
 const REPAIR_MS = 100
+/** A timer of Node.js cannot wait for a year. After this time the queue reads the state again. */
+const WAIT_MS_MAX = 86_400_000
 
 interface Call {
   /** The promise that the application has. */
@@ -39,10 +43,10 @@ export class PermitQueue {
   /** Those of the calls that do not wait when no permit is free. */
   readonly #tries = new Set<Call>()
   #isServing = false
-  /** The waiting for a free permit, while it lasts. */
-  #full: Pause | undefined
-  /** The waiting for the end of a hold, while it lasts. */
-  #holding: Pause | undefined
+  /** Is set while the queue waits for a free permit, and wakes that wait. */
+  #wakeFull: (() => void) | undefined
+  /** The same for the wait until a hold ends. */
+  #wakeHolding: (() => void) | undefined
   /** This process takes no batch before this time, by the monotonic clock. */
   #pausedUntil = -Infinity
   /** The number of times that this process has seen a write of another one since its own. */
@@ -65,7 +69,7 @@ export class PermitQueue {
 
   tryAcquire(signal: AbortSignal | undefined): Promise<boolean> {
     // Behind `limit` other calls, this one would have to wait for an interval.
-    const isHopeless = this.#full !== undefined || this.#calls.size >= this.#rate.limit
+    const isHopeless = this.#wakeFull !== undefined || this.#calls.size >= this.#rate.limit
     return isHopeless ? Promise.resolve(false) : this.#add(signal, true, (hasPermit) => hasPermit)
   }
 
@@ -84,7 +88,7 @@ export class PermitQueue {
       stop?.()
       this.#calls.delete(call)
       this.#tries.delete(call)
-      if (this.#calls.size === 0) this.#full?.end()
+      if (this.#calls.size === 0) this.#wakeFull?.()
     }
     const call: Call = {
       answer,
@@ -123,7 +127,7 @@ export class PermitQueue {
     this.#isServing = false
     this.#priority.end()
     if (stock.unused > 0) return this.#hold()
-    this.#holding?.end()
+    this.#wakeHolding?.()
     this.onIdle?.()
   }
 
@@ -151,94 +155,93 @@ export class PermitQueue {
 
   /** Keeps the unused permits for calls to come, until their hold ends. */
   async #hold(): Promise<void> {
-    if (this.#holding !== undefined) return
-    this.#holding = pause(this.#session, this.#stock.restMs)
-    await this.#holding.ended
-    this.#holding = undefined
-    if (this.#session.endReason !== undefined) this.#stock.abandon()
+    if (this.#wakeHolding !== undefined) return
+    const stock = this.#stock
+    const waker: Waker = (wake) => {
+      this.#wakeHolding = wake
+      return () => (this.#wakeHolding = undefined)
+    }
+    const options = { wakers: [waker], timeoutMs: stock.restMs }
+    await waitFor(this.#session, () => stock.unused === 0 || undefined, options).catch(() =>
+      stock.abandon(),
+    )
     await this.#serve()
   }
 
   /** Makes one attempt to replace the batch of this process, or waits until an attempt makes sense. */
   async #step(session: Coordinator): Promise<void> {
-    const look = session.hasWholeTree ? this.#look(session) : await this.#fetchLook(session)
-    if (look === undefined) return pause(session, REPAIR_MS).ended
+    const state = await this.#read(session)
+    if (state === undefined) return sleep(session, REPAIR_MS)
     if (this.#stock.unused === 0) {
-      this.#priority.want(session, look.stored)
-      if (this.#isFull(look)) return this.#awaitRoom(session, look)
+      this.#priority.want(session, state.stored)
+      if (this.#isFull(state)) return this.#awaitRoom(session, state)
       const restMs = this.#pausedUntil - session.clock.mono()
-      if (restMs > 0) return pause(session, restMs).ended
-      if (this.#tries.size === 0 && this.#priority.mustYield(session, look.stored))
-        return pause(session, PAUSE_MS).ended
+      if (restMs > 0) return sleep(session, restMs)
+      if (this.#tries.size === 0 && this.#priority.mustYield(session, state.stored))
+        return sleep(session, PAUSE_MS)
     }
     const turns = WriteTurns.of(session)
     const waiting = turns.begin()
     try {
-      const lookAgain = (): Look | undefined | Promise<Look | undefined> =>
-        session.hasWholeTree ? this.#look(session) : this.#fetchLook(session)
-      await this.#take(session, waiting ? await waiting.then(lookAgain) : look)
+      await this.#take(session, waiting ? await waiting.then(() => this.#read(session)) : state)
     } finally {
       turns.end()
     }
   }
 
-  async #take(session: Coordinator, look: Look | undefined): Promise<void> {
+  async #take(session: Coordinator, state: PermitState | undefined): Promise<void> {
     const [stock, calls] = [this.#stock, this.#calls.size]
-    if (look === undefined || (stock.unused === 0 && (calls === 0 || this.#isFull(look)))) return
-    const written = await stock.take(session, look, calls)
+    if (state === undefined || (stock.unused === 0 && (calls === 0 || this.#isFull(state)))) return
+    const written = await stock.take(session, state, calls)
     if (written === undefined) return
     this.#rivalry = this.#losses > 0 ? RIVALRY : Math.max(this.#rivalry - 1, 0)
     // The stock learns the time of the new batch, and remembers it if the leader deletes the log.
-    this.#look(session, session.hasWholeTree ? undefined : written)
+    this.#count(written)
     this.#losses = 0
     if (!stock.hasPermit) return
     this.#priority.end()
     this.#pause(session)
   }
 
-  async #fetchLook(session: Coordinator): Promise<Look | undefined> {
-    return this.#look(session, await this.#stock.fetch(session))
-  }
-
-  #look(session: Coordinator, fetched?: Found): Look | undefined {
+  /** @returns `undefined` while a diverged replica is being repaired. */
+  async #read(session: Coordinator): Promise<PermitState | undefined> {
     try {
-      const look = this.#stock.look(session, fetched)
-      const zxid = look.stored.stat?.mzxid
-      if (zxid !== this.#seenZxid && this.#seenZxid !== undefined) this.#losses += 1
-      this.#seenZxid = zxid
-      return look
+      return this.#count(await this.#stock.fetch(session))
     } catch (error) {
       if (codeOf(error) === 'CONNECTION_LOSS') return undefined
       throw error
     }
   }
 
-  #isFull({ taken, isSure }: Look): boolean {
+  #count(found: Found): PermitState {
+    const state = this.#stock.count(found)
+    const zxid = state.stored.stat?.mzxid
+    if (zxid !== this.#seenZxid && this.#seenZxid !== undefined) this.#losses += 1
+    this.#seenZxid = zxid
+    return state
+  }
+
+  #isFull({ taken, isSure }: PermitState): boolean {
     return taken >= this.#rate.limit && isSure
   }
 
   /** Waits until permits stop counting, or until another process writes. That one may have given permits back. */
-  async #awaitRoom(session: Coordinator, { freeAt, stored }: Look): Promise<void> {
+  async #awaitRoom(session: Coordinator, { freeAt, stored }: PermitState): Promise<void> {
     for (const call of this.#tries) call.resolve(false)
     if (this.#calls.size === 0) return
-    const full = pause(session, freeAt - session.clock.mono())
     const { path } = this.#rate
-    // Another process may have written between a client's look and its watch.
-    const check = (): void => {
-      if (!session.hasWholeTree && hasChanged(session, path, stored.stat?.mzxid)) full.end()
+    const check = (): true | undefined => {
+      if (this.#calls.size === 0) return true
+      const stat = peekStat(session, path)
+      return (stat !== undefined && stat?.mzxid !== stored.stat?.mzxid) || undefined
     }
-    const stop = observe(session, path, 'persistent', {
-      onEvent: ({ type }) => {
-        if (type !== 'NodeChildrenChanged') full.end()
-      },
-      onState: check,
-      onEnd: full.end,
-    })
-    check()
-    this.#full = full
-    await full.ended
-    this.#full = undefined
-    stop()
+    const waker: Waker = (wake) => {
+      this.#wakeFull = wake
+      return () => (this.#wakeFull = undefined)
+    }
+    const timeoutMs = Math.min(freeAt - session.clock.mono(), WAIT_MS_MAX)
+    const options = { wakers: [onChange(session, path), waker], timeoutMs }
+    await mirrored(session, path, 'znode', () => waitFor(session, check, options))
     this.#pause(session)
   }
 
@@ -255,38 +258,34 @@ export class PermitQueue {
   }
 }
 
-/** False while the client's copy is being loaded. */
-function hasChanged(session: Coordinator, path: string, mzxid: number | undefined): boolean {
-  try {
-    return session.local.existsSync(path)?.mzxid !== mzxid
-  } catch {
-    return false
+/**
+ * At most this many rate limiters of a session write at the same time. Thousands of writes at once would delay each
+ * other's answers beyond the hold of their permits, and all of them would have to be repeated.
+ */
+const WRITES_MAX = 128
+
+const turns = new WeakMap<object, WriteTurns>()
+
+class WriteTurns {
+  #free = WRITES_MAX
+  readonly #waiting = new Fifo<() => void>()
+
+  static of({ scope: { target } }: Coordinator): WriteTurns {
+    const known = turns.get(target) ?? new WriteTurns()
+    turns.set(target, known)
+    return known
   }
-}
 
-/** A timer of Node.js cannot wait for a year. After this time the caller looks again. */
-const PAUSE_MS_MAX = 86_400_000
+  /** Takes a turn. Returns a promise only if the caller must wait for it. */
+  begin(): Promise<void> | undefined {
+    if (this.#free === 0) return new Promise((resolve) => this.#waiting.push(resolve))
+    this.#free -= 1
+    return undefined
+  }
 
-interface Pause {
-  readonly ended: Promise<void>
-  readonly end: () => void
-}
-
-/** Sleeps, but not longer than the session lives. The next read then reports why the session has ended. */
-function pause(session: Coordinator, ms: number): Pause {
-  let end = (): void => undefined
-  const ended = new Promise<void>((resolve) => {
-    const check = (): void => {
-      if (session.endReason !== undefined) end()
-    }
-    const timer = session.clock.setTimer(Math.min(Math.ceil(ms), PAUSE_MS_MAX), () => end())
-    const stop = onAliveChange(session, check)
-    end = () => {
-      session.clock.clearTimer(timer)
-      stop()
-      resolve()
-    }
-    check()
-  })
-  return { ended, end }
+  end(): void {
+    const next = this.#waiting.shift()
+    if (next === undefined) this.#free += 1
+    else next()
+  }
 }

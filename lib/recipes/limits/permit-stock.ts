@@ -9,9 +9,10 @@ import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Clock } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { LeaderTiming } from '../common/leader-timing.js'
+import { fetchTexts } from '../common/reads.js'
+import { LeaderTiming } from './leader-timing.js'
 import { failedOp } from '../common/multis.js'
-import { createScaffolds } from '../common/parents.js'
+import { createParent, prepareParents } from '../common/parents.js'
 import { sweepFor } from './permit-sweep.js'
 import { PermitWindow } from './permit-window.js'
 import type { Counted } from './permit-window.js'
@@ -19,17 +20,15 @@ import {
   HOLD_MS_MAX,
   LOGS,
   batchSizeMax,
-  fetchPermits,
   opsToTake,
   parsePermits,
   pathsOf,
-  readPermits,
   ttlOf,
   writtenBy,
 } from './permit-znodes.js'
-import type { Batch, Found, Paths, Rate, Stored, Taking } from './permit-znodes.js'
+import type { PermitBatch, Found, Paths, Rate, Stored, Taking } from './permit-znodes.js'
 
-/** The refusals of a write that mean that the znodes have changed since the look. */
+/** The refusals of a write that mean that the znodes have changed since they were read. */
 const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 'NOT_EMPTY']
 
 /** The origins that have refused a time to live. */
@@ -40,7 +39,8 @@ const logRefusedAt = new WeakMap<object, number>()
 const LOG_RETRY_MS = 60_000
 
 /** The state of the limiter at one moment. */
-export interface Look extends Counted {
+export interface PermitState extends Counted {
+  readonly found: Found
   readonly stored: Stored
 }
 
@@ -120,51 +120,51 @@ export class PermitStock {
     this.#held = undefined
   }
 
-  /** Reads the znodes for a client's `look`. */
-  fetch(session: Coordinator): Promise<Found> {
-    return fetchPermits(session, this.#paths)
+  async fetch(session: Coordinator): Promise<Found> {
+    const paths = this.#paths
+    const [own, log, first] = await fetchTexts(session.whole, [paths.own, paths.log, paths.first])
+    return { own, log, first: first?.stat }
   }
 
-  /** Reads the znodes, unless a client has fetched them. The result does not count the unused permits of this process. */
-  look(session: Coordinator, fetched: Found | undefined): Look {
-    const found = fetched ?? readPermits(session, this.#rate, this.#paths)
+  /** Counts the permits in the znodes, without the unused ones of this process. */
+  count(found: Found): PermitState {
     const stored = parsePermits(this.#rate, this.#paths, found)
-    const counted = this.#window.look(stored)
+    const counted = this.#window.count(stored)
     const own = counted.batches.find((batch) => this.#contains(batch))
-    if (own === undefined) return { ...counted, stored }
+    if (own === undefined) return { ...counted, found, stored }
     const used = { ...own, count: own.count - this.unused }
     const batches = counted.batches.map((batch) => (batch === own ? used : batch))
-    return { ...counted, stored, batches, taken: counted.taken - this.unused }
+    return { ...counted, found, stored, batches, taken: counted.taken - this.unused }
   }
 
   /**
    * Replaces the batch of this process by a new one, which may be empty.
    *
    * @param calls The number of calls that wait.
-   * @returns The znodes as the write has left them; `undefined` if they have changed since the look.
+   * @returns The znodes as the write has left them; `undefined` if they have changed since they were read.
    */
-  async take(session: Coordinator, look: Look, calls: number): Promise<Found | undefined> {
-    const free = Math.max(this.#rate.limit - look.taken, 0)
+  async take(session: Coordinator, state: PermitState, calls: number): Promise<Found | undefined> {
+    const free = Math.max(this.#rate.limit - state.taken, 0)
     const wanted = calls === 0 ? 0 : Math.max(calls, this.#streak)
     const count = Math.min(wanted, free, batchSizeMax(this.#rate))
     const holdMs = this.#holdMs(count > calls)
-    const earlier = look.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
+    const earlier = state.batches.filter((one) => one.count > 0).map((one) => this.#shortened(one))
     const sentAt = this.#clock.mono()
-    const hasTtl = session.hasWholeTree || !withoutTtl.has(session.origin.identity)
+    const hasTtl = !withoutTtl.has(session.origin.identity)
     const hasLog = sentAt - (logRefusedAt.get(session.jobs) ?? -Infinity) > LOG_RETRY_MS
     const taking = { earlier, holdMs, count, unused: this.unused, hasTtl, hasLog }
-    const written = await this.#write(session, look.stored, taking)
+    const written = await this.#write(session, state.stored, taking)
     const stat = (hasLog ? written?.log : written?.own)?.stat
     if (stat === undefined) return undefined
     this.#timing.onAnswer(stat, sentAt)
-    if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, look.stored, taking))
+    if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, state.stored, taking))
     if (calls === 0) this.#streak = (this.#held?.count ?? 0) - this.unused
     // The write may have hit a log that was deleted and created again. It has not counted the permits of that log.
-    const read = hasLog ? look.stored.log?.stat : look.stored.stat
+    const read = hasLog ? state.stored.log?.stat : state.stored.stat
     const isSameLog = stat.version === 0 || stat.czxid === read?.czxid
     const held = { zxid: stat.mzxid, sentAt, holdMs, count, unused: count, usedAt: sentAt }
     this.#held = isSameLog ? held : undefined
-    return written
+    return { own: written?.own, log: written?.log ?? state.found.log }
   }
 
   /** Returns `undefined` after a conflict. */
@@ -176,13 +176,13 @@ export class PermitStock {
       if (!logRefusedAt.has(session.jobs)) warn(noLogWarning(this.#rate.path))
       logRefusedAt.set(session.jobs, this.#clock.mono())
     }
-    const createParents = (): Promise<void>[] => [
-      ...(stored.stat ? [] : createScaffolds(session, parentOf(this.#rate.path))),
-      ...(taking.hasLog ? createScaffolds(whole, LOGS) : []).map((made) =>
+    const createParents = (): Promise<unknown>[] => [
+      ...(stored.stat ? [] : createParent(session, parentOf(this.#rate.path))),
+      ...(taking.hasLog ? createParent(whole, LOGS) : []).map((made) =>
         handled(made.catch(onRefusal)),
       ),
     ]
-    let parents = session.hasWholeTree ? createParents() : []
+    const awaitParents = prepareParents(session, createParents)
     try {
       return writtenBy(this.#paths, ops, await whole.multi(ops))
     } catch (error) {
@@ -193,10 +193,9 @@ export class PermitStock {
       else if (code === 'NO_AUTH' && failedOp(ops, error)?.path === this.#paths.log)
         onRefusal(error)
       else if (!CONFLICTS.includes(code)) throw error
-      if (code === 'NO_NODE' && !session.hasWholeTree) parents = createParents()
+      // If a parent could not be created, another attempt would fail too.
+      if (code === 'NO_NODE') await awaitParents()
     }
-    // If a parent could not be created, another attempt would fail too.
-    await Promise.all(parents)
     return undefined
   }
 
@@ -208,13 +207,13 @@ export class PermitStock {
   }
 
   /** Cuts the hold of this process's batch to the time that it has needed. Then its permits stop counting earlier. */
-  #shortened(batch: Batch): Batch {
+  #shortened(batch: PermitBatch): PermitBatch {
     const held = this.#held
     if (held?.zxid !== batch.zxid || held.zxid !== batch.firstZxid) return batch
     return { ...batch, holdMs: Math.min(Math.ceil(held.usedAt - held.sentAt), batch.holdMs) }
   }
 
-  #contains({ firstZxid, zxid }: Batch): boolean {
+  #contains({ firstZxid, zxid }: PermitBatch): boolean {
     const held = this.#held
     return held !== undefined && firstZxid <= held.zxid && held.zxid <= zxid
   }

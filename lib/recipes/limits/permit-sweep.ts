@@ -8,8 +8,8 @@
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { fetchChildren, fetchTexts } from '../common/server-reads.js'
-import { sleep } from '../common/time.js'
+import { fetchChildren, fetchTexts } from '../common/reads.js'
+import { sleep } from '../common/wait-for.js'
 import { LOGS, opsToDelete, pathsOfLog } from './permit-znodes.js'
 
 const PERIOD_MS = 60_000
@@ -28,18 +28,11 @@ export function sweepFor(session: Coordinator, ttlMs: number): void {
 
 /** Never rejects. */
 async function sweepInTurns(whole: Coordinator, key: object): Promise<void> {
-  const ending = new AbortController()
-  const onState = (): void => {
-    if (whole.endReason !== undefined) ending.abort()
-  }
-  whole.on('state', onState)
   while (whole.endReason === undefined && whole.clock.mono() < (sweeping.get(key) ?? 0)) {
     // After an error another client has the turn, or the session has ended.
     await sweep(whole).catch(() => undefined)
-    if (whole.endReason === undefined)
-      await sleep(whole, PERIOD_MS, ending.signal).catch(() => undefined)
+    await sleep(whole, PERIOD_MS).catch(() => undefined)
   }
-  whole.off('state', onState)
   sweeping.delete(key)
 }
 

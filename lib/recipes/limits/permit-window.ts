@@ -2,19 +2,19 @@
  * Decides which permits of a rate limiter still count. A batch counts until one interval after its hold has ended.
  *
  * A process estimates the time of a batch once, when it first reads it. From then on it goes by its monotonic clock.
- * The estimate comes from the leader's clock, and lies between the process's previous look at the znodes and this one.
+ * The estimate comes from the leader's clock, and lies between the process's previous reading of the znodes and this one.
  */
 import type { Clock } from '../../app/session/port.js'
-import { STEP_MS } from '../common/leader-timing.js'
-import type { LeaderTiming } from '../common/leader-timing.js'
-import type { Batch, Stored } from './permit-znodes.js'
+import { STEP_MS } from './leader-timing.js'
+import type { LeaderTiming } from './leader-timing.js'
+import type { PermitBatch, Stored } from './permit-znodes.js'
 
-/** If the previous look is not older than this, a batch of doubtful age counts as new. */
+/** If the previous reading is not older than this, a batch of doubtful age counts as new. */
 const RECENT_MS = 5000
 
 export interface Counted {
   /** The stored batches that still count. */
-  readonly batches: readonly Batch[]
+  readonly batches: readonly PermitBatch[]
   readonly taken: number
   /** The time at which the next permits stop counting, by the monotonic clock. */
   readonly freeAt: number
@@ -34,8 +34,8 @@ export class PermitWindow {
   readonly #intervalMs: number
   /** For the zxid of each stored batch, a time that is not before its write. All times are by the monotonic clock. */
   #writtenAt = new Map<number, number>()
-  #lookedAt = -Infinity
-  /** The czxid and the permits of the log at the previous look. */
+  #readAt = -Infinity
+  /** The czxid and the permits of the log at the previous reading. */
   #log: { readonly czxid: number | undefined; readonly permits: readonly Permits[] } | undefined
   /** The permits of deleted logs. The leader deletes a log too early if its clock is set forward. */
   #orphans: readonly Permits[] = []
@@ -46,10 +46,10 @@ export class PermitWindow {
     this.#intervalMs = intervalMs
   }
 
-  look({ batches: stored, log }: Stored): Counted {
+  count({ batches: stored, log }: Stored): Counted {
     const now = this.#clock.mono()
     const writtenAt = new Map<number, number>()
-    const batches: Batch[] = []
+    const batches: PermitBatch[] = []
     const permits: Permits[] = []
     let isSure = true
     for (const batch of stored) {
@@ -63,7 +63,7 @@ export class PermitWindow {
       permits.push({ zxid, count, freeAt })
     }
     this.#writtenAt = writtenAt
-    if (isSure) this.#lookedAt = now
+    if (isSure) this.#readAt = now
     this.#keepOrphans(log?.stat.czxid, permits, now)
     let [taken, freeAt] = [0, Infinity]
     for (const one of [...permits, ...this.#orphans]) {
@@ -73,14 +73,14 @@ export class PermitWindow {
     return { batches, taken, freeAt, isSure }
   }
 
-  #estimate(batch: Batch, now: number): number | undefined {
-    const isRecent = now - this.#lookedAt <= RECENT_MS
+  #estimate(batch: PermitBatch, now: number): number | undefined {
+    const isRecent = now - this.#readAt <= RECENT_MS
     if (isRecent && !this.#timing.knowsLeaderOf(batch.zxid)) return now
     const ageMs = this.#timing.ageOf(batch)
     if (ageMs === undefined) return isRecent ? now : undefined
-    // The previous look would have shown a batch of that age. So a clock was set.
-    if (isRecent && now - ageMs < this.#lookedAt - STEP_MS) return now
-    return Math.max(now - ageMs, this.#lookedAt)
+    // The previous reading would have shown a batch of that age. So a clock was set.
+    if (isRecent && now - ageMs < this.#readAt - STEP_MS) return now
+    return Math.max(now - ageMs, this.#readAt)
   }
 
   #keepOrphans(czxid: number | undefined, permits: readonly Permits[], now: number): void {

@@ -11,8 +11,7 @@
  */
 import type { OperationResult } from '../../core/protocol/request.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { fetchTexts } from '../common/server-reads.js'
-import type { Znode } from '../common/server-reads.js'
+import type { Znode } from '../common/reads.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -44,7 +43,7 @@ export interface Paths {
 }
 
 /** The permits that one write has taken, or those of several writes in a row. */
-export interface Batch {
+export interface PermitBatch {
   readonly firstZxid: number
   readonly zxid: number
   /** The time of the last write, by the leader's clock. */
@@ -94,12 +93,12 @@ export interface Stored {
   readonly log: (Pick<Log, 'ttlMs' | 'isMade'> & { readonly stat: Stat }) | undefined
   readonly first: Stat | undefined
   /** In the order of their writes. */
-  readonly batches: readonly Batch[]
+  readonly batches: readonly PermitBatch[]
 }
 
 export interface Taking {
   /** The stored batches that still count. */
-  readonly earlier: readonly Batch[]
+  readonly earlier: readonly PermitBatch[]
   readonly holdMs: number
   readonly count: number
   /** The number of unused permits that the write gives back. `earlier` does not contain them. */
@@ -122,19 +121,6 @@ export function pathsOfLog(name: string): Paths {
 
 export function batchSizeMax({ limit }: Rate): number {
   return Math.ceil(limit / BATCHES)
-}
-
-/** Reads the znodes from a replica's tree. */
-export function readPermits(session: Coordinator, rate: Rate, paths: Paths): Found {
-  const { whole } = session
-  const first = whole.local.existsSync(paths.first) ?? undefined
-  return { own: readText(session, rate.path), log: readText(whole, paths.log), first }
-}
-
-/** Reads the znodes from a client's server. */
-export async function fetchPermits(session: Coordinator, paths: Paths): Promise<Found> {
-  const [own, log, first] = await fetchTexts(session.whole, [paths.own, paths.log, paths.first])
-  return { own, log, first: first?.stat }
 }
 
 /** @throws ZooKeeperError `BAD_DATA` if a znode has other data. */
@@ -230,7 +216,7 @@ export function opsToDelete(paths: Paths, { own, log }: Found, now: number): Op[
   return isUnused ? [...ops, op.delete(paths.own, own.stat.version)] : ops
 }
 
-function batchesOf(rate: Rate, log: Log, { czxid, mzxid, mtime, version }: Stat): Batch[] {
+function batchesOf(rate: Rate, log: Log, { czxid, mzxid, mtime, version }: Stat): PermitBatch[] {
   // A batch is not younger than the log, even if the leader's clock was set back.
   const earlier = log.earlier.map(([firstZxid, zxid, at, holdMs, count]) => {
     return { firstZxid, zxid, at: Math.min(at, mtime), holdMs, count }
@@ -249,7 +235,7 @@ function unlogged(
   stat: Stat | undefined,
   interval: Interval,
   logged: number,
-): Batch[] {
+): PermitBatch[] {
   const count = interval.taken - logged
   if (stat === undefined || count <= 0) return []
   const { mzxid, mtime } = stat
@@ -270,10 +256,10 @@ function nextInterval(
 }
 
 /** Shortens a long log. A batch joins the next one, so its permits count a little longer. */
-function merged({ intervalMs }: Rate, batches: readonly Batch[]): readonly Batch[] {
+function merged({ intervalMs }: Rate, batches: readonly PermitBatch[]): readonly PermitBatch[] {
   if (batches.length <= PARTS) return batches
-  const partOf = ({ at }: Batch): number => Math.floor((at * PARTS) / intervalMs)
-  const result: Batch[] = []
+  const partOf = ({ at }: PermitBatch): number => Math.floor((at * PARTS) / intervalMs)
+  const result: PermitBatch[] = []
   for (const batch of batches) {
     const last = result.at(-1)
     if (last === undefined || partOf(last) !== partOf(batch)) {
@@ -287,14 +273,8 @@ function merged({ intervalMs }: Rate, batches: readonly Batch[]): readonly Batch
   return result
 }
 
-function fieldsOf({ firstZxid, zxid, at, holdMs, count }: Batch): BatchFields {
+function fieldsOf({ firstZxid, zxid, at, holdMs, count }: PermitBatch): BatchFields {
   return [firstZxid, zxid, at, holdMs, count]
-}
-
-function readText(session: Coordinator, path: string): { data: string; stat: Stat } | undefined {
-  // An error costs much more than this check, and most limiters for a key begin without znodes.
-  if (session.local.existsSync(path) === null) return undefined
-  return session.local.getDataSync(path, { encoding: 'utf8' })
 }
 
 function parseInterval(path: string, data: string): Interval {

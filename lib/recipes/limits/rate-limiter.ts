@@ -20,7 +20,7 @@ import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { judge } from '../sharing/key-points.js'
 import type { Consumption } from '../sharing/key-points.js'
 import type { Command } from '../sharing/key-table.js'
-import type { Claim } from '../sharing/key-readers.js'
+import type { ReaderCount } from '../sharing/shared-keys.js'
 import { SYNC } from '../sharing/key-writes.js'
 import { PerPath } from '../common/per-path.js'
 import { PermitQueue } from './permit-queue.js'
@@ -61,7 +61,7 @@ export class RateLimiter {
   #queue: PermitQueue | undefined
   #shared: SharedKeys | undefined
   /** On a client it keeps the copy of the keys for `peek`, as long as this object exists. */
-  #claim: Claim | undefined
+  #readerCount: ReaderCount | undefined
 
   /**
    * Sends no request.
@@ -125,9 +125,9 @@ export class RateLimiter {
   ready(options?: TimeoutOptions): Promise<this> {
     return attempt(() => {
       checkTimeoutOptions(options)
-      const { writes, readers } = this.#keys()
-      if (!this.#session.hasWholeTree && this.#claim === undefined) this.#claim = readers.add()
-      return writes.submit(SYNC, () => this, options)
+      const shared = this.#keys()
+      this.#readerCount ??= shared.addReader()
+      return shared.writes.submit(SYNC, () => this, options)
     })
   }
 

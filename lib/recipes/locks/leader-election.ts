@@ -1,5 +1,5 @@
 /** Elects one leader at a time: the first candidate in a queue. */
-import { joinPath } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
 import {
   checkBoolean,
   checkOptions,
@@ -9,17 +9,16 @@ import {
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import { checkSession, quiet, untilDrain } from '../common/endings.js'
-import type { Entry } from '../common/entry.js'
-import { notReady } from '../common/mirrors.js'
+import { codeOf } from '../../core/base/kind.js'
+import { quiet, untilDrain } from '../common/endings.js'
+import type { OwnContender } from '../common/entry.js'
+import { LatestIterator } from '../common/latest.js'
 import { abortable } from '../common/requests.js'
-import { inSessions } from '../common/session-life.js'
+import { inSessions, onAliveChange } from '../common/session-life.js'
+import type { LeaderView } from './leader-view.js'
+import { leaderViewOf } from './leader-view.js'
 import { checkPlace } from './lock-base.js'
-import { LeaderCopy } from './leader-copy.js'
-import { Line } from './line.js'
-import { oneAtATime } from './turn-rules.js'
-import { Observation } from './leader-iterator.js'
-import type { Watch } from './leader-iterator.js'
+import { oneAtATime } from './line.js'
 import { Ownership } from '../common/ownership.js'
 import { contend } from './waiting.js'
 import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
@@ -90,21 +89,14 @@ export interface Leadership<S extends Coordinator = DefaultSession> extends Asyn
 export class LeaderElection<S extends AnySession<S> = DefaultSession> {
   readonly path: string
   readonly #session: S
-  /** Only on a client, while `ready` or an iterator needs it. */
-  #copy: LeaderCopy | undefined
-  /** Ends the use of the copy by `ready`. */
-  #release: (() => void) | undefined
-  /** Only on a client: the latest campaign of this object that has won. */
-  #own:
-    | { readonly leadership: Leadership<S>; readonly path: string; readonly data: Buffer }
-    | undefined
+  readonly #view: LeaderView
 
   /** Sends no request. */
   constructor(session: S, path: string) {
-    checkSession(session)
     checkPlace(session, path)
     this.path = path
     this.#session = session
+    this.#view = leaderViewOf(session, path, RULE)
   }
 
   /**
@@ -129,20 +121,22 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     checkOptions(options, ['signal', 'data', 'resume'])
     checkBoolean('resume', options?.resume)
     const { data, resume } = options ?? {}
-    const refresh = (): Promise<void> | undefined => this.#copy?.refresh()
-    const won = inSessions(this.#session, { signal, resume }, (session) => {
+    const view = this.#view
+    const won = await inSessions(this.#session, { signal, resume }, (session) => {
       const queue = { session, path: this.path, label: LABEL.candidate, data, rule: RULE }
       return contend(queue, signal, (entry) => {
-        const made = leadership(session, entry, refresh)
-        if (!session.hasWholeTree)
-          this.#own = { leadership: made, path: entry.path, data: Buffer.from(data ?? '') }
+        const made = leadership(session, entry, view)
+        const { path, czxid: term } = entry
+        view.onWon?.(
+          { data: Buffer.from(data ?? ''), term, session: session.id, path },
+          () => made.isLeader,
+        )
         return made
       })
     })
-    if (this.#session.hasWholeTree) return won
     // `leader()` shows a new leader when its campaign resolves. The wait ends with the leadership.
-    const { signal: ended } = await won
-    await abortable(refresh() ?? Promise.resolve(), ended, () => undefined).catch(() => undefined)
+    const refreshing = view.refresh?.()
+    if (refreshing !== undefined) await abortable(refreshing, won.signal).catch(() => undefined)
     return won
   }
 
@@ -156,21 +150,12 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
 
   async #ready(options: RequestOptions | undefined): Promise<void> {
     checkRequestOptions(options)
-    const synced = this.#session.patient.sync('/', options)
-    if (this.#session.hasWholeTree) return synced
-    const copy = this.#openCopy()
-    const earlier = this.#release
-    this.#release = copy.use(() => undefined)
-    earlier?.()
-    await synced
-    await abortable(copy.refresh(), options?.signal, () => undefined)
-    if (this.#release !== undefined) this.leader()
+    await this.#view.ready(this.#session.patient.sync('/', options), options?.signal)
   }
 
   /** Ends what `ready()` has begun on a client. Campaigns, leaderships and iterators go on. */
   close(): void {
-    this.#release?.()
-    this.#release = undefined
+    this.#view.close?.()
   }
 
   [Symbol.dispose](): void {
@@ -186,18 +171,7 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   leader(): Leader<S> | undefined {
-    const session = this.#session
-    if (!session.hasWholeTree) return this.#copiedLeader()
-    const line = this.#line()
-    try {
-      const name = line.first()
-      if (name === undefined) return undefined
-      const path = joinPath(this.path, name)
-      const { data, stat } = session.local.getDataSync(path)
-      return { data, term: stat.czxid, session: stat.ephemeralOwner, path }
-    } finally {
-      line.release()
-    }
+    return this.#view.first()
   }
 
   /**
@@ -207,55 +181,34 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
    */
   observe(options?: ObserveOptions): AsyncIterableIterator<Leader<S> | undefined, undefined> {
     checkOptions(options, ['signal'])
-    checkSignal(options?.signal)
-    if (!this.#session.hasWholeTree) {
-      let copy: LeaderCopy | undefined
-      const follow = (refresh: () => void): (() => void) => (copy = this.#openCopy()).use(refresh)
-      return new Observation(this.#session, () => copy?.first, isSame, options?.signal, follow)
+    const signal = options?.signal
+    checkSignal(signal)
+    const iterator = new LatestIterator<Leader<S> | undefined>(isSame)
+    if (signal?.aborted === true) {
+      iterator.end({ reason: signal.reason })
+      return iterator
     }
-    const read = (watch: Watch): Leader<S> | undefined => this.#readAndWatch(watch)
-    // While the line is in use, a change of the leader does not read all candidates again.
-    return new Observation(this.#session, read, isSame, options?.signal, () => {
-      const line = this.#line()
-      return () => line.release()
-    })
-  }
-
-  #copiedLeader(): Leader<S> | undefined {
-    if (this.#copy?.isUnused === false) return this.#copy.first
-    if (this.#own?.leadership.isLeader !== true)
-      throw this.#session.endReason ?? notReady(this.path)
-    const {
-      leadership: { term, session },
-      path,
-      data,
-    } = this.#own
-    return { data: Buffer.from(data), term, session: session.id, path }
-  }
-
-  #openCopy(): LeaderCopy {
-    if (this.#copy?.isOver === false) return this.#copy
-    return (this.#copy = new LeaderCopy(this.#session, this.path, RULE.labels))
-  }
-
-  #line(): Line {
-    return Line.use(this.#session, this.path, RULE)
-  }
-
-  #readAndWatch(watch: Watch): Leader<S> | undefined {
-    const leader = this.leader()
-    if (leader !== undefined) watch(leader.path, 'data')
-    else if (this.#session.local.existsSync(this.path) === null) watch(this.path, 'data')
-    else watch(this.path, 'child')
-    return leader
+    const refresh = (): void => {
+      try {
+        iterator.push(following.read())
+      } catch (error) {
+        // CONNECTION_LOSS: a diverged replica is being repaired, or a client has not read the leader yet. A call follows.
+        if (codeOf(error) !== 'CONNECTION_LOSS') iterator.end({ reason: error })
+      }
+    }
+    const following = this.#view.follow(refresh)
+    iterator.onEnd(following.stop)
+    iterator.onEnd(onAliveChange(this.#session, refresh))
+    iterator.onEnd(signal && onAbort(signal, () => iterator.end({ reason: signal.reason })))
+    refresh()
+    return iterator
   }
 }
 
-/** @param refresh Brings a client's copy of the leader up to date. */
 function leadership<S extends Coordinator>(
   session: S,
-  entry: Entry,
-  refresh: () => Promise<void> | undefined,
+  entry: OwnContender,
+  view: LeaderView,
 ): Leadership<S> {
   const ending = new AbortController()
   let isResigning = false
@@ -268,9 +221,7 @@ function leadership<S extends Coordinator>(
   const resign = (): Promise<void> => {
     // Read `held` before `release` clears it. A lost leadership must not be reported as a resignation.
     isResigning = ownership.held
-    return session.hasWholeTree
-      ? ownership.release()
-      : (resigning ??= ownership.release().then(refresh))
+    return (resigning ??= ownership.release().then(() => view.refresh?.()))
   }
   return {
     term: ownership.token,

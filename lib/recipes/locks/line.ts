@@ -1,193 +1,145 @@
 /**
- * The contenders of one queue as a session sees them, and which of them have their turn.
- *
- * All waiting calls of the session share one line. It reads the contenders once, and then follows them by a watch. So
- * each arrival and departure takes constant time, and wakes only the calls whose turn has come.
+ * The contenders of one queue in their order, and which of them have their turn. Each arrival and departure takes constant
+ * time. All waiting calls of a session share one line. A replica fills it from its tree (local-line.ts), and a client from
+ * the listings of its server (listed-line.ts).
  */
 import { Fifo } from '../../core/base/fifo.js'
-import { codeOf } from '../../core/base/kind.js'
-import { nameOf, parentOf } from '../../core/protocol/path.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { contendersOf, isLabelled, parseContender } from '../common/contenders.js'
 import type { Contender } from '../common/contenders.js'
-import { observe } from '../common/persistent-watch.js'
-import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { PerPath } from '../common/per-path.js'
-import type { Rule } from './turn-rules.js'
+import type { OwnContender, EnterOptions } from '../common/entry.js'
 
-/** The line is read again if it keeps this many more departed contenders than present ones. */
+/** Says which contenders may have their turn together. */
+export interface Rule {
+  /** Equal for equal rules. */
+  readonly name: string
+  /** The labels (name parts such as `lock-`) of the znodes that belong to the queue. */
+  readonly labels: readonly string[]
+  /** True if a contender can be replaced by another one in the same place. */
+  readonly hasDowngrade?: boolean
+  /** True if `next` may join the `count` contenders that have their turn. `latest` was the last to get it. */
+  admits(next: Contender, count: number, latest: Contender): boolean
+  /** Returns a few of the contenders before a waiting one. It cannot have its turn while all of these stay. */
+  blockers(before: readonly Contender[], waiting: Contender): readonly Contender[]
+}
+
+/** The rule of a queue in which one contender at a time has its turn. */
+export function oneAtATime(...labels: readonly string[]): Rule {
+  return { name: String(labels), labels, admits: () => false, blockers: (all) => all.slice(-1) }
+}
+
+/** A contender and its queue. Its session must not resume, because it owns the contender's znode. */
+export interface ContendOptions extends EnterOptions {
+  readonly rule: Rule
+  /** Gets the data of the queue's znode. Throws if this contender must not enter the queue. Needs `queueData`. */
+  readonly check?: ((data: string) => void) | undefined
+}
+
+/** `gone`: the contender's own znode was deleted by another client. */
+export type TurnState = 'turn' | 'wait' | 'gone'
+
+/** What one call sees of its queue. Only a client has the optional methods, because it must ask a server. */
+export interface ContenderView {
+  /** The create of the call's znode was just sent. A listing behind it saves a round trip. */
+  onEnter?(): void
+  /** Resolves when `isTaken` has a new answer, or when `turnOf` has one for that contender. */
+  refresh?(own?: OwnContender): Promise<void>
+  /** @throws The error of a read or of `ContendOptions.check`. */
+  turnOf(own: OwnContender): TurnState
+  /** Like `Line.onTurn`. */
+  onTurn(own: OwnContender, wake: () => void): () => void
+  /** True if a new contender would have to wait, as far as this process knows. */
+  isTaken(): boolean
+  end(): void
+}
+
+/** A line drops its departed contenders when it has this many more of them than present ones. */
 const DEPARTED_MAX = 64
 
-type News = Pick<WatchEvent, 'type' | 'path'>
-
-const lines = new PerPath<Line>()
-
+/** Call `advance` after each change, and before the next read. */
 export class Line {
-  readonly #session: Coordinator
-  readonly #path: string
+  /** The contenders by name, in their order. */
+  readonly present: Map<string, Contender> = new Map()
+  /** The waiting calls by the names of their contenders. */
+  readonly wakers: Map<string, () => void> = new Map()
   readonly #rule: Rule
-  readonly #stops: (() => void)[]
-  #users = 0
-  /** The stat of the queue's znode for which the fields below are right; `undefined` if they must be read again. */
-  #seen: Stat | null | undefined
-  #present = new Map<string, Contender>()
   /** The names of the contenders that have their turn. */
   readonly #admitted = new Set<string>()
   #latest: Contender | undefined
   /** The other contenders in their order, among them departed ones. */
   readonly #waiting = new Fifo<Contender>()
   #sequenceMax = -1
-  readonly #wakers = new Map<string, () => void>()
 
-  private constructor(session: Coordinator, path: string, rule: Rule) {
-    this.#session = session
-    this.#path = path
+  constructor(rule: Rule) {
     this.#rule = rule
-    const onEvent = (event: WatchEvent): void => this.#follow(event)
-    // The repair of a diverged replica can change the contenders without changing the stat of the queue.
-    const onState = (): void => {
-      this.#seen = undefined
-      this.#follow(undefined)
-    }
-    // The second mode also reports a contender whose ACL hides it from the first.
-    const modes = ['persistentRecursive', 'persistent'] as const
-    this.#stops = [
-      observe(session, path, modes, { onEvent, onState, onEnd: () => undefined }),
-      lines.set(session, path, this, rule.name),
-    ]
   }
 
-  /** Returns the session's line of that queue. Call `release` when it is not needed any more. */
-  static use(session: Coordinator, path: string, rule: Rule): Line {
-    const line = lines.get(session, path, rule.name) ?? new Line(session, path, rule)
-    line.#users += 1
-    return line
-  }
-
-  release(): void {
-    this.#users -= 1
-    if (this.#users === 0) for (const stop of this.#stops) stop()
-  }
-
-  /** @throws The error of a Sync method, if the session refuses reads. */
-  hasTurn(name: string): boolean {
-    this.#update(undefined)
-    return this.#admitted.has(name)
-  }
-
-  /** True if a new contender with that label would have its turn at once. Throws like `hasTurn`. */
-  isOpenTo(label: string): boolean {
-    this.#update(undefined)
-    const newcomer = { path: '', name: '', label, sequence: this.#sequenceMax + 1 }
-    return this.#admitted.size === this.#present.size && this.#admits(newcomer)
-  }
-
-  /** Returns the contender that came first. Throws like `hasTurn`. */
-  first(): string | undefined {
-    this.#update(undefined)
+  /** The name of the contender that came first. */
+  get first(): string | undefined {
     return this.#admitted.values().next().value
   }
 
+  hasTurn(name: string): boolean {
+    return this.#admitted.has(name)
+  }
+
+  /** True if a new contender with that label would have its turn at once. */
+  isOpenTo(label: string): boolean {
+    const newcomer = { path: '', name: '', label, sequence: this.#sequenceMax + 1 }
+    return this.#admitted.size === this.present.size && this.#admits(newcomer)
+  }
+
   /**
-   * Calls `wake` when that contender has its turn or its znode is gone.
+   * Calls `wake` when that contender may have its turn or its znode may be gone.
    *
    * @returns The function that ends these calls.
    */
   onTurn(name: string, wake: () => void): () => void {
-    this.#wakers.set(name, wake)
-    return () => this.#wakers.delete(name)
-  }
-
-  #follow(event: WatchEvent | undefined): void {
-    try {
-      this.#update(event)
-    } catch (error) {
-      // CONNECTION_LOSS: the replica has diverged, and a `state` event follows. Other errors reach the waiting calls
-      // when they read the line.
-      if (codeOf(error) !== 'CONNECTION_LOSS') this.#wake([...this.#wakers.keys()])
+    this.wakers.set(name, wake)
+    return () => {
+      if (this.wakers.get(name) === wake) this.wakers.delete(name)
     }
   }
 
-  /** `cversion` counts the creations and deletions of children. So it shows whether the event is the only news. */
-  #update(event: WatchEvent | undefined): void {
-    const stat = this.#session.local.existsSync(this.#path)
-    const seen = this.#seen
-    const isSameQueue = seen !== undefined && seen?.czxid === stat?.czxid
-    const changes = isSameQueue ? (stat?.cversion ?? 0) - (seen?.cversion ?? 0) : Infinity
-    if (changes === 0) return
-    const applied = changes === 1 ? this.#apply(event ?? this.#comingEvent()) : undefined
-    const gone = applied ?? this.#read(stat)
-    this.#seen = stat
-    this.#wake([...gone, ...this.#admit()])
-  }
-
-  /** Another watch of the same txn may read the line before the line has got its own event. */
-  #comingEvent(): News | undefined {
-    const { scope } = this.#session
-    const queue = scope.toTreePath(this.#path)
-    const change = this.#session
-      .mirror(this.#path, 'children')
-      .firing?.find(({ kind, parent }) => kind !== 'data' && parent === queue)
-    if (change === undefined) return undefined
-    const type = change.kind === 'created' ? 'NodeCreated' : 'NodeDeleted'
-    return { type, path: scope.toClientPath(change.path) }
-  }
-
-  /** @returns The names of the contenders that have left; `undefined` if the line must be read again. */
-  #apply(event: News | undefined): string[] | undefined {
-    if (event === undefined || parentOf(event.path) !== this.#path) return undefined
-    if (this.#waiting.length > 2 * this.#present.size + DEPARTED_MAX) return undefined
-    const name = nameOf(event.path)
-    if (event.type === 'NodeDeleted') {
-      this.#present.delete(name)
-      this.#admitted.delete(name)
-      return [name]
-    }
-    if (event.type !== 'NodeCreated') return undefined
-    const contender = parseContender(this.#path, name)
-    if (contender === undefined || !isLabelled(contender, this.#rule.labels)) return []
-    if (contender.sequence <= this.#sequenceMax) return undefined
-    this.#append(contender)
-    return []
-  }
-
-  /** @returns The names of the waiting calls whose znodes are gone. */
-  #read(stat: Stat | null): string[] {
-    const contenders =
-      stat === null ? [] : contendersOf(this.#session, this.#path, this.#rule.labels)
-    this.#present = new Map()
+  replace(contenders: readonly Contender[]): void {
+    this.present.clear()
     this.#admitted.clear()
     this.#waiting.clear()
-    this.#sequenceMax = -1
-    for (const contender of contenders) this.#append(contender)
-    return [...this.#wakers.keys()].filter((name) => !this.#present.has(name))
+    for (const contender of contenders) this.append(contender)
+    this.#sequenceMax = contenders.at(-1)?.sequence ?? -1
   }
 
-  #append(contender: Contender): void {
-    this.#present.set(contender.name, contender)
+  /** False if the contender belongs before one that the line has had. */
+  isLast({ sequence }: Contender): boolean {
+    return sequence > this.#sequenceMax
+  }
+
+  append(contender: Contender): void {
+    this.present.set(contender.name, contender)
     this.#waiting.push(contender)
     this.#sequenceMax = contender.sequence
   }
 
-  /** Gives the turn to the first waiting contenders, as far as the rule allows. Returns their names. */
-  #admit(): string[] {
-    const names: string[] = []
+  remove(name: string): void {
+    this.present.delete(name)
+    this.#admitted.delete(name)
+    if (this.#waiting.length > 2 * this.present.size + DEPARTED_MAX)
+      this.replace([...this.present.values()])
+  }
+
+  /** Gives the turn to the first waiting contenders, as far as the rule allows. Wakes their calls, and those of `others`. */
+  advance(others: Iterable<string>): void {
+    const names = [...others]
     for (let next; (next = this.#waiting.first) !== undefined; this.#waiting.shift()) {
-      if (this.#present.get(next.name) !== next) continue
+      if (this.present.get(next.name) !== next) continue
       if (!this.#admits(next)) break
       this.#admitted.add(next.name)
       this.#latest = next
       names.push(next.name)
     }
-    return names
+    for (const name of names) this.wakers.get(name)?.()
   }
 
   #admits(next: Contender): boolean {
     const count = this.#admitted.size
     return count === 0 || this.#latest === undefined || this.#rule.admits(next, count, this.#latest)
-  }
-
-  #wake(names: readonly string[]): void {
-    for (const name of names) this.#wakers.get(name)?.()
   }
 }

@@ -15,15 +15,15 @@ import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { checkSession, isExpected, quiet } from '../common/endings.js'
-import type { Entry } from '../common/entry.js'
+import type { OwnContender } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
 import { Ownership } from '../common/ownership.js'
 import { contend, contendNow } from './waiting.js'
-import type { TurnRules } from './turn-rules.js'
+import type { ContendOptions } from './line.js'
 
 /** An acquired znode, and the session that owns it. */
-export interface Own extends Pick<Entry, 'path' | 'czxid'> {
+export interface Own extends Pick<OwnContender, 'path' | 'czxid'> {
   readonly session: Coordinator
 }
 
@@ -175,9 +175,9 @@ export function checkPlace(session: unknown, path: unknown): void {
   checkPath(path)
 }
 
-export function queued(queue: Omit<TurnRules, 'session'>): Contest {
+export function queued(queue: Omit<ContendOptions, 'session'>): Contest {
   // Node.js 20 takes microseconds for a field that follows a spread.
-  const rulesIn = (session: Coordinator): TurnRules => ({ session, ...queue })
+  const rulesIn = (session: Coordinator): ContendOptions => ({ session, ...queue })
   return {
     contend: (session, signal, take) =>
       contend(rulesIn(session), signal, ({ path, czxid }) => take({ path, czxid, session })),

@@ -1,6 +1,6 @@
 /** The lock without the herd effect: a release wakes only the next contender. */
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
-import { oneAtATime } from './turn-rules.js'
+import { oneAtATime } from './line.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
 import { LOCK_LABELS } from '../common/contenders.js'

@@ -10,15 +10,15 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { contendersOf } from '../common/contenders.js'
-import { checkSession, isExpected, quiet } from '../common/endings.js'
-import { mirrored } from '../common/mirrors.js'
+import { checkSession, quiet, rejectCall } from '../common/endings.js'
+import { mirrored, childrenOf } from '../common/reads.js'
 import { checkPlace } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
 import { LocksOrder } from './locks-order.js'
 import { toRequest } from './locks-request.js'
 import type { LockMode, LockRequest, LockRequestOptions } from './locks-request.js'
 import { isReader, ReadWriteLock, READ_WRITE_RULE } from './read-write-lock.js'
-import { abortable, childrenOf } from '../common/requests.js'
+import { abortable } from '../common/requests.js'
 
 /** So often a client tries to find one moment for a query. */
 const QUERY_ROUNDS_MAX = 8
@@ -108,8 +108,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
       }
       await runWith(handle, request, answer).catch((error: unknown) => answer.reject(error))
     } catch (error) {
-      if (isExpected(this.#session, signal, error)) answer.rejectQuietly(error)
-      else answer.reject(error)
+      rejectCall(answer, this.#session, signal, error)
     }
     endJob()
   }
@@ -138,7 +137,7 @@ export class Locks<S extends Coordinator = DefaultSession> {
     checkRequestOptions(options)
     const session = this.#session
     const sent = LocksOrder.sent(session, this.path)
-    if (sent !== undefined) await abortable(sent, options?.signal, () => undefined)
+    if (sent !== undefined) await abortable(sent, options?.signal)
     return mirrored(session, this.path, 'atomicSubtree', (mirror) => this.#read(mirror, options))
   }
 

@@ -5,9 +5,10 @@ import type { AnySession, DefaultSession } from '../../app/session/any-session.j
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Contender } from '../common/contenders.js'
 import { leave } from '../common/entry.js'
+import { isWithoutReceipt } from '../common/session-life.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { Adopt } from './lock-base.js'
-import type { Rule } from './turn-rules.js'
+import type { Rule } from './line.js'
 import type { Lockable, LockHandle } from './lock-handle.js'
 import type { Ownership } from '../common/ownership.js'
 import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
@@ -117,8 +118,7 @@ async function downgrade<S extends Coordinator>(
     return plainHandle(adopt({ session, path: reader, czxid: created.stat.czxid }, writer.token))
   } catch (error) {
     leave(session, writer.path).catch(() => undefined)
-    // A client's write without a receipt may have taken effect.
-    if (!session.hasWholeTree) leave(session, reader).catch(() => undefined)
+    if (isWithoutReceipt(session, error)) leave(session, reader).catch(() => undefined)
     throw session.endReason ?? error
   }
 }

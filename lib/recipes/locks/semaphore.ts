@@ -1,7 +1,7 @@
 /** A limited number of permits. Callers get them in the order of the calls. */
 import { badArguments, describe } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
-import type { Rule } from './turn-rules.js'
+import type { Rule } from './line.js'
 import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
 import { LABEL } from '../common/znode-names.js'

@@ -3,9 +3,10 @@ import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { abortable, isThere } from '../common/requests.js'
+import { abortable } from '../common/requests.js'
+import { isThere } from '../common/reads.js'
 import { leave } from '../common/entry.js'
-import { awaitState } from '../common/await-state.js'
+import { awaitAbsence } from '../common/wait-for.js'
 import { plainHandle, checkPlace, LockBase } from './lock-base.js'
 import type { Contest, Own } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
@@ -56,11 +57,7 @@ async function wait<T>(
   for (;;) {
     signal.throwIfAborted()
     // All waiting processes wake at the same time: this is the herd effect.
-    await awaitState(
-      { session, path },
-      () => session.local.existsSync(path) === null || undefined,
-      signal,
-    )
+    await awaitAbsence(session, path, signal)
     const taken = await tryTake(session, path, signal, take)
     if (taken !== undefined) return taken
   }
@@ -80,7 +77,7 @@ async function tryTake<T>(
     // If the new znode is already gone, try again. Do not delete the path: it may belong to another holder now.
     if (!isThere(session, path, made.czxid)) continue
     if (session.alive) return { value: take(made) }
-    await abortable(leave(session, path, made.czxid), signal, () => undefined)
+    await abortable(leave(session, path, made.czxid), signal)
   }
 }
 

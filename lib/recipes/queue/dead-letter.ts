@@ -8,11 +8,11 @@ import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
-import { childrenOf } from '../common/requests.js'
-import { fetchChildren, fetchZnode } from '../common/server-reads.js'
-import type { Znode } from '../common/server-reads.js'
-import { dateOf } from '../common/time.js'
+import { fetchChildren, fetchZnode } from '../common/reads.js'
+import type { Znode } from '../common/reads.js'
+import { dateOf } from '../../app/session/port.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
 
 interface Failure {
@@ -33,22 +33,13 @@ export class DeadLetter {
   readonly #session: Coordinator
   readonly #queue: string
 
-  /**
-   * Called only by `Queue`.
-   *
-   * @param fetched On a client: the znode and its child.
-   */
+  /** Called only by `Queue`, with the znode and its child. */
   constructor(
     session: Coordinator,
     path: string,
     queue: string,
-    fetched?: readonly [Znode, Znode],
+    [{ data, stat }, failure]: readonly [Znode, Znode],
   ) {
-    const { local } = session
-    const [{ data, stat }, failure] = fetched ?? [
-      local.getDataSync(path),
-      local.getDataSync(`${path}/failure`),
-    ]
     const { error, attempts } = JSON.parse(String(failure.data)) as Failure
     this.data = data
     this.error = error
@@ -69,10 +60,10 @@ export class DeadLetter {
     // The name of a dead letter is that of its item, a hyphen and the item's token.
     const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
     assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
-    const { data, stat } = this.#session.hasWholeTree
-      ? this.#session.local.getDataSync(this.path)
-      : await this.#session.patient.getData(this.path)
-    const anew = itemCreation(this.#queue, item, data, stat.czxid)
+    const { path } = this
+    const found = await fetchZnode(this.#session, path)
+    if (found === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
+    const anew = itemCreation(this.#queue, item, found.data, found.stat.czxid)
     await multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
   }
 
@@ -92,24 +83,8 @@ export function deadLetterOps(path: string, data: Buffer, error: unknown, attemp
   return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
 }
 
+/** Returns the oldest first. Leaves out the dead letters that other processes remove meanwhile. */
 export async function deadLettersOf(
-  session: Coordinator,
-  queue: string,
-  signal: AbortSignal | undefined,
-): Promise<DeadLetter[]> {
-  const letters = session.hasWholeTree
-    ? readLetters(session, queue)
-    : await fetchLetters(session, queue, signal)
-  return letters.toSorted((left, right) => left.time.getTime() - right.time.getTime())
-}
-
-function readLetters(session: Coordinator, queue: string): DeadLetter[] {
-  const names = childrenOf(session, joinPath(queue, DEAD_LETTERS))
-  return names.map((name) => new DeadLetter(session, pathIn(queue, DEAD_LETTERS, name), queue))
-}
-
-/** Leaves out the dead letters that other processes remove meanwhile. */
-async function fetchLetters(
   session: Coordinator,
   queue: string,
   signal: AbortSignal | undefined,
@@ -123,5 +98,6 @@ async function fetchLetters(
     ])
     return letter && failure ? [new DeadLetter(session, path, queue, [letter, failure])] : []
   })
-  return (await Promise.all(fetching)).flat()
+  const letters = (await Promise.all(fetching)).flat()
+  return letters.sort((left, right) => left.time.getTime() - right.time.getTime())
 }

@@ -4,9 +4,9 @@ import { onAbort } from '../../app/api/abort.js'
 import { handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
+import { PerPath, Users } from '../common/per-path.js'
 import { abortable } from '../common/requests.js'
 import type { LateResults } from './late-results.js'
-import { Company } from './queue-company.js'
 import { claimItem } from './queue-index.js'
 import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
@@ -60,7 +60,7 @@ interface Taking {
   readonly locking: Promise<QueueItem<Coordinator> | undefined>
 }
 
-export class Consumption {
+export class ConsumeLoop {
   readonly #session: Coordinator
   readonly #plan: ConsumePlan
   readonly #running: RunningItems
@@ -82,32 +82,36 @@ export class Consumption {
     const { queue, signals, concurrency, resumes } = this.#plan
     for (const signal of signals) signal.throwIfAborted()
     const stops = signals.map((signal) => onAbort(signal, () => this.#ending.abort(signal.reason)))
-    const company = Company.join(this.#session, queue)
+    const admission = admissions.ensure(
+      this.#session,
+      queue,
+      (forget) => new Admission(this.#session, forget),
+    )
+    stops.push(admission.users.add())
     try {
       for (;;) {
         await this.#running.fewerThan(concurrency)
-        await this.#begin(await claimItem(this.#session, queue, [this.#ending.signal]), company)
+        await this.#begin(await claimItem(this.#session, queue, [this.#ending.signal]), admission)
       }
     } catch (error) {
       if (!resumes || this.#session.state !== 'expired') await this.#running.fewerThan(1)
       throw this.#failure === undefined ? error : this.#failure.error
     } finally {
       for (const stop of stops) stop()
-      company.leave()
       this.#retries?.end()
     }
   }
 
   /** Resolves when the item has begun. */
-  async #begin(claim: Claim, company: Company): Promise<void> {
+  async #begin(claim: Claim, admission: Admission): Promise<void> {
     const { signal } = this.#ending
     const step = this.#retries?.stepBeforeLock(claim)
-    const end = await company.admit(step === 'runAlone', signal).catch((reason: unknown) => {
+    const end = await admission.admit(step === 'runAlone', signal).catch((reason: unknown) => {
       claim.giveBack()
       throw reason
     })
     this.#running.begin()
-    void this.#work(this.#lock(claim, step, company), company)
+    void this.#work(this.#lock(claim, step, admission), admission)
       .catch((error: unknown) => this.#fail(error))
       .finally(() => {
         end()
@@ -125,12 +129,12 @@ export class Consumption {
    * Processes one item after the other, while items are free. The removal of an item and the lock of the next one share a
    * round trip. They are two requests, because the removal must not fail if another process locks that item first.
    */
-  async #work(first: Taking, company: Company): Promise<void> {
+  async #work(first: Taking, admission: Admission): Promise<void> {
     for (let taking: Taking | undefined = first; taking !== undefined;) {
       const item = await taking.locking
       const isProcessed = item !== undefined && (await this.#process(item, taking.isAlone))
       const removal = isProcessed && item.held ? item.done() : undefined
-      taking = this.#lockNext(taking.claim, company)
+      taking = this.#lockNext(taking.claim, admission)
       try {
         await removal
       } catch (error) {
@@ -148,19 +152,20 @@ export class Consumption {
     }
   }
 
-  #lockNext(last: Claim, company: Company): Taking | undefined {
-    if (this.#ending.signal.aborted || company.isReserved) return undefined
+  #lockNext(last: Claim, admission: Admission): Taking | undefined {
+    if (this.#ending.signal.aborted || admission.isReserved) return undefined
     const claim = last.next()
     if (claim === undefined) return undefined
     const step = this.#retries?.stepBeforeLock(claim)
-    if (step !== 'runAlone') return this.#lock(claim, step, company)
+    if (step !== 'runAlone') return this.#lock(claim, step, admission)
     // `run` claims it again, and waits until the other items have ended.
     claim.giveBack()
     return undefined
   }
 
-  #lock(claim: Claim, step: Step | undefined, company: Company): Taking {
-    const isAlone = step === 'runAlone' || (this.#plan.concurrency === 1 && company.consumers === 1)
+  #lock(claim: Claim, step: Step | undefined, admission: Admission): Taking {
+    const isAlone =
+      step === 'runAlone' || (this.#plan.concurrency === 1 && admission.users.count === 1)
     const marking = step === 'run' || step === 'runAlone' ? { isAlone } : undefined
     return { claim, isAlone, locking: handled(lockItem(claim, this.#ending.signal, marking)) }
   }
@@ -196,7 +201,7 @@ export class Consumption {
 
   /** Without a leader, the end of `consume` must not wait for that write. */
   #unlessEnding(writing: Promise<void>): Promise<void> {
-    return abortable(writing, this.#ending.signal, () => undefined).catch(() => undefined)
+    return abortable(writing, this.#ending.signal).catch(() => undefined)
   }
 
   /** After the timeout it rejects without waiting for the consumer, because that may never end. */
@@ -225,4 +230,56 @@ export class Consumption {
 function timeoutError(timeoutMs: number): Error {
   const error = new Error(`the consumer has not finished within its timeout of ${timeoutMs} ms`)
   return Object.assign(error, { name: 'TimeoutError', code: 'ETIMEDOUT' })
+}
+
+const admissions = new PerPath<Admission>()
+
+/**
+ * Decides which items of a queue one session may process at the same time, in all its `consume` calls. Any number may run
+ * together, but an item can ask to run alone. If the process then dies, no other item was the cause.
+ */
+class Admission {
+  /** The `consume` calls. */
+  readonly users: Users
+  #running = 0
+  #isReserved = false
+  readonly #wakers: (() => void)[] = []
+
+  constructor(session: Coordinator, forget: () => void) {
+    this.users = new Users(session, forget)
+  }
+
+  /** True while an item runs alone or waits for that. No other item may begin then. */
+  get isReserved(): boolean {
+    return this.#isReserved
+  }
+
+  /**
+   * Waits until an item may begin.
+   *
+   * @returns The function to call when the item has ended.
+   * @throws `signal.reason` if the signal is aborted.
+   */
+  async admit(isAlone: boolean, signal: AbortSignal): Promise<() => void> {
+    while (this.#isReserved) await this.#change(signal)
+    this.#isReserved = isAlone
+    this.#running += 1
+    const end = (): void => {
+      this.#running -= 1
+      if (isAlone) this.#isReserved = false
+      for (const wake of this.#wakers.splice(0)) wake()
+    }
+    try {
+      while (isAlone && this.#running > 1) await this.#change(signal)
+    } catch (reason) {
+      end()
+      throw reason
+    }
+    return end
+  }
+
+  #change(signal: AbortSignal): Promise<void> {
+    const change = new Promise<void>((resolve) => this.#wakers.push(resolve))
+    return abortable(change, signal)
+  }
 }

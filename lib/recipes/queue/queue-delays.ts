@@ -12,17 +12,16 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { PerQueue } from './per-queue.js'
+import { PerPath } from '../common/per-path.js'
 import { itemCreation, pathIn } from './queue-folders.js'
-import { isThere } from '../common/requests.js'
+import { fetchStat, fetchZnode, isThere, unlessGone } from '../common/reads.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { fetchZnode, unlessGone } from '../common/server-reads.js'
 import { folderOf } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
 
 /** Ten years. */
 export const DELAY_MS_MAX: number = 3650 * 86_400_000
-/** The number of items that are replaced at once. The next batch leaves out those that other processes have replaced. */
+/** At most this many items are replaced at once. The next batch leaves out those that other processes have replaced. */
 const BATCH_MAX = 200
 /** A timer of Node.js cannot wait longer than 24 days. */
 const TIMER_MS_MAX = 86_400_000
@@ -36,7 +35,7 @@ interface Delayed {
   readonly dueAt: number
 }
 
-const all = new PerQueue<Delays>()
+const all = new PerPath<Delays>('namespace')
 
 /** Ends the item's delay when it is due. Does nothing if the item does not exist or the session cannot read. */
 export function awaitDelay(session: Coordinator, queue: string, item: ItemName): void {
@@ -44,23 +43,14 @@ export function awaitDelay(session: Coordinator, queue: string, item: ItemName):
   const add = (stat: Stat | null): void => {
     if (stat === null || session.endReason !== undefined) return
     const delayed = { item, path, czxid: stat.czxid, dueAt: stat.ctime + item.delayMs }
-    all.get(session, queue, (forget) => new Delays(session, queue, forget)).add(delayed)
+    all.ensure(session, queue, (forget) => new Delays(session, queue, forget)).add(delayed)
   }
-  if (session.hasWholeTree) add(statOf(session, path))
-  else session.patient.exists(path).then(add, () => undefined)
-}
-
-function statOf(session: Coordinator, path: string): Stat | null {
-  try {
-    return session.local.existsSync(path)
-  } catch {
-    return null
-  }
+  fetchStat(session, path).then(add, () => undefined)
 }
 
 /** Call it when a delayed item was deleted. */
 export function forgetDelay(session: Coordinator, queue: string, name: string): void {
-  all.find(session, queue)?.delete(name)
+  all.get(session, queue)?.delete(name)
 }
 
 class Delays {
@@ -152,7 +142,7 @@ class Delays {
   async #leaderTime(): Promise<number | undefined> {
     const first = this.#dropGone()
     if (first === undefined) return undefined
-    const data = this.#session.hasWholeTree ? this.#read(first) : await this.#fetch(first)
+    const data = await this.#fetch(first)
     if (data === undefined) {
       this.delete(first.item.name)
       return undefined
@@ -194,7 +184,7 @@ class Delays {
   async #replace(delayed: Delayed): Promise<void> {
     const { item, path, czxid } = delayed
     try {
-      const data = this.#session.hasWholeTree ? this.#read(delayed) : await this.#fetch(delayed)
+      const data = await this.#fetch(delayed)
       if (data !== undefined) {
         const ops = [
           checkSameZnode(path, czxid),
@@ -211,12 +201,6 @@ class Delays {
   }
 
   /** @returns `undefined` if the item is gone. */
-  #read({ path, czxid }: Delayed): Buffer | undefined {
-    if (this.#session.local.existsSync(path)?.czxid !== czxid) return undefined
-    return this.#session.local.getDataSync(path).data
-  }
-
-  /** Like `#read`, for a client. */
   async #fetch({ path, czxid }: Delayed): Promise<Buffer | undefined> {
     const found = await fetchZnode(this.#session, path)
     return found?.stat.czxid === czxid ? found.data : undefined

@@ -13,12 +13,9 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { failedOp } from '../common/multis.js'
-import { createScaffolds } from '../common/parents.js'
-import { PerQueue } from './per-queue.js'
+import { createParent, withParents } from '../common/parents.js'
 import { ITEMS, folderOf, itemLabel } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
-
-const creating = new PerQueue<Promise<unknown>>()
 
 /** Returns the path of a znode in a folder of the queue. */
 export function pathIn(queue: string, folder: string, name: string): string {
@@ -42,44 +39,31 @@ export function itemCreation(
   return op.create(stem, data, { sequential: true })
 }
 
-/**
- * Sends a multi. The creates of the missing folders go in front of it, in the same round trip. A client creates folders
- * only after the multi has missed one.
- */
-export async function multiInFolders(
+/** Sends a multi, and creates the folders that it needs. */
+export function multiInFolders(
   session: Coordinator,
   ops: readonly Op[],
   isTemporary: boolean,
 ): Promise<OperationResult<Coordinator['id']>[]> {
-  const create = isTemporary ? createScaffolds : createLasting
-  const createFolders = (): Promise<unknown>[] =>
-    foldersOf(ops).flatMap((path) => create(session, path))
-  for (;;) {
-    const folders = session.hasWholeTree ? createFolders() : undefined
-    try {
-      return await session.patient.multi(ops)
-    } catch (error) {
-      if (codeOf(error) !== 'NO_NODE' || failedOp(ops, error)?.kind !== 'create') throw error
-    }
-    await Promise.all(folders ?? createFolders())
-  }
+  const create = isTemporary ? createParent : createLasting
+  return withParents(
+    session,
+    () => foldersOf(ops).flatMap((path) => create(session, path)),
+    () => session.patient.multi(ops),
+    undefined,
+    (error) => failedOp(ops, error)?.kind === 'create',
+  )
 }
 
-/** Sends the create of a folder that stays, unless the folder exists. Concurrent calls share it. */
+/** A full state still has room for scaffolds. So consumers can shrink it, although they lack a folder. */
 function createLasting(session: Coordinator, path: string): Promise<unknown>[] {
-  try {
-    if (session.local.existsSync(path) !== null) return []
-  } catch {
-    // The session refuses reads. The create tells whether the folder exists.
-  }
-  // A full state still has room for scaffolds. So consumers can shrink it, although they lack a folder.
   const inFullState = (error: unknown): Promise<unknown> => {
     if (codeOf(error) !== 'QUOTA_EXCEEDED' || nameOf(path) === ITEMS) throw error
-    return Promise.all(createScaffolds(session, path))
+    return Promise.all(createParent(session, path))
   }
-  const make = (forget: () => void): Promise<unknown> =>
-    handled(session.patient.createPath(path, '').catch(inFullState).finally(forget))
-  return [creating.get(session, path, make)]
+  return createParent(session, path, { lifetime: 'lasting' }).map((made) =>
+    handled(made.catch(inFullState)),
+  )
 }
 
 /** Returns the parents of the creates, without those that the operations create themselves. */

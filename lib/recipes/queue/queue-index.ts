@@ -1,22 +1,18 @@
 /**
  * The items of a queue as one session sees them: which exist, which are locked, which this session is using, and their
- * order. The list of items may be long, so it is read once. Later the events of one recursive watch keep it up to date.
- * A client gets only names (queue-names.ts), and waits after it has lost a race for an item (queue-backoff.ts).
+ * order. The list of items may be long, so it is read once, and events keep it up to date (queue-names.ts). A client waits after it has lost a race for an item (queue-backoff.ts).
  *
  * All `Queue` objects of a session and path share one index. It closes itself when nobody has used it for a while. So a
  * dropped `Queue` leaves nothing behind.
  */
 import { SortedSet } from '../../core/base/sorted-set.js'
-import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
-import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
-import { observe } from '../common/persistent-watch.js'
-import type { WatchEvent } from '../common/persistent-watch.js'
-import { PerQueue } from './per-queue.js'
+import { PerPath, Users } from '../common/per-path.js'
+import { fetchStat } from '../common/reads.js'
 import { Backoff } from './queue-backoff.js'
-import { followNames } from './queue-names.js'
 import { awaitDelay, forgetDelay } from './queue-delays.js'
 import { pathIn } from './queue-folders.js'
 import { markedItem } from './queue-mark.js'
@@ -29,12 +25,10 @@ import {
   parseItemName,
 } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
+import { followCopy, followTree, UNKNOWN } from './queue-names.js'
 
-/** An unused index is closed after this time, or up to twice as late. */
+/** An unused index is closed after this time. */
 const IDLE_MS = 5000
-
-/** Stands for the czxid of a znode of which a client has only the name. */
-const UNKNOWN = 0
 
 /** An item of the queue. Items are taken by `priority`, then by `order`, lower numbers first. */
 export interface Item extends ItemName {
@@ -68,7 +62,7 @@ interface Waiter {
   readonly fail: (error: unknown) => void
 }
 
-const all = new PerQueue<QueueIndex>()
+const all = new PerPath<QueueIndex>('namespace')
 
 /**
  * Resolves with the first free item as soon as there is one.
@@ -86,18 +80,19 @@ export function claimItem(
   for (const signal of given) signal.throwIfAborted()
   const end = session.endReason
   if (end !== undefined) throw end
-  return all.get(session, queue, (forget) => new QueueIndex(session, queue, forget)).claim(given)
+  return all.ensure(session, queue, (forget) => new QueueIndex(session, queue, forget)).claim(given)
 }
 
 /** Closes the index as soon as it has no claims, unless a new one is made before. */
 export function releaseIndex(session: Coordinator, queue: string): void {
-  all.find(session, queue)?.release()
+  all.get(session, queue)?.release()
 }
 
 class QueueIndex {
   readonly #session: Coordinator
   readonly #queue: string
-  readonly #forget: () => void
+  /** The claims, and the calls that wait for one. */
+  readonly #users: Users
   /** The items that exist, by name. */
   readonly #existing = new Map<string, Item>()
   readonly #locked = new Set<string>()
@@ -107,43 +102,51 @@ class QueueIndex {
   readonly #free = new SortedSet<Item>(compare)
   /** In the order of the calls. */
   readonly #waiters = new SortedSet<Waiter>(() => 0)
-  readonly #stop: () => void
   /** Only a client has one. */
   readonly #backoff: Backoff | undefined
-  /** On a client: the marks that may have lost their item, and the greatest czxid of an item that it has asked for. */
+  /** The marks that may have lost their item. The taker of an item removes only its own mark. */
   readonly #doubtful = new Set<string>()
+  /** On a client: the greatest czxid of an item that it has asked for. */
   #lastCzxid = 0
-  #timer: TimerHandle
-  /** True if the index was used since its timer was set. */
-  #wasUsed = false
-  #isReleased = false
-  #isClosed = false
 
   constructor(session: Coordinator, queue: string, forget: () => void) {
+    const { hasWholeTree } = session
     this.#session = session
     this.#queue = queue
-    this.#forget = forget
-    if (!session.hasWholeTree) {
-      this.#backoff = new Backoff(session, () => this.#serve(true))
-      this.#stop = followNames(session, queue, {
-        onName: (folder, name, exists) => this.#record(folder, name, exists ? UNKNOWN : undefined),
-        onUpdate: () => this.#onUpdate(),
-        onEnd: (error) => this.#close(error),
-      })
-      return
-    }
-    this.#load()
-    this.#stop = observe(session, queue, 'persistentRecursive', {
-      onEvent: (event) => this.#onEvent(event),
-      onState: () => this.#load(),
-      onEnd: (error) => this.#close(error),
+    this.#backoff = hasWholeTree ? undefined : new Backoff(session, () => this.#serve(true))
+    this.#users = new Users(session, () => {
+      forget()
+      stop()
+      this.#backoff?.cancel()
+    })
+    const stop = (hasWholeTree ? followTree : followCopy)(session, queue, {
+      onName: (folder, name, czxid) => this.#record(folder, name, czxid),
+      known: () => [
+        ...Array.from(this.#existing.values(), (item) => [folderOf(item), item.name] as const),
+        ...Array.from(this.#locked, (name) => [LOCKS, name] as const),
+        ...[...this.#marks.values()].flatMap((names) =>
+          Array.from(names, (name) => [MARKS, name] as const),
+        ),
+      ],
+      onUpdate: () => this.#onUpdate(),
+      onEnd: (error) => {
+        this.#users.end()
+        while (this.#waiters.size > 0) this.#waiters.shift()?.fail(error)
+      },
     })
   }
 
   claim(signals: readonly AbortSignal[]): Promise<Claim> {
-    this.#isReleased = false
+    this.#users.lingerMs = IDLE_MS
     return new Promise((resolve, reject) => {
-      const stops = signals.map((signal) => onAbort(signal, () => this.#abort(waiter, signal)))
+      const abort = ({ reason }: AbortSignal): void => {
+        this.#waiters.delete(waiter)
+        waiter.fail(reason)
+      }
+      const stops = [
+        this.#users.add(),
+        ...signals.map((signal) => onAbort(signal, () => abort(signal))),
+      ]
       const waiter: Waiter = {
         take: (claim) => {
           for (const stop of stops) stop()
@@ -160,79 +163,8 @@ class QueueIndex {
   }
 
   release(): void {
-    this.#isReleased = true
-    this.#afterUse()
-  }
-
-  get #isIdle(): boolean {
-    return this.#waiters.size === 0 && this.#claimed.size === 0
-  }
-
-  #afterUse(): void {
-    if (this.#isClosed || !this.#isIdle) return
-    if (this.#isReleased) this.#close(undefined)
-    else if (this.#timer !== undefined) this.#wasUsed = true
-    else this.#timer = this.#session.clock.setTimer(IDLE_MS, () => this.#onTimer())
-  }
-
-  #onTimer(): void {
-    this.#timer = undefined
-    if (this.#isIdle && !this.#wasUsed) this.#close(undefined)
-    this.#wasUsed = false
-    this.#afterUse()
-  }
-
-  /** @param error For the waiting claims. */
-  #close(error: Error | undefined): void {
-    if (this.#isClosed) return
-    this.#isClosed = true
-    this.#forget()
-    this.#stop()
-    this.#backoff?.cancel()
-    if (this.#timer !== undefined) this.#session.clock.clearTimer(this.#timer)
-    while (this.#waiters.size > 0) this.#waiters.shift()?.fail(error)
-  }
-
-  #abort(waiter: Waiter, { reason }: AbortSignal): void {
-    this.#waiters.delete(waiter)
-    waiter.fail(reason)
-    this.#afterUse()
-  }
-
-  #onEvent({ path }: WatchEvent): void {
-    if (path === this.#queue) return
-    const parent = parentOf(path)
-    if (parent === this.#queue || parentOf(parent) !== this.#queue) return
-    try {
-      this.#update(nameOf(parent), nameOf(path))
-      this.#serve()
-    } catch {
-      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
-    }
-  }
-
-  /** Reads the whole list of items: at the start, and whenever a snapshot may have repaired a diverged replica. */
-  #load(): void {
-    try {
-      for (const item of this.#existing.values()) this.#update(folderOf(item), item.name)
-      for (const name of this.#locked) this.#update(LOCKS, name)
-      for (const names of this.#marks.values()) for (const name of names) this.#update(MARKS, name)
-      for (const folder of [LOCKS, ITEMS, TEMPORARY_ITEMS, MARKS]) {
-        const path = joinPath(this.#queue, folder)
-        if (this.#session.local.existsSync(path) === null) continue
-        for (const name of this.#session.local.getChildrenSync(path).children)
-          this.#update(folder, name)
-      }
-      this.#serve()
-    } catch {
-      // Reads fail while the replica has diverged from the leader or the session is ending.
-    }
-  }
-
-  /** Reads whether the znode of that name exists in that folder, and records it. */
-  #update(folder: string, name: string): void {
-    const path = pathIn(this.#queue, folder, name)
-    this.#record(folder, name, this.#session.local.existsSync(path)?.czxid)
+    this.#users.lingerMs = 0
+    if (this.#users.count === 0) this.#users.end()
   }
 
   /** @param czxid `undefined` if the znode does not exist. */
@@ -258,7 +190,7 @@ class QueueIndex {
   #estimate(item: Item): Item {
     const estimate = { ...item, order: this.#lastCzxid + 0.5, isEstimate: true }
     const replace = (order: number): void => {
-      if (this.#isClosed || this.#existing.get(item.name) !== estimate) return
+      if (this.#users.isOver || this.#existing.get(item.name) !== estimate) return
       this.#lastCzxid = Math.max(this.#lastCzxid, order)
       this.#free.delete(estimate)
       this.#existing.set(item.name, { ...item, order })
@@ -277,7 +209,7 @@ class QueueIndex {
     for (const mark of this.#doubtful) {
       const name = markedItem(nameOf(mark))
       if (!this.#existing.has(name) && this.#marks.get(name)?.has(nameOf(mark)) === true)
-        sweepAsClient(this.#session, this.#queue, mark).catch(() => undefined)
+        sweep(this.#session, this.#queue, mark).catch(() => undefined)
     }
     this.#doubtful.clear()
     this.#serve()
@@ -288,7 +220,7 @@ class QueueIndex {
     if (item === undefined) return forgetDelay(this.#session, this.#queue, name)
     this.#existing.delete(name)
     this.#free.delete(item)
-    for (const mark of this.#marksOf(name)) this.#sweep(mark)
+    for (const mark of this.#marksOf(name)) this.#doubtful.add(mark)
   }
 
   #setLocked(name: string, isLocked: boolean): void {
@@ -305,21 +237,11 @@ class QueueIndex {
     else names.delete(name)
     if (names.size > 0) this.#marks.set(item.name, names)
     else this.#marks.delete(item.name)
-    const { hasWholeTree, local } = this.#session
-    const path = pathIn(this.#queue, folderOf(item), item.name)
-    if (isThere && !(hasWholeTree && local.existsSync(path)))
-      this.#sweep(pathIn(this.#queue, MARKS, name))
+    if (isThere) this.#doubtful.add(pathIn(this.#queue, MARKS, name))
   }
 
   #marksOf(item: string): string[] {
     return [...(this.#marks.get(item) ?? [])].map((name) => pathIn(this.#queue, MARKS, name))
-  }
-
-  /** Deletes a mark whose item is gone. The taker of the item removes only its own mark. */
-  #sweep(mark: string): void {
-    if (!this.#session.hasWholeTree) this.#doubtful.add(mark)
-    else if (this.#session.local.existsSync(mark) !== null)
-      leave(this.#session, mark).catch(() => undefined)
   }
 
   /** Adds the item to the free ones, or takes it out of them. */
@@ -349,13 +271,19 @@ class QueueIndex {
     if (item === undefined) return undefined
     this.#claimed.add(item.name)
     this.#backoff?.onAttempt()
+    const release = this.#users.add()
     return {
       session: this.#session,
       queue: this.#queue,
       item,
       marks: () => this.#marksOf(item.name),
       report: this.#report,
-      giveBack: () => this.#giveBack(item.name),
+      giveBack: () => {
+        this.#claimed.delete(item.name)
+        this.#place(item.name)
+        this.#serve()
+        release()
+      },
       next: this.#next,
       isOvertaken: () => this.#isOvertaken(item),
     }
@@ -365,33 +293,26 @@ class QueueIndex {
     const first = this.#free.first()
     if (first === undefined) return false
     // A client's copy may still show an older item as free that another process has taken.
-    return this.#session.hasWholeTree ? compare(first, item) < 0 : first.priority < item.priority
+    return this.#backoff === undefined ? compare(first, item) < 0 : first.priority < item.priority
   }
 
-  /** It overtakes nobody, because claims wait only while no item is free. */
+  /** This takes no item from a waiting call, because calls wait only while no item is free. */
   readonly #next = (): Claim | undefined =>
-    this.#isClosed || this.#backoff?.isNeeded === true ? undefined : this.#claimFirst()
+    this.#users.isOver || this.#backoff?.isNeeded === true ? undefined : this.#claimFirst()
 
   readonly #report = (hasWon: boolean): void => {
     if (this.#backoff === undefined) return
     this.#backoff.report(hasWon)
     if (hasWon) this.#serve()
   }
-
-  #giveBack(name: string): void {
-    this.#claimed.delete(name)
-    this.#place(name)
-    this.#serve()
-    this.#afterUse()
-  }
 }
 
-/** A client's copy can show a mark before its item. So the server must confirm that the item is gone. */
-async function sweepAsClient(session: Coordinator, queue: string, mark: string): Promise<void> {
+/** Deletes a mark whose item is gone. It reads both again, because an index can get a mark before its item. */
+async function sweep(session: Coordinator, queue: string, mark: string): Promise<void> {
   const item = parseItemName(markedItem(nameOf(mark)))
   if (item === undefined) return
   const paths = [pathIn(queue, folderOf(item), item.name), mark]
-  const [itemStat, markStat] = await Promise.all(paths.map((path) => session.patient.exists(path)))
+  const [itemStat, markStat] = await Promise.all(paths.map((path) => fetchStat(session, path)))
   if (itemStat === null && markStat !== null) await leave(session, mark)
 }
 

@@ -8,15 +8,13 @@ import type { DefaultSession } from '../../app/session/any-session.js'
 import { deadLetterOps } from './dead-letter.js'
 import { leave } from '../common/entry.js'
 import { Ownership } from '../common/ownership.js'
-import { awaitDelay } from './queue-delays.js'
+import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
 import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { Mark } from './queue-mark.js'
-import { requeueDelayMs } from './requeue-options.js'
-import type { RequeueOptions } from './requeue-options.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
-
-export type { RequeueOptions }
+import { describe } from '../../app/api/arguments.js'
+import { warn } from '../../app/api/warning.js'
 
 /** A locked item with its lock, its mark and its earlier failures. */
 export interface LockedPlace {
@@ -31,8 +29,8 @@ export interface LockedPlace {
   readonly failures: number
   /** The time in ms between the latest failure and the moment when this process locked the item. */
   readonly idleMs: number
-  /** On a client: the item's data, which the consumer does not get. */
-  readonly stored?: Buffer | undefined
+  /** The item's data. The consumer gets a copy, which it may change. */
+  readonly stored: Buffer
 }
 
 export class QueueItem<S extends Coordinator = DefaultSession> {
@@ -48,8 +46,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   #hasSignal = false
 
   /** Called only by `Queue`. */
-  constructor(data: Buffer, place: LockedPlace, onEnd: () => void) {
-    this.data = data
+  constructor(place: LockedPlace, onEnd: () => void) {
+    this.data = Buffer.from(place.stored)
     this.place = place
     const { claim, lock, token, mark } = place
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
@@ -102,12 +100,6 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /** Aborted when the work on the item should stop: the item is lost, or the `timeout` of `consume` is over. */
   get signal(): AbortSignal {
     return this.#controller().signal
-  }
-
-  /** Returns the data of the znode, because the consumer may have changed `data`. Used only by `Queue`. */
-  storedData(): Buffer {
-    const { stored, claim } = this.place
-    return stored ?? claim.session.local.getDataSync(this.path).data
   }
 
   /** Calls `callback` when the item is lost. Used only by `Queue`. */
@@ -175,9 +167,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   async bury(error: unknown): Promise<void> {
     const { queue, item } = this.place.claim
     if (!this.held) throw this.#ownership.whyNotHeld()
-    const data = this.storedData()
     const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
-    await this.#settle(deadLetterOps(path, data, error, this.attempt))
+    await this.#settle(deadLetterOps(path, this.place.stored, error, this.attempt))
   }
 
   /** Unlocks the item, unless `done` was called. */
@@ -228,4 +219,33 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       endJob()
     }
   }
+}
+
+export interface RequeueOptions {
+  /** Put the item behind all others of its priority. Default: the item keeps its place. */
+  readonly atEnd?: boolean | undefined
+  /** The time in ms before the item can be taken again. It then goes behind all others of its priority. Default: 0. */
+  readonly delay?: number | undefined
+}
+
+/** The options that have had their warning. A consumer repeats its mistake with each item. */
+const warned = new Set<string>()
+
+/** Returns the delay in whole ms; 0 if it is missing or invalid. Wrong options only warn, because 0.1.0 accepted any. */
+function requeueDelayMs(options: RequeueOptions | undefined): number {
+  if (typeof options !== 'object' || options === null) return 0
+  for (const [name, value] of Object.entries(options)) {
+    if (name !== 'atEnd' && name !== 'delay' && value !== undefined)
+      ignore(name, "its options are 'atEnd' and 'delay'")
+  }
+  const { delay = 0 } = options
+  if (typeof delay === 'number' && delay >= 0 && delay <= DELAY_MS_MAX) return Math.ceil(delay)
+  ignore('delay', `it must be a number of ms from 0 to ${DELAY_MS_MAX}, not ${describe(delay)}`)
+  return 0
+}
+
+function ignore(name: string, reason: string): void {
+  if (warned.has(name)) return
+  warned.add(name)
+  warn(`requeue() ignores the option '${name}': ${reason}`)
 }

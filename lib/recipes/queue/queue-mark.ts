@@ -11,7 +11,7 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
-import { fetchZnode, unlessGone } from '../common/server-reads.js'
+import { fetchZnode, unlessGone } from '../common/reads.js'
 import { pathIn } from './queue-folders.js'
 import { MARKS } from '../common/znode-names.js'
 
@@ -78,7 +78,7 @@ export function markedItem(name: string): string {
   return name.split('@', 1)[0] ?? name
 }
 
-/** For a client: true if `wasAlone` holds for one of the marks. */
+/** True if `wasAlone` holds for one of the marks. A client reads them from its server. */
 export async function fetchWasAlone(
   session: Coordinator,
   marks: readonly string[],

@@ -1,26 +1,68 @@
-/** Tells a client's index which names the folders of a queue have. The client copies no item, because items may be large. */
+/**
+ * Tells an index which names the folders of a queue have. A replica reads them from its tree. A client copies only the
+ * names, because items may be large.
+ */
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { codeOf } from '../../core/base/kind.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
-import { childrenOf } from '../common/requests.js'
+import { childrenOf } from '../common/reads.js'
 import { ITEMS, LOCKS, MARKS, TEMPORARY_ITEMS } from '../common/znode-names.js'
+import { pathIn } from './queue-folders.js'
 
 const FOLDERS = [LOCKS, ITEMS, TEMPORARY_ITEMS, MARKS]
 
+/** Stands for the czxid of a znode of which a client has only the name. */
+export const UNKNOWN = 0
+
+type FolderAndName = readonly [folder: string, name: string]
+
 export interface NamesListener {
-  /** Called for each name that exists at first, and then for each change. */
-  readonly onName: (folder: string, name: string, exists: boolean) => void
-  /** Called after all names of one update of the copy. Their order within it says nothing. */
+  /** Called for each name that exists at first, and then for each change. A znode that is gone has no czxid. */
+  readonly onName: (folder: string, name: string, czxid: number | undefined) => void
+  /** Returns the names that the listener knows. */
+  readonly known: () => FolderAndName[]
+  /** Called after the names of one change. Their order within it says nothing. */
   readonly onUpdate: () => void
   /** The session has ended, or it may not list a folder. */
   readonly onEnd: (error: Error) => void
 }
 
-/** Calls no listener before it has returned. Returns the function that removes the watches. */
-export function followNames(
+/** Follows the names in the tree of a replica. Returns the function that removes the watch. */
+export function followTree(
+  session: Coordinator,
+  queue: string,
+  { onName, known, onUpdate, onEnd }: NamesListener,
+): () => void {
+  const update = (names: Iterable<FolderAndName>): void => {
+    try {
+      for (const [folder, name] of names)
+        onName(folder, name, session.local.existsSync(pathIn(queue, folder, name))?.czxid)
+      onUpdate()
+    } catch {
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+    }
+  }
+  function* allNames(): Iterable<FolderAndName> {
+    yield* known()
+    for (const folder of FOLDERS)
+      for (const name of childrenOf(session, joinPath(queue, folder))) yield [folder, name]
+  }
+  // A snapshot that repairs a diverged replica can change the names without an event.
+  const load = (): void => update(allNames())
+  const onEvent = ({ path }: WatchEvent): void => {
+    const parent = parentOf(path)
+    if (path !== queue && parent !== queue && parentOf(parent) === queue)
+      update([[nameOf(parent), nameOf(path)]])
+  }
+  load()
+  return observe(session, queue, 'persistentRecursive', { onEvent, onState: load, onEnd })
+}
+
+/** Like `followTree`, for a client. */
+export function followCopy(
   session: Coordinator,
   queue: string,
   { onName, onUpdate, onEnd }: NamesListener,
@@ -37,13 +79,13 @@ export function followNames(
     }
     isLoaded = true
     for (const [index, folder] of FOLDERS.entries())
-      for (const name of listings[index] ?? []) onName(folder, name, true)
+      for (const name of listings[index] ?? []) onName(folder, name, UNKNOWN)
     onUpdate()
   }
   const onEvent = ({ type, path }: WatchEvent): void => {
     const isName = type === 'NodeCreated' || type === 'NodeDeleted'
     if (!isLoaded || !isName || parentOf(path) === queue) return
-    onName(nameOf(parentOf(path)), nameOf(path), type === 'NodeCreated')
+    onName(nameOf(parentOf(path)), nameOf(path), type === 'NodeCreated' ? UNKNOWN : undefined)
     if (isUpdateDue) return
     isUpdateDue = true
     microtask(() => {

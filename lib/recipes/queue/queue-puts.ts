@@ -13,7 +13,8 @@ import { onAbort } from '../../app/api/abort.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
-import { PerQueue } from './per-queue.js'
+import { PerPath } from '../common/per-path.js'
+import { fetchStat, peekStat } from '../common/reads.js'
 import { multiInFolders } from './queue-folders.js'
 import { ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
 
@@ -33,11 +34,11 @@ interface Put {
 
 /**
  * Apache ZooKeeper's sequence numbers end at 2³¹. A client that gets one above this limit puts only temporary items from
- * then on, because their names need none. The rest is for the first put of each later process.
+ * then on, because their names need none. The numbers above it are left for the first put of each later process.
  */
 const SEQUENCE_MAX = 2 ** 31 - 2 ** 27
 
-const all = new PerQueue<Puts>()
+const all = new PerPath<Puts>('namespace')
 /** For each origin, the folders that have reached that limit, as paths in the whole tree. */
 const usedUp = new WeakMap<object, Set<string>>()
 
@@ -47,16 +48,15 @@ export function putItem(session: Coordinator, queue: string, item: NewItem): Pro
   const isTemporary = item.isTemporary || isUsedUp(session, joinPath(queue, ITEMS))
   const folder = joinPath(queue, folderOf({ isTemporary }))
   const make = (forget: () => void): Puts => new Puts(session, folder, isTemporary, forget)
-  return all.get(session, folder, make).add(item)
+  return all.ensure(session, folder, make).add(item)
 }
 
 function isUsedUp(session: Coordinator, folder: string): boolean {
-  if (session.hasWholeTree) return false
   return usedUp.get(session.origin.identity)?.has(session.scope.toTreePath(folder)) === true
 }
 
 function noteSequence(session: Coordinator, folder: string, path: string): void {
-  if (session.hasWholeTree || (parseItemName(nameOf(path))?.sequence ?? 0) <= SEQUENCE_MAX) return
+  if ((parseItemName(nameOf(path))?.sequence ?? 0) <= SEQUENCE_MAX) return
   if (!session.origin.isZooKeeper()) return
   const { identity } = session.origin
   const folders = usedUp.get(identity) ?? new Set<string>()
@@ -95,13 +95,9 @@ class Puts {
 
   #hasFolder(): boolean {
     if (this.#isTemporary) return this.#anchor !== undefined
-    if (!this.#session.hasWholeTree) return this.#isFolderKnown || this.#unanswered === 0
-    try {
-      return this.#session.local.existsSync(this.#folder) !== null
-    } catch {
-      // The replica has diverged, or the session has ended. The answer to the put will tell.
-      return true
-    }
+    if (this.#isFolderKnown) return true
+    const stat = peekStat(this.#session, this.#folder)
+    return stat === undefined ? this.#unanswered === 0 : stat !== null
   }
 
   async #send(put: Put): Promise<void> {
@@ -138,8 +134,7 @@ class Puts {
     let proceed = (put: Put): void => void this.#send(put)
     try {
       if (this.#isTemporary) await this.#createAnchor()
-      else if (this.#session.hasWholeTree || (await this.#isFolderMissing()))
-        await this.#session.createPath(this.#folder, '')
+      else if (await this.#isFolderMissing()) await this.#session.createPath(this.#folder, '')
       this.#isFolderKnown = true
     } catch (error) {
       proceed = (put) => put.reject(error)
@@ -154,7 +149,7 @@ class Puts {
 
   /** After an error the folder exists but may not be read, or the session has ended. The answers to the puts will tell. */
   async #isFolderMissing(): Promise<boolean> {
-    return (await this.#session.exists(this.#folder).catch(() => undefined)) === null
+    return (await fetchStat(this.#session, this.#folder).catch(() => undefined)) === null
   }
 
   async #createAnchor(): Promise<void> {

@@ -10,19 +10,19 @@ import type { Claim } from './queue-index.js'
 import { QueueItem } from './queue-item.js'
 import { Mark } from './queue-mark.js'
 import { abortable } from '../common/requests.js'
-import { fetchZnode } from '../common/server-reads.js'
-import type { Znode } from '../common/server-reads.js'
-import { historyIn, historyOf } from './retries.js'
+import { fetchZnode } from '../common/reads.js'
+import type { Znode } from '../common/reads.js'
+import { historyIn } from './retries.js'
 import { LOCKS } from '../common/znode-names.js'
 
-/** The stat of an item's lock. A client reads the item only when it has got the lock. */
+/** The stat of an item's lock, and the item as it was read afterwards. */
 interface Locked {
   readonly stat: Stat
-  readonly fetched?: Znode | undefined
+  readonly found: Znode
 }
 
 /**
- * A client awaits the data before it sends the delete. After a lost connection, a read could otherwise come too late.
+ * Reads the data before it sends the delete. After a lost connection, the read of a client could otherwise come too late.
  *
  * @param signal Ends only that read.
  * @returns The item's data; `undefined` if another process has taken the item.
@@ -30,7 +30,7 @@ interface Locked {
 export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buffer | undefined> {
   const { session, item } = claim
   try {
-    const found = session.hasWholeTree ? read(claim) : await fetchZnode(session, item.path, signal)
+    const found = await fetchZnode(session, item.path, signal)
     if (found !== undefined)
       await session.patient.multi([
         checkSameZnode(item.path, found.stat.czxid),
@@ -62,8 +62,6 @@ export async function lockItem(
   let isTaken = false
   try {
     signal?.throwIfAborted()
-    const found = session.hasWholeTree ? read(claim) : null
-    if (found === undefined) return undefined
     const lock = pathIn(queue, LOCKS, item.name)
     const mark = new Mark(session, queue, item.name)
     // `close` is an orderly end, also while the lock is on its way.
@@ -76,10 +74,7 @@ export async function lockItem(
       if (made !== undefined) leave(session, lock, made.stat.czxid).catch(() => undefined)
       endJob()
     }
-    const locking =
-      found === null
-        ? lockAndFetch(claim, lock, mark, marking)
-        : createLock(claim, lock, mark, marking, found.stat.czxid)
+    const locking = lockAndFetch(claim, lock, mark, marking)
     locking.catch(endJob)
     const made = await abortable(locking, signal, undo)
     claim.report(made !== undefined)
@@ -88,19 +83,19 @@ export async function lockItem(
       return undefined
     }
     isTaken = true
-    const { stat, fetched } = made
-    const history = fetched
-      ? historyIn(fetched.stat, stat.ctime)
-      : historyOf(session, item.path, stat.ctime)
-    const { czxid } = (found ?? fetched!).stat
-    const place = { claim, lock, token: stat.czxid, mark, czxid, ...history, stored: fetched?.data }
-    return new QueueItem(found?.data ?? Buffer.from(fetched!.data), place, endJob)
+    const { stat, found } = made
+    const history = historyIn(found.stat, stat.ctime)
+    const { czxid } = found.stat
+    return new QueueItem(
+      { claim, lock, token: stat.czxid, mark, czxid, stored: found.data, ...history },
+      endJob,
+    )
   } finally {
     if (!isTaken) claim.giveBack()
   }
 }
 
-/** Like `createLock`, for a client. It removes the lock and the mark if it cannot read the item. */
+/** Locks the item and then reads it, so that only the winner of a race reads. Removes the lock and the mark if that fails.  */
 async function lockAndFetch(
   claim: Claim,
   lock: string,
@@ -115,7 +110,7 @@ async function lockAndFetch(
     const found = await fetchZnode(session, item.path)
     // An item that is newer than the lock belongs to a queue that was deleted and made anew.
     fetched = found !== undefined && found.stat.czxid < locked.stat.czxid ? found : undefined
-    return fetched && { ...locked, fetched }
+    return fetched && { stat: locked.stat, found: fetched }
   } finally {
     if (fetched === undefined) {
       mark.remove()
@@ -124,19 +119,14 @@ async function lockAndFetch(
   }
 }
 
-/**
- * @param czxid That of the item, if its data was read before.
- * @returns `undefined` if the item was taken or locked by another process.
- */
+/** @returns `undefined` if the item was taken or locked by another process. */
 async function createLock(
   { session, item }: Claim,
   lock: string,
   mark: Mark,
   marking: { readonly isAlone: boolean } | undefined,
-  czxid?: number,
-): Promise<Locked | undefined> {
-  const check = czxid === undefined ? op.check(item.path) : checkSameZnode(item.path, czxid)
-  const locking = [check, op.create(lock, '', { ephemeral: true })]
+): Promise<{ readonly stat: Stat } | undefined> {
+  const locking = [op.check(item.path), op.create(lock, '', { ephemeral: true })]
   const ops = marking === undefined ? locking : [...locking, mark.set(marking.isAlone)]
   try {
     const [, made] = await multiInFolders(session, ops, item.isTemporary)
@@ -146,15 +136,5 @@ async function createLock(
     const isTaken = codeOf(error) === 'NO_NODE' || codeOf(error) === 'NODE_EXISTS'
     if (isTaken && failedOp(locking, error) !== undefined) return undefined
     throw error
-  }
-}
-
-/** @returns `undefined` if another process has taken the item. */
-function read({ session, item }: Claim): Znode | undefined {
-  try {
-    return session.local.getDataSync(item.path)
-  } catch (error) {
-    if (codeOf(error) === 'NO_NODE') return undefined
-    throw session.endReason ?? error
   }
 }

@@ -27,7 +27,7 @@ import type { DeadLetter } from './dead-letter.js'
 import { checkSession, endless, quiet, untilDrain, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { LateResults } from './late-results.js'
-import { Consumption, RunningItems } from './queue-consumption.js'
+import { ConsumeLoop, RunningItems } from './queue-consumption.js'
 import type { Consumer } from './queue-consumption.js'
 import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
 import { claimItem, releaseIndex } from './queue-index.js'
@@ -222,7 +222,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       }
       const running = new RunningItems()
       try {
-        return await this.#inSessions(stop, (one) => new Consumption(one, plan, running).run())
+        return await this.#inSessions(stop, (one) => new ConsumeLoop(one, plan, running).run())
       } finally {
         await running.fewerThan(1)
       }

@@ -17,12 +17,12 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
+import { fetchStat, peekStat } from '../common/reads.js'
 import { multiInFolders } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
 import { countSurvivors, fetchWasAlone, wasAlone } from './queue-mark.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { isThere } from '../common/requests.js'
 
 const DELAY_MS = 1000
 const DELAY_MS_MAX = 3_600_000
@@ -47,7 +47,7 @@ export interface RetryRules {
 /** What must happen next with an item. */
 export type Step = 'run' | 'runAlone' | 'wait' | 'bury'
 
-interface Lock {
+interface KeptLock {
   readonly path: string
   readonly czxid: number
 }
@@ -82,7 +82,7 @@ export class Retries {
   readonly #session: Coordinator
   readonly #rules: RetryRules
   /** The locks of the items that await a retry, each with the timer that deletes it. */
-  readonly #kept = new Map<Lock, TimerHandle>()
+  readonly #kept = new Map<KeptLock, TimerHandle>()
 
   constructor(session: Coordinator, rules: RetryRules) {
     this.#session = session
@@ -95,8 +95,12 @@ export class Retries {
    */
   stepBeforeLock(claim: Claim): Step {
     const deaths = claim.marks()
-    const history = historyOf(this.#session, claim.item.path, this.#session.clock.wall())
-    const step = this.#step(history, deaths, this.#isDeadly(deaths))
+    const session = this.#session
+    const stat = peekStat(session, claim.item.path)
+    const history = stat ? historyIn(stat, session.clock.wall()) : { failures: 0, idleMs: 0 }
+    const isDeadly =
+      deaths.length >= this.#rules.deaths && deaths.some((mark) => wasAlone(session, mark))
+    const step = this.#step(history, deaths, isDeadly)
     // This clock may be behind the leader's. After the lock it is too late to ask for a run alone.
     return step === 'wait' && this.#isLastChance(deaths) ? 'runAlone' : step
   }
@@ -113,9 +117,7 @@ export class Retries {
     const { claim, mark } = place
     const deaths = claim.marks().filter((path) => path !== mark.path)
     const isDeadly =
-      this.#session.hasWholeTree || deaths.length < this.#rules.deaths
-        ? this.#isDeadly(deaths)
-        : await fetchWasAlone(this.#session, deaths)
+      deaths.length >= this.#rules.deaths && (await fetchWasAlone(this.#session, deaths))
     if (!item.held) return false
     const step = this.#step(place, deaths, isDeadly)
     if (step === 'run' || (step === 'runAlone' && isAlone)) {
@@ -143,18 +145,13 @@ export class Retries {
     const isOpen = this.#session.endReason === undefined
     for (const [lock, timer] of this.#kept) {
       this.#session.clock.clearTimer(timer)
-      if (isOpen) this.#unlock(lock)
+      if (isOpen) void this.#unlock(lock)
     }
   }
 
   async #buryDeadly(item: QueueItem<Coordinator>, marks: readonly string[]): Promise<void> {
     const survivors = await countSurvivors(this.#session, marks)
     if (item.held) await this.#orRequeue(item, item.bury(deadly(marks.length, survivors)))
-  }
-
-  #isDeadly(deaths: readonly string[]): boolean {
-    const deathsMax = this.#rules.deaths
-    return deaths.length >= deathsMax && deaths.some((mark) => wasAlone(this.#session, mark))
   }
 
   /** @param deaths The marks that other sessions have left. */
@@ -174,12 +171,11 @@ export class Retries {
   }
 
   async #count(item: QueueItem<Coordinator>): Promise<void> {
-    const { lock, mark } = item.place
-    const data = item.storedData()
+    const { lock, mark, stored } = item.place
     await mark.removeWith((unmarking) =>
       this.#session.patient.multi([
         checkSameZnode(lock, item.place.token),
-        op.setData(item.path, data),
+        op.setData(item.path, stored),
         ...unmarking,
       ]),
     )
@@ -202,20 +198,15 @@ export class Retries {
   #keep(item: QueueItem<Coordinator>, ms: number): void {
     if (!item.surrender()) return
     const lock = { path: item.place.lock, czxid: item.place.token }
-    const timer = this.#session.clock.setTimer(ms, () => this.#unlock(lock))
+    const timer = this.#session.clock.setTimer(ms, () => void this.#unlock(lock))
     this.#kept.set(lock, timer)
   }
 
-  #unlock(lock: Lock): void {
+  /** Reads the lock first, because Apache ZooKeeper cannot check its czxid. Never rejects. */
+  async #unlock(lock: KeptLock): Promise<void> {
+    const { path, czxid } = lock
     this.#kept.delete(lock)
-    if (!this.#session.hasWholeTree) void this.#unlockAsClient(lock)
-    else if (isThere(this.#session, lock.path, lock.czxid))
-      leave(this.#session, lock.path, lock.czxid).catch(() => undefined)
-  }
-
-  /** Never rejects. */
-  async #unlockAsClient({ path, czxid }: Lock): Promise<void> {
-    const stat = await this.#session.patient.exists(path).catch(() => ({ czxid }))
+    const stat = await fetchStat(this.#session, path).catch(() => ({ czxid }))
     if (stat?.czxid === czxid) await leave(this.#session, path, czxid).catch(() => undefined)
   }
 }
@@ -232,16 +223,6 @@ function deadly(marks: number, survivors: number): string {
  *
  * @param now The result is exact for the ctime of the item's new lock, because that is from the leader's clock too.
  */
-export function historyOf(session: Coordinator, item: string, now: number): History {
-  try {
-    const stat = session.hasWholeTree ? session.local.existsSync(item) : null
-    if (stat !== null) return historyIn(stat, now)
-  } catch {
-    // The read failed: the replica has diverged, or the session has ended. Assume that the item has never failed.
-  }
-  return { failures: 0, idleMs: 0 }
-}
-
 export function historyIn({ version, mtime }: Stat, now: number): History {
   return { failures: version, idleMs: Math.max(now - mtime, 0) }
 }

@@ -21,8 +21,8 @@ import {
   parseKeysName,
   readKeysZnode,
 } from './key-znodes.js'
-import type { Answer, Batch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
-import { notReady } from '../common/mirrors.js'
+import type { Answer, CommandBatch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
+import { notReady } from '../common/reads.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
 /** The bytes that a znode takes in the state besides its data. */
@@ -64,7 +64,7 @@ export class KeyCopy {
   #steps: Step[] = []
   /** The session in which a client has got its latest event. */
   #eventSession: Coordinator['id']
-  readonly #expected = new Map<Batch['seen'], Answer[]>()
+  readonly #expected = new Map<CommandBatch['seen'], Answer[]>()
   /** The leader's wall clock is ahead of this process's by this time. */
   #aheadMs = 0
 
@@ -252,18 +252,22 @@ export class KeyCopy {
 
   #apply(name: string, position: number): void {
     const path = joinPath(this.#place.path, name)
-    readKeysZnode(this.#place.session, path, (batch: Batch, { ctime, czxid: zxid }, bytes) => {
-      const { session, seen, done = -1, timeoutMs = 0, commands } = batch
-      const version = [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
-      const results = this.table.apply(splitRuns(commands), ctime, version)
-      const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
-      if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
-      const answer = { position, zxid, until, session, results }
-      if (results.length > 0) this.answers.set(position, answer)
-      this.#expected.get(seen)?.push(answer)
-      this.position = position
-      this.logBytes += bytes + ZNODE_BYTES
-    })
+    readKeysZnode(
+      this.#place.session,
+      path,
+      (batch: CommandBatch, { ctime, czxid: zxid }, bytes) => {
+        const { session, seen, done = -1, timeoutMs = 0, commands } = batch
+        const version = [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
+        const results = this.table.apply(splitRuns(commands), ctime, version)
+        const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
+        if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
+        const answer = { position, zxid, until, session, results }
+        if (results.length > 0) this.answers.set(position, answer)
+        this.#expected.get(seen)?.push(answer)
+        this.position = position
+        this.logBytes += bytes + ZNODE_BYTES
+      },
+    )
     this.room.count(this.table)
   }
 

@@ -14,8 +14,9 @@ import { Deferred } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { leave } from '../common/entry.js'
-import { createScaffolds } from '../common/parents.js'
+import { createParent } from '../common/parents.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { peekStat } from '../common/reads.js'
 import { maskError, nextNumberOf, readAcl, unlessLost } from './inherited-acl.js'
 
 /** From about here on, a stat's 32 bits cannot tell the next sequence number. */
@@ -63,11 +64,7 @@ export class KeyFolder {
 
   /** `undefined` if the znode is missing, hidden or not loaded. */
   get stat(): Stat | undefined {
-    try {
-      return this.#session.local.existsSync(this.#path) ?? undefined
-    } catch {
-      return undefined
-    }
+    return peekStat(this.#session, this.#path) ?? undefined
   }
 
   /** True if the znode exists, and `acl` and `nextPosition` are right for it. */
@@ -121,7 +118,7 @@ export class KeyFolder {
   async create(): Promise<void> {
     const session = this.#session
     if (session.local.existsSync(this.#path) !== null) return
-    await Promise.all(createScaffolds(session, this.#path)).catch(unlessLost)
+    await Promise.all(createParent(session, this.#path)).catch(unlessLost)
     if (this.stat === undefined) await session.patient.sync()
   }
 

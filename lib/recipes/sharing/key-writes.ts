@@ -9,7 +9,7 @@ import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { isExpected } from '../common/endings.js'
+import { rejectCall } from '../common/endings.js'
 import { roomBytesOf } from '../common/multis.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { SharedRequest, SharingCall } from '../common/timeouts.js'
@@ -21,7 +21,7 @@ import type { Command, Result } from './key-table.js'
 import { KEY_UNITS_MAX } from './key-table.js'
 import { batchIdOf, createBatch, syncAhead, useReserve } from './key-znodes.js'
 import type { Answer, KeysPlace } from './key-znodes.js'
-import { createScaffolds } from '../common/parents.js'
+import { createParent } from '../common/parents.js'
 
 const COMMANDS_MAX = 1000
 /** More than the bytes of a command without its key and value, together with those of a batch without commands. */
@@ -225,11 +225,7 @@ export class KeyWrites {
   }
 
   #reject(calls: readonly Call[], error: unknown): void {
-    const isQuiet = isExpected(this.#place.session, undefined, error)
-    for (const { answer } of calls) {
-      if (isQuiet) answer.rejectQuietly(error)
-      else answer.reject(error)
-    }
+    for (const { answer } of calls) rejectCall(answer, this.#place.session, undefined, error)
   }
 
   #takeCalls(): Call[] {
@@ -344,7 +340,7 @@ export class KeyWrites {
         const [parents, writing] = session.scope.held.overtake(
           () =>
             [
-              createScaffolds(session, path),
+              createParent(session, path),
               request.send((signal) => session.patient.multi(ops, { signal })),
             ] as const,
         )

@@ -35,7 +35,7 @@ export interface KeysPlace {
 /** A session's id in JSON. An id that a number cannot hold is a decimal string. */
 export type StoredId = number | string
 
-export interface Batch {
+export interface CommandBatch {
   readonly session: StoredId
   /** An id of the batch, which keeps versions unique if the positions begin anew. Batches of 0.2.0 have a number. */
   readonly seen: number | string
@@ -145,7 +145,7 @@ export function createBatch(
 ): Op {
   const { session, path, kind } = place
   const [id, timeoutMs] = [storedIdOf(session), session.timeout]
-  const batch: Batch = { session: id, seen, done, timeoutMs, commands: joinRuns(commands) }
+  const batch: CommandBatch = { session: id, seen, done, timeoutMs, commands: joinRuns(commands) }
   const data = JSON.stringify({ format: FORMAT, ...batch })
   return op.create(joinPath(path, `${kind}-batch-`), data, { sequential: true, acl: aclOf(place) })
 }

@@ -14,7 +14,6 @@ import { isExpected } from '../common/endings.js'
 import { compact, deleteOverflow, dropAnswers, endHold } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
-import { KeyReaders } from './key-readers.js'
 import { KEY_UNITS_MAX } from './key-table.js'
 import { KeyWrites } from './key-writes.js'
 import { listKeysZnodes, lockPath, storedIdOf } from './key-znodes.js'
@@ -22,7 +21,7 @@ import type { KeysKind, KeysPlace } from './key-znodes.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchCallbacks } from '../common/persistent-watch.js'
 import { PerPath } from '../common/per-path.js'
-import { sleep } from '../common/time.js'
+import { sleep } from '../common/wait-for.js'
 
 const CHECK_MS = 1000
 /** A write looks this often whether another process has compacted imported znodes. */
@@ -45,14 +44,22 @@ export function checkKey(key: unknown): asserts key is string {
   )
 }
 
+/**
+ * Counts the objects that may read the keys synchronously. A client keeps its copy for them. Programs need not close such
+ * an object. So only these objects hold the count, and it disappears when they have been collected.
+ */
+export interface ReaderCount {
+  readers: number
+}
+
 export class SharedKeys {
   readonly copy: KeyCopy
   readonly writes: KeyWrites
-  readonly readers: KeyReaders = new KeyReaders()
   /** If false, the object no longer follows the tree. `of` then makes a new one. */
   isOpen = true
   readonly #place: KeysPlace
   readonly #stops: (() => void)[] = []
+  #readerCount: WeakRef<ReaderCount> | undefined
   #timer: TimerHandle
   #compaction: Promise<void> | undefined
   /** The time before which a failed compaction is not repeated, by the monotonic clock. */
@@ -95,6 +102,15 @@ export class SharedKeys {
     return new SharedKeys({ ...place, folder: new KeyFolder(session, path, lockPath(place)) })
   }
 
+  /** A reader keeps the result, and lowers its number when it is closed. A replica counts no readers. */
+  addReader(): ReaderCount | undefined {
+    if (this.#place.folder === undefined) return undefined
+    const count = this.#readerCount?.deref() ?? { readers: 0 }
+    if (count.readers === 0) this.#readerCount = new WeakRef(count)
+    count.readers += 1
+    return count
+  }
+
   /** Deletes all keys, because a process that cannot read them cannot find the oldest. Never rejects. */
   async #evictAll(): Promise<void> {
     if (this.#compaction !== undefined) return
@@ -110,7 +126,8 @@ export class SharedKeys {
   }
 
   get #isWanted(): boolean {
-    return this.writes.isBusy || this.copy.listeners.size > 0 || !this.readers.isEmpty
+    const readers = this.#readerCount?.deref()?.readers ?? 0
+    return this.writes.isBusy || this.copy.listeners.size > 0 || readers > 0
   }
 
   readonly #onTimer = (): void => {
@@ -213,7 +230,7 @@ export class SharedKeys {
     const { session } = this.#place
     while (this.copy.isMisplaced && session.clock.mono() >= this.#retryAt) {
       if (!this.copy.isCompacting) await (this.#compaction ?? this.#compact())
-      if (this.copy.isMisplaced) await sleep(session, IMPORT_MS, undefined)
+      if (this.copy.isMisplaced) await sleep(session, IMPORT_MS).catch(() => undefined)
     }
   }
 

@@ -22,7 +22,7 @@ import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
 import { checkSession, writing } from '../common/endings.js'
-import type { Claim } from './key-readers.js'
+import type { ReaderCount } from './shared-keys.js'
 import type { Command, Condition, OnChange, Result, Row } from './key-table.js'
 import { SYNC } from './key-writes.js'
 import type { Convert } from './key-writes.js'
@@ -101,7 +101,7 @@ export class Store<T = unknown> {
   readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
   #shared: SharedKeys
   /** On a client it keeps the copy, until `close`. */
-  #claim: Claim | undefined
+  #readerCount: ReaderCount | undefined
   #isWarned = false
 
   /**
@@ -236,11 +236,7 @@ export class Store<T = unknown> {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
           const changing = Promise.resolve(change(this.#valueOf(row)))
-          const next = await abortable(
-            changing,
-            isWithdrawal(signal) ? signal : undefined,
-            () => undefined,
-          )
+          const next = await abortable(changing, isWithdrawal(signal) ? signal : undefined)
           const command: Command =
             next === undefined
               ? ['delete', key, condition]
@@ -304,8 +300,8 @@ export class Store<T = unknown> {
   /** Removes all listeners of this object, and lets a client drop its copy. A store without listeners need not be closed. */
   close(): void {
     this.#listeners.clear()
-    if (this.#claim !== undefined) this.#claim.readers -= 1
-    this.#claim = undefined
+    if (this.#readerCount !== undefined) this.#readerCount.readers -= 1
+    this.#readerCount = undefined
     this.#shared.copy.listeners.delete(this.#onChange)
   }
 
@@ -338,7 +334,7 @@ export class Store<T = unknown> {
   #keys(): SharedKeys {
     if (!this.#shared.isOpen) this.#shared = SharedKeys.of(this.#session, this.path, 'store')
     if (this.#room < 0) this.#shared.copy.room.markEvicting()
-    if (!this.#session.hasWholeTree) this.#claim ??= this.#shared.readers.add()
+    this.#readerCount ??= this.#shared.addReader()
     return this.#shared
   }
 

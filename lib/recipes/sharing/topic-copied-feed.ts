@@ -15,7 +15,7 @@ import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 import { nextNumberOf } from './inherited-acl.js'
-import { Audience } from './topic-audience.js'
+import { TopicSubscribers } from './topic-subscribers.js'
 import { TopicEntry } from './topic-entry.js'
 import { keptNumber, keptPath, subscribersPath } from './topic-messages.js'
 import { reportWrites } from './topic-writes.js'
@@ -64,7 +64,7 @@ export class CopiedFeed {
     }
     this.#mirror = session.mirror(path, 'atomicSubtree')
     this.#stopWatching = observe(session, path, 'persistentRecursive', listener, 'atomicSubtree')
-    Audience.of(session, path).waitFor(this.started)
+    TopicSubscribers.of(session, path).waitFor(this.started)
     session.on('state', this.#check)
     this.#check()
     this.#timer = session.clock.setTimer(SWEEP_MS, this.#onTimer)

@@ -7,10 +7,10 @@ import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { childrenOf } from '../common/requests.js'
+import { childrenOf } from '../common/reads.js'
 import { maskError, readAcl } from './inherited-acl.js'
 import { multisOf } from '../common/multis.js'
-import { createMessages } from './topic-audience.js'
+import { createMessages } from './topic-subscribers.js'
 import { keptNumber, subscribersPath } from './topic-messages.js'
 
 /** A subscriber can be without a connection for this long, and miss nothing. */

@@ -8,13 +8,13 @@ import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { isExpected } from '../common/endings.js'
+import { rejectCall } from '../common/endings.js'
 import { roomBytesOf } from '../common/multis.js'
-import { createScaffolds } from '../common/parents.js'
+import { createParent } from '../common/parents.js'
 import { PerPath } from '../common/per-path.js'
 import { SharedRequest, SharingCall } from '../common/timeouts.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
-import { Audience } from './topic-audience.js'
+import { TopicSubscribers } from './topic-subscribers.js'
 import { IDLE_MS, keptPath, subscribersPath } from './topic-messages.js'
 
 /** UTF-16 code units of the lines that share a write. */
@@ -25,7 +25,7 @@ interface Message {
   readonly answer: SharingCall<void>
 }
 
-interface Batch {
+interface MessageBatch {
   messages: Message[]
   /** The signal of all its calls. Calls with timeouts have none here, because each can end alone. */
   readonly signal: AbortSignal | undefined
@@ -54,14 +54,16 @@ class Publisher {
   readonly #unitsMax: number
   readonly #stops: readonly (() => void)[]
   /** The batch that still takes messages. */
-  #open: Batch | undefined
+  #open: MessageBatch | undefined
   #unanswered = 0
   /** The batches that have found no znode, and those that came after them. They are sent when no write is unanswered. */
-  #held: { readonly refused: Map<Batch, unknown>; readonly later: Set<Batch> } | undefined
+  #held:
+    | { readonly refused: Map<MessageBatch, unknown>; readonly later: Set<MessageBatch> }
+    | undefined
   /** The requests that create the znode, while they are unanswered. */
   #creating: Promise<unknown> | undefined
   /** Only a client has it. */
-  readonly #audience: Audience | undefined
+  readonly #subscribers: TopicSubscribers | undefined
 
   constructor(session: Coordinator, path: string) {
     this.#session = session.patient
@@ -69,9 +71,9 @@ class Publisher {
     this.#topic = parentOf(path)
     // A unit takes at most three bytes.
     this.#unitsMax = Math.min(BATCH_UNITS_MAX, roomBytesOf(session) / 3)
-    this.#audience = session.hasWholeTree ? undefined : Audience.of(this.#session, path)
+    this.#subscribers = session.hasWholeTree ? undefined : TopicSubscribers.of(this.#session, path)
     this.#stops = [
-      ...(this.#audience === undefined ? [] : [this.#audience.use()]),
+      ...(this.#subscribers === undefined ? [] : [this.#subscribers.use()]),
       all.set(session, path, this),
       session.jobs.begin({ name: `a message to ${parentOf(path)}` }),
     ]
@@ -98,16 +100,16 @@ class Publisher {
   }
 
   /** A client that has no server holds its batches back for as long as the outage lasts. */
-  #onDrop(batch: Batch): void {
+  #onDrop(batch: MessageBatch): void {
     if (!batch.messages.findLast(({ answer }) => answer.isOpen)) this.#held?.later.delete(batch)
   }
 
-  #begin(signal: AbortSignal | undefined, isTimed: boolean): Batch {
-    const batch: Batch = { messages: [], signal, isTimed, request: undefined, units: 0 }
+  #begin(signal: AbortSignal | undefined, isTimed: boolean): MessageBatch {
+    const batch: MessageBatch = { messages: [], signal, isTimed, request: undefined, units: 0 }
     this.#session.scope.held.collect(() => {
       this.#open = undefined
       if (this.#held !== undefined) this.#held.later.add(batch)
-      else if (this.#audience?.isKnown === false) void this.#learn(this.#audience, [batch])
+      else if (this.#subscribers?.isKnown === false) void this.#learn(this.#subscribers, [batch])
       else this.#send(batch, false)
     })
     this.#open = batch
@@ -115,12 +117,12 @@ class Publisher {
   }
 
   /** Holds the batches back until a client knows how to write them. */
-  async #learn(audience: Audience, batches: readonly Batch[]): Promise<void> {
+  async #learn(subscribers: TopicSubscribers, batches: readonly MessageBatch[]): Promise<void> {
     const later = new Set(batches)
     this.#held = { refused: new Map(), later }
     this.#unanswered += 1
     try {
-      await audience.learn()
+      await subscribers.learn()
     } catch (error) {
       for (const batch of later) this.#reject(batch, error)
       later.clear()
@@ -128,16 +130,16 @@ class Publisher {
     this.#onAnswer()
   }
 
-  #send(batch: Batch, isMissing: boolean): void {
+  #send(batch: MessageBatch, isMissing: boolean): void {
     batch.messages = batch.messages.filter(({ answer }) => answer.isOpen)
     this.#unanswered += 1
     if (batch.messages.length === 0) return microtask(() => this.#onAnswer())
-    const mayCreate = this.#audience === undefined && this.#creating === undefined
+    const mayCreate = this.#subscribers === undefined && this.#creating === undefined
     if (mayCreate && (isMissing || this.#mayExpire())) this.#create()
     void this.#write(batch)
   }
 
-  async #write(batch: Batch): Promise<void> {
+  async #write(batch: MessageBatch): Promise<void> {
     const creation = this.#creating
     try {
       const lines = batch.messages.map(({ line }) => line)
@@ -147,7 +149,7 @@ class Publisher {
       for (const { answer } of batch.messages) answer.resolve()
     } catch (error) {
       if (codeOf(error) !== 'NO_NODE') this.#reject(batch, error)
-      else if (this.#audience?.onMissing() === 'nobody')
+      else if (this.#subscribers?.onMissing() === 'nobody')
         for (const { answer } of batch.messages) answer.resolve()
       else (this.#held ??= { refused: new Map(), later: new Set() }).refused.set(batch, error)
       // In an outage, waiting for the znode's creation would keep each timed-out batch in memory.
@@ -160,9 +162,9 @@ class Publisher {
 
   #request(lines: readonly string[], signal: AbortSignal | undefined): Promise<unknown> {
     const [session, data] = [this.#session, lines.join('\n')]
-    const acl = this.#audience === undefined ? this.#aclToKeep() : this.#audience.aclToKeep
+    const acl = this.#subscribers === undefined ? this.#aclToKeep() : this.#subscribers.aclToKeep
     if (acl === undefined) return session.setData(this.#path, data, -1, { signal })
-    const ttl = this.#audience?.hasTtl === false ? undefined : IDLE_MS
+    const ttl = this.#subscribers?.hasTtl === false ? undefined : IDLE_MS
     return session.create(keptPath(this.#path), data, { sequential: true, ttl, acl, signal })
   }
 
@@ -194,7 +196,7 @@ class Publisher {
     const session = this.#session
     // If the znode exists, the create fails, and the leader could delete the znode right after that. A write prevents it.
     void handled(session.setData(this.#path, ''))
-    const parents = createScaffolds(session, parentOf(this.#path))
+    const parents = createParent(session, parentOf(this.#path))
     const acl = session.scope.peek(this.#topic)?.acl
     const created = session
       .create(this.#path, '', { ttl: IDLE_MS, acl })
@@ -216,13 +218,9 @@ class Publisher {
     this.#held.refused.clear()
   }
 
-  #reject({ messages, signal, request }: Batch, error: unknown): void {
+  #reject({ messages, signal, request }: MessageBatch, error: unknown): void {
     if (request?.isAbandoned === true) return
-    const isQuiet = isExpected(this.#session, signal, error)
-    for (const { answer } of messages) {
-      if (isQuiet) answer.rejectQuietly(error)
-      else answer.reject(error)
-    }
+    for (const { answer } of messages) rejectCall(answer, this.#session, signal, error)
   }
 
   #onAnswer(): void {
@@ -233,8 +231,8 @@ class Publisher {
     if (held !== undefined) this.#session.scope.held.submitCollected()
     this.#held = undefined
     const batches = held === undefined ? [] : [...held.refused.keys(), ...held.later]
-    if (batches.length > 0 && this.#audience?.isKnown === false)
-      void this.#learn(this.#audience, batches)
+    if (batches.length > 0 && this.#subscribers?.isKnown === false)
+      void this.#learn(this.#subscribers, batches)
     else for (const batch of batches) this.#send(batch, true)
     if (this.#unanswered === 0 && this.#open === undefined) for (const stop of this.#stops) stop()
   }

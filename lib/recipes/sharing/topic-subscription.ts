@@ -1,11 +1,12 @@
 /** The messages of a topic as an async iterator. They wait in a buffer as text, and each subscriber decodes its own values. */
+import { BufferedIterator } from '../../app/api/buffered-iterator.js'
 import { Fifo } from '../../core/base/fifo.js'
 import { parentOf } from '../../core/protocol/path.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { onAbort } from '../../app/api/abort.js'
 import { checkRequestOptions } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
-import { attempt, Deferred } from '../../app/api/deferred.js'
+import { attempt } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { codeOf } from '../../core/base/kind.js'
 import { abortable } from '../common/requests.js'
@@ -40,25 +41,21 @@ export interface Subscription<T> extends AsyncIterableIterator<T, undefined>, As
 const BUFFER_BYTES = 32 * 1024 * 1024
 /** The memory that one write takes in the buffer, besides its text. */
 const WRITE_BYTES = 32
-const DONE = { value: undefined, done: true } as const
 
-export class TopicSubscription<T> implements Subscription<T> {
+export class TopicSubscription<T> extends BufferedIterator<T> implements Subscription<T> {
   readonly #topic: string
   readonly #onMissed: SubscribeOptions['onMissed']
   readonly #bytesMax: number
   /** The lines of each write, and an error for each gap. */
   readonly #buffer = new Fifo<string | ZooKeeperError>()
-  readonly #waiting = new Fifo<Deferred<IteratorResult<T, undefined>>>()
-  readonly #stops: (() => void)[] = []
   #started: Promise<void> | undefined
   #bytes = 0
   /** Where the next line begins in the first write of the buffer. */
   #offset = 0
-  #isOver = false
-  #error: { readonly reason: unknown } | undefined
 
   /** @param path The znode of the messages. */
   constructor(session: Coordinator, path: string, options: SubscribeOptions) {
+    super()
     const { signal, onMissed, maxBufferBytes = BUFFER_BYTES } = options
     this.#topic = parentOf(path)
     this.#onMissed = onMissed
@@ -66,66 +63,45 @@ export class TopicSubscription<T> implements Subscription<T> {
     const reason: unknown =
       signal?.aborted === true ? signal.reason : (session.endReason ?? refusalOf(session, path))
     if (reason !== undefined) {
-      this.#end({ reason })
+      this.end({ reason })
       return
     }
     const callbacks: FeedCallbacks = {
       onLines: (lines) => this.#onLines(lines),
       onGap: (cause) => this.#onGap(cause),
       onEnd: (error) =>
-        this.#end(codeOf(error) === 'SESSION_CLOSED' ? undefined : { reason: error }),
+        this.end(codeOf(error) === 'SESSION_CLOSED' ? undefined : { reason: error }),
     }
     const copied = session.hasWholeTree ? undefined : new CopiedFeed(session, path, callbacks)
     this.#started = copied?.started
-    this.#stops.push(copied?.stop ?? feed(session, path, callbacks))
-    if (signal !== undefined)
-      this.#stops.push(onAbort(signal, () => this.#drop({ reason: signal.reason })))
+    this.onEnd(copied?.stop ?? feed(session, path, callbacks))
+    this.onEnd(signal && onAbort(signal, () => this.drop({ reason: signal.reason })))
   }
 
   ready(options?: RequestOptions): Promise<this> {
     return attempt(() => {
       checkRequestOptions(options)
       const started = Promise.resolve(this.#started).then(() => this)
-      return abortable(started, options?.signal, () => undefined)
+      return abortable(started, options?.signal)
     })
   }
 
-  next(): Promise<IteratorResult<T, undefined>> {
-    const answer = new Deferred<IteratorResult<T, undefined>>()
-    this.#waiting.push(answer)
-    this.#deliver()
-    return answer.promise
-  }
-
-  return(): Promise<IteratorResult<T, undefined>> {
-    this.#drop(undefined)
-    return Promise.resolve(DONE)
-  }
-
-  [Symbol.asyncIterator](): this {
-    return this
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.return()
-  }
-
   #onLines(lines: string): void {
-    if (this.#isOver || lines === '') return
+    if (this.isOver || lines === '') return
     const bytes = lines.length + WRITE_BYTES
     if (this.#bytes > 0 && this.#bytes + bytes > this.#bytesMax)
       return this.#onGap(`its buffer of ${this.#bytesMax} bytes was full`)
     this.#bytes += bytes
     this.#buffer.push(lines)
-    this.#deliver()
+    this.deliver()
   }
 
   #onGap(cause: string): void {
-    if (this.#isOver || typeof this.#buffer.last === 'object') return
+    if (this.isOver || typeof this.#buffer.last === 'object') return
     const error = this.#missed(cause)
-    if (this.#onMissed === undefined) return this.#end({ reason: error })
+    if (this.#onMissed === undefined) return this.end({ reason: error })
     this.#buffer.push(error)
-    this.#deliver()
+    this.deliver()
   }
 
   #missed(cause: string): ZooKeeperError {
@@ -133,17 +109,13 @@ export class TopicSubscription<T> implements Subscription<T> {
     return new ZooKeeperError('MESSAGES_MISSED', message, { path: this.#topic })
   }
 
-  #deliver(): void {
-    while (this.#waiting.length > 0) {
-      const first = this.#buffer.first
-      if (typeof first === 'string') this.#deliverLine(first)
-      else if (first !== undefined) this.#report(this.#buffer.shift() as ZooKeeperError)
-      else if (this.#isOver) this.#finish()
-      else return
-    }
+  protected get isEmpty(): boolean {
+    return this.#buffer.length === 0
   }
 
-  #deliverLine(lines: string): void {
+  protected take(): { readonly value: T } | undefined {
+    const lines = this.#buffer.first
+    if (typeof lines !== 'string') return this.#report(this.#buffer.shift() as ZooKeeperError)
     const found = lines.indexOf('\n', this.#offset)
     const line = lines.slice(this.#offset, found < 0 ? undefined : found)
     this.#offset = found + 1
@@ -151,48 +123,26 @@ export class TopicSubscription<T> implements Subscription<T> {
       this.#buffer.shift()
       this.#bytes -= lines.length + WRITE_BYTES
     }
-    let value: T
     try {
-      value = fromLine(line) as T
+      return { value: fromLine(line) as T }
     } catch {
       // Another program has written the znode.
-      if (line.trim() !== '') this.#report(this.#missed('a line was neither JSON nor bytes'))
-      return
+      if (line.trim() === '') return undefined
+      return this.#report(this.#missed('a line was neither JSON nor bytes'))
     }
-    this.#waiting.shift()?.resolve({ value, done: false })
   }
 
-  #report(error: ZooKeeperError): void {
+  protected clear(): void {
+    this.#buffer.clear()
+  }
+
+  #report(error: ZooKeeperError): undefined {
     try {
       if (this.#onMissed === undefined) throw error
       this.#onMissed(error)
     } catch (reason) {
-      this.#drop({ reason })
+      this.drop({ reason })
     }
-  }
-
-  #finish(): void {
-    const error = this.#error
-    const answer = this.#waiting.shift()
-    this.#error = undefined
-    if (error === undefined) answer?.resolve(DONE)
-    else answer?.rejectQuietly(error.reason)
-  }
-
-  /** Ends the iterator at once. */
-  #drop(error: { readonly reason: unknown } | undefined): void {
-    this.#buffer.clear()
-    this.#isOver = false
-    this.#end(error)
-  }
-
-  /** Ends the iterator after the messages in its buffer. */
-  #end(error: { readonly reason: unknown } | undefined): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    this.#error = error
-    for (const stop of this.#stops.splice(0)) stop()
-    this.#deliver()
   }
 }
 

@@ -23,7 +23,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { Backlog } from './backlog.js'
 import { checkSession, quiet } from '../common/endings.js'
-import { notReady } from '../common/mirrors.js'
+import { notReady } from '../common/reads.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
 

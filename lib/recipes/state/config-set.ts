@@ -30,13 +30,12 @@ import type { Mirror } from '../../app/session/mirror.js'
 import { warn } from '../../app/api/warning.js'
 import type { OperationResult } from '../../core/protocol/request.js'
 import { abortable, toJson } from '../common/requests.js'
-import { awaitState } from '../common/await-state.js'
-import type { WatchedPath } from '../common/await-state.js'
+import { awaitAbsence, awaitState } from '../common/wait-for.js'
 import { ConfigCopy, namesOf } from './config-copy.js'
 import type { ConfigValues, Layout } from './config-copy.js'
 import { leave } from '../common/entry.js'
 import { Latest } from '../common/latest.js'
-import { mirrored, notReady } from '../common/mirrors.js'
+import { mirrored, notReady } from '../common/reads.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { checkSession, quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
@@ -171,7 +170,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
       isFirst = false
       return isComplete ? copy.values : undefined
     }
-    return awaitState(this.#placeIn(this.#session), read, options?.signal)
+    return awaitState(this.#session, this.path, read, options?.signal, EXTENT)
   }
 
   /**
@@ -346,13 +345,12 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     plan: () => readonly Op[],
     waitSignal: AbortSignal | undefined = signal,
   ): Promise<readonly OperationResult<Coordinator['id']>[]> {
-    const isFree = (): true | undefined => !this.#isThere(this.#at(WRITING)) || undefined
     for (;;) {
       waitSignal?.throwIfAborted()
-      if (this.#hasReady) await awaitState({ session, path: this.#at(WRITING) }, isFree, waitSignal)
+      if (this.#hasReady) await awaitAbsence(session, this.#at(WRITING), waitSignal)
       // A plan from a mixture of two states could write a part of the values.
       while (!mirror.isExact)
-        await awaitState(this.#placeIn(session), () => mirror.isExact || undefined, waitSignal)
+        await awaitState(session, this.path, () => mirror.isExact || undefined, waitSignal, EXTENT)
       const ops = plan()
       if (ops.length === 0) return []
       try {
@@ -419,7 +417,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
         const operation = this.#operation(path, data)
         return operation === undefined ? [] : [session.patient.multi([check, operation])]
       })
-      await abortable(Promise.all(writes), signal, () => undefined)
+      await abortable(Promise.all(writes), signal)
     }
   }
 
@@ -478,10 +476,6 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
     }
-  }
-
-  #placeIn(session: Coordinator): WatchedPath {
-    return { session, path: this.path, mode: 'persistentRecursive', extent: EXTENT }
   }
 
   #names(): string[] {

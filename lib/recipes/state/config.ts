@@ -21,10 +21,11 @@ import { warn } from '../../app/api/warning.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData } from '../../core/protocol/stat.js'
-import { createParents, replaceData, toJson } from '../common/requests.js'
-import { awaitState } from '../common/await-state.js'
+import { createIfAbsent } from '../common/parents.js'
+import { replaceData, toJson } from '../common/requests.js'
+import { awaitState } from '../common/wait-for.js'
 import { Latest } from '../common/latest.js'
-import { mirrored, notReady } from '../common/mirrors.js'
+import { mirrored, notReady } from '../common/reads.js'
 import { inTurn } from '../common/per-path.js'
 import { ResumingWatch } from '../common/resuming-watch.js'
 import { isLostWithSession } from '../common/session-life.js'
@@ -201,7 +202,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
       if (shown === undefined && isOld) throw invalid(this.path, this.#fault)
       return shown
     }
-    return (await awaitState({ session, path: this.path }, read, options?.signal)).value
+    return (await awaitState(session, this.path, read, options?.signal)).value
   }
 
   /** Syncs, and returns the znode's stat as of that sync. The znode may have changed again when this resolves. */
@@ -241,7 +242,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
       } catch (error) {
         if (codeOf(error) !== 'NO_NODE' || version !== -1) throw error
       }
-      if (await this.#create(data, signal)) return 0
+      if (await createIfAbsent(this.#session, this.path, data, signal)) return 0
     }
   }
 
@@ -305,7 +306,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
    * @returns false if another write came first.
    */
   async #write(data: string, read: Stat | null, signal: AbortSignal | undefined): Promise<boolean> {
-    if (read === null) return this.#create(data, signal)
+    if (read === null) return createIfAbsent(this.#session, this.path, data, signal)
     return (await replaceData(this.#session, this.path, data, read, signal)) !== undefined
   }
 
@@ -447,20 +448,6 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
         `the value at ${this.path} is invalid, so this process does not use it. Until a valid one is stored, ready() rejects with BAD_DATA, also in a process that starts. The event 'invalid' and the property 'fault' have the reason`,
       )
     })
-  }
-
-  /** @returns false if the znode already exists. */
-  async #create(data: string, signal: AbortSignal | undefined): Promise<boolean> {
-    for (;;) {
-      try {
-        await this.#session.patient.create(this.path, data, { signal })
-        return true
-      } catch (error) {
-        if (codeOf(error) === 'NODE_EXISTS') return false
-        if (codeOf(error) !== 'NO_NODE') throw error
-      }
-      await createParents(this.#session, this.path, signal)
-    }
   }
 
   #onEnd(error: Error): boolean {

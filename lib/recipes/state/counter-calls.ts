@@ -2,12 +2,11 @@
  * The unanswered calls of one session for one counter. They take effect in their order, with one write at a time.
  * Consecutive additions share a write, and each gets the sum that it would have got alone.
  */
-import { onAbort } from '../../app/api/abort.js'
 import { Deferred } from '../../app/api/deferred.js'
 import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { isExpected } from '../common/endings.js'
+import { rejectCall } from '../common/endings.js'
 import { PerPath } from '../common/per-path.js'
 
 /**
@@ -47,7 +46,6 @@ export interface CounterCall extends Addition {
 interface Pending {
   readonly call: CounterCall
   readonly answer: Deferred<number | undefined>
-  stopListening: (() => void) | undefined
 }
 
 const all = new PerPath<CounterCalls>()
@@ -74,11 +72,13 @@ class CounterCalls {
 
   push(call: CounterCall): Promise<number | undefined> {
     const { signal } = call
-    const pending: Pending = { call, answer: new Deferred(), stopListening: undefined }
+    const answer = new Deferred<number | undefined>(signal, (reason) =>
+      this.#abort(pending, reason),
+    )
+    const pending: Pending = { call, answer }
     this.#pending.add(pending)
     if (signal?.aborted === true) this.#reject(pending, signal.reason)
-    else pending.stopListening = signal && onAbort(signal, () => this.#abort(pending, signal))
-    return pending.answer.promise
+    return answer.promise
   }
 
   /** Never rejects. The loop also visits the calls that are made while it runs. */
@@ -143,7 +143,7 @@ class CounterCalls {
   }
 
   /** An aborted call is not part of a further attempt. */
-  #abort(pending: Pending, { reason }: AbortSignal): void {
+  #abort(pending: Pending, reason: unknown): void {
     if (!this.#sent.has(pending)) this.#reject(pending, reason)
     else if (this.#signal === undefined)
       this.#reject(pending, outcomeUnknown('aborted after it was sent', reason))
@@ -151,15 +151,12 @@ class CounterCalls {
 
   #resolve(pending: Pending, sum: number | undefined): void {
     this.#pending.delete(pending)
-    pending.stopListening?.()
     pending.answer.resolve(sum)
   }
 
   #reject(pending: Pending, error: unknown): void {
     const { call, answer } = pending
     this.#pending.delete(pending)
-    pending.stopListening?.()
-    if (isExpected(call.znode.session, call.signal, error)) answer.rejectQuietly(error)
-    else answer.reject(error)
+    rejectCall(answer, call.znode.session, call.signal, error)
   }
 }

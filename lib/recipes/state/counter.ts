@@ -11,16 +11,16 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import type { Acl } from '../../core/protocol/acl.js'
-import { mirrored, notReady } from '../common/mirrors.js'
-import { fetchTexts, unlessGone } from '../common/server-reads.js'
-import type { Znode } from '../common/server-reads.js'
-import { createParents, replaceData } from '../common/requests.js'
+import { createIfAbsent } from '../common/parents.js'
+import { fetchTexts, mirrored, notReady, textOf, unlessGone } from '../common/reads.js'
+import type { Znode } from '../common/reads.js'
+import { replaceData } from '../common/requests.js'
 import { checkSession, quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { maskError } from '../sharing/inherited-acl.js'
 import { callCounter } from './counter-calls.js'
 import type { Addition, Attempt, CounterZnode } from './counter-calls.js'
-import { addThroughQueue, fetchIsShared, isShared, writersOf } from './shared-number.js'
+import { addThroughQueue, fetchIsShared, writersOf } from './shared-number.js'
 import type { Count } from './shared-number.js'
 
 /** An empty string counts as 0, because another program may create the znode without data. */
@@ -47,7 +47,7 @@ export class Counter {
   readonly #session: Coordinator
   readonly #znode: CounterZnode
   #mirror: Mirror | undefined
-  /** On a client: the stat at the latest read. It names the queue of additions. */
+  /** The stat at the latest read. It names the queue of additions. */
   #seen: Stat | undefined
   /** On a client: the latest answer about the znode's ACL. */
   #asked: { readonly acl: readonly Acl[]; readonly stat: Stat } | undefined
@@ -88,9 +88,9 @@ export class Counter {
   async #ready(options: RequestOptions | undefined): Promise<number> {
     checkRequestOptions(options)
     const session = this.#session
-    if (!session.hasWholeTree && this.#mirror === undefined) {
+    if (this.#mirror === undefined) {
       this.#mirror = session.mirror(this.path, 'znode')
-      dropped.register(this, this.#mirror, this.#mirror)
+      dropped.register(this, this.#mirror, this)
     }
     return mirrored(session, this.path, 'znode', async () => {
       await session.patient.sync(this.path, options)
@@ -101,7 +101,7 @@ export class Counter {
   /** Drops a client's copy of the znode. `add` and `set` still work. */
   close(): void {
     if (this.#mirror === undefined) return
-    dropped.unregister(this.#mirror)
+    dropped.unregister(this)
     this.#mirror.release()
     this.#mirror = undefined
   }
@@ -145,7 +145,7 @@ export class Counter {
       } catch (error) {
         if (codeOf(error) !== 'NO_NODE') throw error
       }
-      if (await this.#create(value, signal)) return
+      if (await createIfAbsent(this.#session, this.path, String(value), signal)) return
     }
   }
 
@@ -155,11 +155,10 @@ export class Counter {
     first: AbortSignal | undefined,
   ): Promise<Attempt> {
     const session = this.#session
-    const fetched = session.hasWholeTree ? undefined : await this.#fetch(first)
-    const count = fetched ?? this.#read()
+    const count = await this.#fetch(first)
     const { stat } = count
     if (stat === null) return this.#addAlone(count, choose)
-    const isWanted = last === 'overtaken' || (fetched?.isShared ?? isShared(session, stat))
+    const isWanted = last === 'overtaken' || count.isShared
     if (!isWanted || last === 'unqueued') return this.#addAlone(count, choose)
     const acl = await this.#aclOf(stat, first)
     if (acl === undefined) return undefined
@@ -168,22 +167,22 @@ export class Counter {
     if (writers !== undefined && (writers.length === 0 || maskError(this.path, writers)))
       return this.#addAlone(count, choose)
     const { amount, signal } = checked(count.value, choose)
-    const tally = {
+    const counter = {
       session,
       path: this.path,
       czxid: stat.czxid,
       aversion: stat.aversion,
       writers,
-      read: () => this.#read(),
       parse: (found: Znode<string> | undefined) => this.#parse(found),
     }
-    return (await addThroughQueue(tally, amount, signal)) ?? 'unqueued'
+    return (await addThroughQueue(counter, amount, signal)) ?? 'unqueued'
   }
 
   async #addAlone({ value, stat }: Count, choose: (value: number) => Addition): Promise<Attempt> {
     const { amount, signal } = checked(value, choose)
     const sum = value + amount
-    if (stat === null) return (await this.#create(sum, signal)) ? sum : undefined
+    if (stat === null)
+      return (await createIfAbsent(this.#session, this.path, String(sum), signal)) ? sum : undefined
     const written = await replaceData(this.#session, this.path, String(sum), stat, signal)
     return written === undefined ? 'overtaken' : sum
   }
@@ -199,25 +198,11 @@ export class Counter {
     return hasSameAcl(this.#asked?.stat, stat) ? this.#asked?.acl : undefined
   }
 
-  async #create(value: number, signal: AbortSignal | undefined): Promise<boolean> {
-    try {
-      await this.#session.patient.create(this.path, String(value), { signal })
-      return true
-    } catch (error) {
-      if (codeOf(error) === 'NODE_EXISTS') return false
-      if (codeOf(error) !== 'NO_NODE') throw error
-    }
-    await createParents(this.#session, this.path, signal)
-    return false
-  }
-
   #read(): Count {
-    const { local } = this.#session
-    const isThere = local.existsSync(this.path) !== null
-    return this.#parse(isThere ? local.getDataSync(this.path, { encoding: 'utf8' }) : undefined)
+    return this.#parse(textOf(this.#session, this.path))
   }
 
-  /** Reads the znode and its queue of additions from the server. From the second call on, they share a round trip. */
+  /** Reads the znode and its queue of additions. From the second call on, a client needs one round trip for both. */
   async #fetch(signal: AbortSignal | undefined): Promise<Count & { readonly isShared: boolean }> {
     const session = this.#session
     for (;;) {

@@ -16,7 +16,6 @@ import { onAbort } from '../../app/api/abort.js'
 import { checkUnchanged, op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Clock } from '../../app/session/port.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { PERMS } from '../../core/protocol/acl.js'
 import { roomBytesOf } from '../common/multis.js'
@@ -26,8 +25,9 @@ import { enter, leave } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { fetchChildren, fetchTexts, unlessGone } from '../common/server-reads.js'
-import type { Znode } from '../common/server-reads.js'
+import { fetchChildren, fetchTexts, mirrored, textOf, unlessGone } from '../common/reads.js'
+import type { Znode } from '../common/reads.js'
+import { onChange, waitFor } from '../common/wait-for.js'
 import { LABEL } from '../common/znode-names.js'
 
 /** A process waits this many round trips per addition queued ahead of its own. Then it applies them all itself. */
@@ -66,8 +66,6 @@ export interface SharedNumber {
   readonly aversion: number
   /** Those who may write that znode, with all permissions; `undefined` if everybody may. */
   readonly writers: readonly Acl[] | undefined
-  /** Only for a replica. */
-  readonly read: () => Count
   readonly parse: (found: Znode<string> | undefined) => Count
 }
 
@@ -78,21 +76,7 @@ interface Queued {
 
 type AclVersion = Pick<SharedNumber, 'czxid' | 'aversion'>
 
-/** True if other processes are adding to the number now, as far as this process sees. */
-export function isShared(session: Coordinator, znode: AclVersion): boolean {
-  const { local } = session
-  try {
-    return queuesOf(znode).some(
-      (queue) =>
-        local.existsSync(queue) !== null &&
-        hasOthers(session, local.getChildrenSync(queue).children),
-    )
-  } catch (error) {
-    return falseIfForbidden(error)
-  }
-}
-
-/** Like `isShared`, for a client. */
+/** Resolves with true if other processes are adding to the number now. */
 export function fetchIsShared(
   session: Coordinator,
   znode: AclVersion,
@@ -115,11 +99,11 @@ export function writersOf(acl: readonly Acl[]): Acl[] | undefined {
 }
 
 /** True if only writers of the number have ever had a permission on its queue. The caller's addition keeps that znode. */
-async function isQueueTrusted(tally: SharedNumber): Promise<boolean> {
-  const { session, writers } = tally
+async function isQueueTrusted(counter: SharedNumber): Promise<boolean> {
+  const { session, writers } = counter
   if (writers === undefined) return true
   const found = await session.patient
-    .getACL(queueOf(tally))
+    .getACL(queueOf(counter))
     .catch(unlessGone)
     .catch(falseIfForbidden)
   if (!found || found.stat.aversion !== 0) return false
@@ -139,14 +123,14 @@ function hasOthers({ id }: Coordinator, names: readonly string[]): boolean {
  *   snapshot, or the addition's znode is deleted. Another process may have applied the addition.
  */
 export async function addThroughQueue(
-  tally: SharedNumber,
+  counter: SharedNumber,
   n: number,
   signal: AbortSignal | undefined,
 ): Promise<number | undefined> {
   const adding = async (): Promise<number | undefined> => {
     // An addition is tried in the next session only if it certainly was not applied.
-    const outcome = await inSessions(tally.session, { signal }, (session) =>
-      add({ ...tally, session }, n).catch((error: unknown) => {
+    const outcome = await inSessions(counter.session, { signal }, (session) =>
+      add({ ...counter, session }, n).catch((error: unknown) => {
         if (codeOf(error) === 'SESSION_EXPIRED') throw error
         return { error }
       }),
@@ -160,20 +144,64 @@ export async function addThroughQueue(
     abort.abort(outcomeUnknown('aborted, but the queued addition may be applied', signal.reason))
   })
   try {
-    return await abortable(adding(), abort.signal, () => undefined)
+    return await abortable(adding(), abort.signal)
   } finally {
     stop()
   }
 }
 
-async function add(tally: SharedNumber, n: number): Promise<number | undefined> {
-  const { session } = tally
-  const queue = queueOf(tally)
-  // The answer is deleted with the session. This watch keeps it, in case the session ends before the answer is read.
-  const answers = new Map<string, string>()
-  const alarm = new Alarm(session.clock)
+/** How a session waits for the answer to its addition. */
+interface Waiting {
+  /**
+   * Normally the first process in the queue applies all additions. That process may be blocked, so this process applies
+   * them itself after `patienceMs` per addition ahead of its own.
+   *
+   * @returns `undefined` if the addition was refused, or the number's znode is gone.
+   */
+  readonly awaitSum: (
+    counter: SharedNumber,
+    own: string,
+    patienceMs: number,
+  ) => Promise<number | undefined>
+  /** After the end of the session: returns the last known data of that addition, or `undefined` if it had no answer. */
+  readonly answerAt: (own: string | undefined, end: Error) => string | undefined
+  readonly stop?: () => void
+}
+
+const CLIENT_WAITING: Waiting = { awaitSum: awaitSumAsClient, answerAt: () => UNREAD }
+
+async function add(counter: SharedNumber, n: number): Promise<number | undefined> {
+  const { session } = counter
+  const waiting = session.hasWholeTree ? watchAnswers(session, queueOf(counter)) : CLIENT_WAITING
+  let own: string | undefined
+  try {
+    const sentMs = session.clock.mono()
+    own = await writeAddition(counter, n)
+    if (own === undefined) return undefined
+    const roundTripMs = Math.min(session.clock.mono() - sentMs, ROUND_TRIP_MS_MAX)
+    // No process applies the additions in such a queue.
+    if (!(await isQueueTrusted(counter))) return undefined
+    return await waiting.awaitSum(counter, own, PATIENCE_ROUNDS * roundTripMs)
+  } catch (error) {
+    const end = session.endReason
+    if (end === undefined) throw error
+    const answer = waiting.answerAt(own, end)
+    if (answer === undefined) throw end
+    if (isAnswer(answer)) return sumIn(answer)
+    throw outcomeUnknown(
+      'the session ended, but the addition to the counter may have been applied',
+      end,
+    )
+  } finally {
+    waiting.stop?.()
+    if (own !== undefined) leave(session, own).catch(() => undefined)
+  }
+}
+
+/** An answer is deleted with its session. So a replica keeps it, in case the session ends before the answer is read. */
+function watchAnswers(session: Coordinator, queue: string): Waiting {
+  const answers = new Map<string | undefined, string>()
   const onEvent = ({ type, path }: WatchEvent): void => {
-    alarm.ring()
     if (type === 'NodeDeleted' || !path.startsWith(`${queue}/${session.id}-`)) return
     try {
       // After a snapshot even a new znode can have its answer.
@@ -182,67 +210,37 @@ async function add(tally: SharedNumber, n: number): Promise<number | undefined> 
       answers.set(path, UNREAD)
     }
   }
-  const stop = session.hasWholeTree
-    ? observe(session, queue, 'persistentRecursive', { onEvent, onEnd: alarm.ring })
-    : undefined
-  let own: string | undefined
-  try {
-    const sentMs = session.clock.mono()
-    own = await writeAddition(tally, n)
-    if (own === undefined) return undefined
-    const roundTripMs = Math.min(session.clock.mono() - sentMs, ROUND_TRIP_MS_MAX)
-    // No process applies the additions in such a queue.
-    if (!(await isQueueTrusted(tally))) return undefined
-    const wait = session.hasWholeTree ? awaitSum : awaitSumAsClient
-    return await wait(tally, own, PATIENCE_ROUNDS * roundTripMs, alarm)
-  } catch (error) {
-    const end = session.endReason
-    if (end === undefined) throw error
-    const answer = own === undefined ? undefined : answers.get(own)
-    if (answer !== undefined && isAnswer(answer)) return sumIn(answer)
-    // After a snapshot the error has a cause. The watch may then have missed the answer. A client always may have.
-    const isCertain =
-      session.hasWholeTree && codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined
-    if (isCertain && answer === undefined) throw end
-    throw outcomeUnknown(
-      'the session ended, but the addition to the counter may have been applied',
-      end,
-    )
-  } finally {
-    stop?.()
-    if (own !== undefined) leave(session, own).catch(() => undefined)
-  }
+  // After a snapshot the error has a cause. The watch may then have missed the answer.
+  const answerAt = (own: string | undefined, end: Error): string | undefined =>
+    answers.get(own) ??
+    (codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined ? undefined : UNREAD)
+  return { awaitSum, answerAt, stop: observe(session, queue, 'persistentRecursive', { onEvent }) }
 }
 
-/**
- * Waits until a process has answered the queued addition `own`.
- *
- * Normally the first process in the queue applies all additions. That process may be blocked, so this process applies
- * them itself after `patienceMs` per addition ahead of its own.
- *
- * @returns `undefined` if the addition was refused, or the number's znode is gone.
- */
 async function awaitSum(
-  tally: SharedNumber,
+  counter: SharedNumber,
   own: string,
   patienceMs: number,
-  alarm: Alarm,
 ): Promise<number | undefined> {
-  const { session, read } = tally
+  const { session } = counter
+  const queue = queueOf(counter)
   const startMs = session.clock.mono()
+  const countAhead = (): number => additionsIn(session, queue).findIndex(({ path }) => path === own)
   for (;;) {
     try {
       const answer = answerTo(session, own)
       if (isAnswer(answer)) return sumIn(answer)
-      const { value, stat } = read()
-      if (!isStillOpen(tally, stat)) {
+      const { value, stat } = counter.parse(textOf(session, counter.path))
+      if (!isStillOpen(counter, stat)) {
         if (await withdraw(session, own)) return undefined
         continue
       }
-      const before = additionsIn(session, queueOf(tally)).findIndex(({ path }) => path === own)
-      const restMs = before * patienceMs - (session.clock.mono() - startMs)
-      if (restMs > 0) await alarm.wait(Math.ceil(restMs))
-      else await addAll(tally, additionsIn(session, queueOf(tally)), value, stat)
+      const ahead = countAhead()
+      const timeoutMs = ahead * patienceMs - (session.clock.mono() - startMs)
+      const wakers = [onChange(session, queue, 'subtree')]
+      if (timeoutMs > 0)
+        await waitFor(session, () => countAhead() !== ahead || undefined, { wakers, timeoutMs })
+      else await addAll(counter, additionsIn(session, queue), value, stat)
     } catch (error) {
       // CONNECTION_LOSS: the replica has diverged. The sync waits for its repair.
       if (codeOf(error) !== 'CONNECTION_LOSS') throw error
@@ -251,40 +249,35 @@ async function awaitSum(
   }
 }
 
-/** Like `awaitSum`. */
-async function awaitSumAsClient(
-  tally: SharedNumber,
+function awaitSumAsClient(
+  counter: SharedNumber,
   own: string,
   patienceMs: number,
-  alarm: Alarm,
 ): Promise<number | undefined> {
-  const { session } = tally
+  const { session } = counter
   const startMs = session.clock.mono()
-  const stop = alarm.watch(session, own)
-  try {
+  return mirrored(session, own, 'znode', async () => {
     for (;;) {
       // This read also waits until the copy has `own`.
-      const queued = await fetchQueue(session, queueOf(tally))
+      const queued = await fetchQueue(session, queueOf(counter))
       const before = queued.indexOf(own)
-      const untilMs = startMs + before * patienceMs * CLIENT_PATIENCE
-      const hasTurn = await awaitTurn(session, own, queued[before - 1], untilMs, alarm)
+      const timeoutMs = startMs + before * patienceMs * CLIENT_PATIENCE - session.clock.mono()
+      const hasTurn = await awaitTurn(session, own, queued[before - 1], timeoutMs)
       const answer = answerTo(session, own)
       if (isAnswer(answer)) return sumIn(answer)
-      if (!hasTurn) continue
+      if (hasTurn === false) continue
       const count = additionsMaxOf(session)
       const near = queued.slice(Math.max(before - (count >> 1), 0)).slice(0, count)
-      const [found, ...texts] = await fetchTexts(session, [tally.path, ...near])
+      const [found, ...texts] = await fetchTexts(session, [counter.path, ...near])
       const additions = near.flatMap((path, index) => unanswered(path, texts[index]?.data))
       if (!additions.some(({ path }) => path === own)) continue
-      const { value, stat } = tally.parse(found)
-      if (isStillOpen(tally, stat)) await addAll(tally, additions, value, stat)
+      const { value, stat } = counter.parse(found)
+      if (isStillOpen(counter, stat)) await addAll(counter, additions, value, stat)
       else if (await withdraw(session, own)) return undefined
       const outcome = answerTo(session, own)
       if (isAnswer(outcome)) return sumIn(outcome)
     }
-  } finally {
-    stop()
-  }
+  })
 }
 
 /**
@@ -296,27 +289,16 @@ async function awaitTurn(
   session: Coordinator,
   own: string,
   previous: string | undefined,
-  untilMs: number,
-  alarm: Alarm,
-): Promise<boolean> {
-  if (previous === undefined || isAnswer(answerTo(session, own))) return true
-  const stop = alarm.watch(session, previous)
-  try {
-    for (;;) {
-      const restMs = untilMs - session.clock.mono()
-      if (restMs <= 0 || isAnswer(answerTo(session, own))) return true
-      try {
-        const stat = session.local.existsSync(previous)
-        if (stat?.version !== 0) return stat !== null
-      } catch (error) {
-        // CONNECTION_LOSS: the copy is being loaded.
-        if (codeOf(error) !== 'CONNECTION_LOSS') throw error
-      }
-      await alarm.wait(Math.ceil(restMs))
-    }
-  } finally {
-    stop()
+  timeoutMs: number,
+): Promise<boolean | undefined> {
+  if (previous === undefined || timeoutMs <= 0 || isAnswer(answerTo(session, own))) return true
+  const check = (): boolean | undefined => {
+    if (isAnswer(answerTo(session, own))) return true
+    const stat = session.local.existsSync(previous)
+    return stat?.version === 0 ? undefined : stat !== null
   }
+  const wakers = [onChange(session, own), onChange(session, previous)]
+  return mirrored(session, previous, 'znode', () => waitFor(session, check, { wakers, timeoutMs }))
 }
 
 /** False if the number's znode is gone, or has another ACL by now. */
@@ -347,35 +329,6 @@ async function fetchQueue(session: Coordinator, queue: string): Promise<string[]
   return contendersAmong(queue, await fetchChildren(session, queue), labels).map(({ path }) => path)
 }
 
-/** Lets one caller wait for news, but not longer than a given time. */
-class Alarm {
-  readonly #clock: Clock
-  #ring: (() => void) | undefined
-
-  constructor(clock: Clock) {
-    this.#clock = clock
-  }
-
-  wait(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#clock.setTimer(delayMs, this.ring)
-      this.#ring = () => {
-        this.#ring = undefined
-        this.#clock.clearTimer(timer)
-        resolve()
-      }
-    })
-  }
-
-  /** Rings when a client's copy of the znode is loaded or changes. Returns the function that ends this. */
-  watch(session: Coordinator, path: string): () => void {
-    const { ring } = this
-    return observe(session, path, 'persistent', { onEvent: ring, onState: ring, onEnd: ring })
-  }
-
-  readonly ring = (): void => this.#ring?.()
-}
-
 function isAnswer(data: string): boolean {
   return data.startsWith(SUM) || data.startsWith(REFUSED)
 }
@@ -390,15 +343,15 @@ function queuesOf({ czxid, aversion }: AclVersion): readonly [string, string] {
   return [`/counters/${czxid}`, `/counters/${czxid}-${aversion}`]
 }
 
-function queueOf(tally: SharedNumber): string {
-  return queuesOf(tally)[tally.writers === undefined ? 0 : 1]
+function queueOf(counter: SharedNumber): string {
+  return queuesOf(counter)[counter.writers === undefined ? 0 : 1]
 }
 
 /** Queues the addition of `n`. Returns the path of its znode; `undefined` if an ACL or a quota forbids the create. */
-async function writeAddition(tally: SharedNumber, n: number): Promise<string | undefined> {
-  const { session, writers: acl } = tally
+async function writeAddition(counter: SharedNumber, n: number): Promise<string | undefined> {
+  const { session, writers: acl } = counter
   try {
-    const path = queueOf(tally)
+    const path = queueOf(counter)
     const options = { session, path, label: LABEL.addition, data: String(n), acl, isOnce: true }
     return (await enter(options, undefined)).path
   } catch (error) {

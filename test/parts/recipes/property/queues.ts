@@ -1,7 +1,7 @@
 /** Properties of queues: no item is lost, and none is returned twice. */
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { Consumer, QueueItem } from '../../../../lib/recipes/index.js'
-import { childrenOf } from '../../../../lib/recipes/common/requests.js'
+import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import type { Session } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
 import type * as frame from './frame.js'

@@ -3,45 +3,49 @@ import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { TimerHandle } from '../../app/session/port.js'
-import { createScaffolds } from '../common/parents.js'
-import { PerPath } from '../common/per-path.js'
+import { createParent } from '../common/parents.js'
+import { PerPath, Users } from '../common/per-path.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { peekStat } from '../common/reads.js'
 import { maskError, readAcl, unlessLost } from './inherited-acl.js'
 import { IDLE_MS, subscribersPath } from './topic-messages.js'
 
 /** A client keeps its knowledge this long after its last message. The znode of the messages lasts longer. */
 const LINGER_MS = IDLE_MS / 3
 
-const all = new PerPath<Audience>()
+const all = new PerPath<TopicSubscribers>()
 
-export class Audience {
+export class TopicSubscribers {
   readonly hasTtl: boolean
   readonly #session: Coordinator
   readonly #path: string
-  readonly #stops: readonly (() => void)[]
+  readonly #users: Users
   /** The subscriptions of this session that have not begun. Its messages wait for them. */
   readonly #starting = new Set<Promise<void>>()
   /** The ACL of the messages, if this client can copy it, and the folder of subscribers that the copy had then. */
   #known: { readonly acl: readonly Acl[] | undefined; readonly czxid: number } | undefined
-  #users = 0
-  #timer: TimerHandle
 
-  private constructor(session: Coordinator, path: string) {
+  private constructor(session: Coordinator, path: string, forget: () => void) {
     this.#session = session
     this.#path = path
     this.hasTtl = !session.origin.isZooKeeper()
-    const callbacks = { onEvent: (): void => undefined, onEnd: (): void => this.#close() }
-    this.#stops = [
-      observe(session, subscribersPath(path), 'persistent', callbacks),
-      all.set(session, path, this),
-    ]
+    const stop = observe(session, subscribersPath(path), 'persistent', {
+      onEnd: () => this.#users.end(),
+    })
+    this.#users = new Users(session, () => {
+      stop()
+      forget()
+    })
   }
 
   /** @param path The znode of the messages. */
-  static of(session: Coordinator, path: string): Audience {
-    return all.get(session, path) ?? new Audience(session.patient, path)
+  static of(session: Coordinator, path: string): TopicSubscribers {
+    return all.ensure(
+      session,
+      path,
+      (forget) => new TopicSubscribers(session.patient, path, forget),
+    )
   }
 
   get isKnown(): boolean {
@@ -57,14 +61,11 @@ export class Audience {
 
   /** @returns The function that ends the use. */
   use(): () => void {
-    const session = this.#session
-    this.#users += 1
-    session.clock.clearTimer(this.#timer)
+    const release = this.#users.add()
     return () => {
-      this.#users -= 1
-      if (this.#users > 0) return
-      if (this.#known === undefined || session.endReason !== undefined) this.#close()
-      else this.#timer = session.clock.setTimer(LINGER_MS, () => this.#close())
+      const mayLinger = this.#known !== undefined && this.#session.endReason === undefined
+      this.#users.lingerMs = mayLinger ? LINGER_MS : 0
+      release()
     }
   }
 
@@ -101,16 +102,7 @@ export class Audience {
   }
 
   get #folder(): Stat | undefined {
-    try {
-      return this.#session.local.existsSync(subscribersPath(this.#path)) ?? undefined
-    } catch {
-      return undefined
-    }
-  }
-
-  #close(): void {
-    this.#session.clock.clearTimer(this.#timer)
-    for (const stop of this.#stops) stop()
+    return peekStat(this.#session, subscribersPath(this.#path)) ?? undefined
   }
 }
 
@@ -119,7 +111,7 @@ export async function createMessages(session: Coordinator, path: string): Promis
   const parent = parentOf(path)
   const found = await readAcl(session, parent)
   if (found === undefined)
-    return void (await Promise.all(createScaffolds(session, parent)).catch(unlessLost))
+    return void (await Promise.all(createParent(session, parent)).catch(unlessLost))
   const retention = session.origin.isZooKeeper() ? { container: true } : { ttl: IDLE_MS }
   const { acl } = found
   const error = maskError(parent, acl)

@@ -1,0 +1,116 @@
+/**
+ * The one way in which recipes wait. Each event only causes another check, so an event alone never ends the waiting
+ * (CURATOR-GH-1290).
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Extent } from '../../app/session/mirror.js'
+import { mirrored } from './reads.js'
+import { onAliveChange } from './session-life.js'
+
+/** Calls `wake` after each event of some kind. Returns the function that ends these calls. */
+export type Waker = (wake: () => void) => () => void
+
+export interface WaitOptions {
+  readonly wakers?: readonly Waker[]
+  readonly signal?: AbortSignal | undefined
+  /** After this time the wait resolves with `undefined`. */
+  readonly timeoutMs?: number | undefined
+}
+
+/**
+ * Calls `check` now, during each call of a waker, and when `session.alive` may have changed. Resolves with the first result
+ * that is not `undefined`.
+ *
+ * @throws `signal.reason` if the signal is aborted.
+ * @throws The error that ended the session, if it ends first.
+ * @throws Any error of `check` except `CONNECTION_LOSS`, which means that a diverged replica is being repaired, or that a
+ *   client's copy is being loaded.
+ */
+export function waitFor<T>(
+  session: Coordinator,
+  check: () => T | undefined,
+  options: WaitOptions & { readonly timeoutMs?: undefined },
+): Promise<T>
+export function waitFor<T>(
+  session: Coordinator,
+  check: () => T | undefined,
+  options: WaitOptions,
+): Promise<T | undefined>
+export function waitFor<T>(
+  session: Coordinator,
+  check: () => T | undefined,
+  { wakers = [], signal, timeoutMs }: WaitOptions,
+): Promise<T | undefined> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted()
+    const stops: (() => void)[] = []
+    let isOpen = true
+    const finish = <Result>(settle: (result: Result) => void, result: Result): void => {
+      isOpen = false
+      for (const stop of stops.splice(0)) stop()
+      settle(result)
+    }
+    const wake = (): void => {
+      if (!isOpen) return
+      try {
+        const value = check()
+        if (value !== undefined) return finish(resolve, value)
+      } catch (error) {
+        if (codeOf(error) !== 'CONNECTION_LOSS') return finish(reject, session.endReason ?? error)
+      }
+      const end = session.endReason
+      if (end !== undefined) finish(reject, end)
+    }
+    wake()
+    if (!isOpen) return
+    for (const waker of wakers) stops.push(waker(wake))
+    stops.push(onAliveChange(session, wake))
+    if (signal !== undefined) stops.push(onAbort(signal, () => finish(reject, signal.reason)))
+    if (timeoutMs === undefined) return
+    const timer = session.clock.setTimer(Math.ceil(timeoutMs), () => finish(resolve, undefined))
+    stops.push(() => session.clock.clearTimer(timer))
+  })
+}
+
+/** Wakes after each txn that changes the path, and when a client has loaded it. The caller has a mirror of the path. */
+export function onChange(session: Coordinator, path: string, extent: Extent = 'znode'): Waker {
+  const mode = extent === 'znode' ? 'persistent' : 'persistentRecursive'
+  return (wake) => session.follow(path, [mode], extent, { onEvent: wake, onState: wake })
+}
+
+/** Like `waitFor`, for a `read` of that path in the local state. It runs after each change, before the next txn is applied. */
+export function awaitState<T>(
+  session: Coordinator,
+  path: string,
+  read: () => T | undefined,
+  signal: AbortSignal | undefined,
+  extent: Extent = 'znode',
+): Promise<T> {
+  const wakers = [onChange(session, path, extent)]
+  return mirrored(session, path, extent, () => waitFor(session, read, { wakers, signal }))
+}
+
+/** Resolves when the local state has no znode at that path. Throws like `waitFor`. */
+export function awaitAbsence(
+  session: Coordinator,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<true> {
+  return awaitState(
+    session,
+    path,
+    () => session.local.existsSync(path) === null || undefined,
+    signal,
+  )
+}
+
+/** Resolves after that time. Throws like `waitFor`. */
+export function sleep(
+  session: Coordinator,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<undefined> {
+  return waitFor(session, () => undefined, { timeoutMs, signal })
+}

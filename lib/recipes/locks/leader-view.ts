@@ -1,0 +1,288 @@
+/**
+ * How a process learns who leads an election. A replica reads its tree. A client watches the leader's znode, or the queue
+ * while there is no leader. So it gets no event when another candidate comes or goes.
+ */
+import { codeOf } from '../../core/base/kind.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { contendersAmong } from '../common/contenders.js'
+import type { WatchEvent } from '../common/persistent-watch.js'
+import { notReady } from '../common/reads.js'
+import type { Znode } from '../common/reads.js'
+import { abortable } from '../common/requests.js'
+import { inSessions, onAliveChange } from '../common/session-life.js'
+import type { Rule } from './line.js'
+import { LocalLine } from './local-line.js'
+import { ReadWatches } from './read-watches.js'
+
+/** The first candidate. */
+export interface First {
+  readonly data: Buffer
+  readonly term: number
+  readonly session: Coordinator['id']
+  readonly path: string
+}
+
+/** Reads the leader for one iterator. */
+interface Following {
+  /** Throws like `LeaderView.first`. */
+  readonly read: () => First | undefined
+  readonly stop: () => void
+}
+
+export interface LeaderView {
+  /** @throws ZooKeeperError `CONNECTION_LOSS` while the leader is not known, or the error that has ended the session. */
+  first(): First | undefined
+  /** Calls `onChange` when the latest result of `read` may be wrong. */
+  follow(onChange: () => void): Following
+  /** Resolves when `first` shows the state after the sync. It then goes on showing the leader until `close`. */
+  ready(synced: Promise<void>, signal: AbortSignal | undefined): Promise<void>
+  /** Resolves when `first` shows the session's answered writes. `undefined` if it does already. */
+  refresh?(): Promise<void> | undefined
+  /** A campaign has won. `first` may return its candidate while `isLeader` is true. */
+  onWon?(first: First, isLeader: () => boolean): void
+  close?(): void
+}
+
+export function leaderViewOf(session: Coordinator, path: string, rule: Rule): LeaderView {
+  return new (session.hasWholeTree ? TreeView : ServerView)(session, path, rule)
+}
+
+class TreeView implements LeaderView {
+  readonly #session: Coordinator
+  readonly #path: string
+  readonly #rule: Rule
+
+  constructor(session: Coordinator, path: string, rule: Rule) {
+    this.#session = session
+    this.#path = path
+    this.#rule = rule
+  }
+
+  first(): First | undefined {
+    const line = LocalLine.of(this.#session, this.#path, this.#rule)
+    const release = line.users.add()
+    try {
+      const name = line.current().first
+      if (name === undefined) return undefined
+      const path = joinPath(this.#path, name)
+      return firstAt(path, this.#session.local.getDataSync(path))
+    } finally {
+      release()
+    }
+  }
+
+  follow(onChange: () => void): Following {
+    const session = this.#session
+    // While the line is in use, a change of the leader does not read all candidates again.
+    const release = LocalLine.of(session, this.#path, this.#rule).users.add()
+    const watched = new Set<string>()
+    const watch = (event: WatchEvent): void => {
+      if (watched.delete(event.path)) onChange()
+    }
+    const read = (): First | undefined => {
+      const first = this.first()
+      const path = first?.path ?? this.#path
+      watched.add(path)
+      const isEmpty = first === undefined && session.local.existsSync(path) !== null
+      if (isEmpty) session.local.getChildrenSync(path, { watch })
+      else session.local.existsSync(path, { watch })
+      return first
+    }
+    const stop = (): void => {
+      release()
+      const paths = [...watched]
+      watched.clear()
+      for (const path of paths) session.removeWatches(path, watch).catch(() => undefined)
+    }
+    return { read, stop }
+  }
+
+  ready(synced: Promise<void>): Promise<void> {
+    return synced
+  }
+}
+
+class ServerView implements LeaderView {
+  readonly #session: Coordinator
+  readonly #path: string
+  readonly #rule: Rule
+  /** It runs while `ready` or an iterator needs it. */
+  #copy: LeaderCopy | undefined
+  /** Ends the use of the copy by `ready`. */
+  #release: (() => void) | undefined
+  #own: { readonly first: First; readonly isLeader: () => boolean } | undefined
+
+  constructor(session: Coordinator, path: string, rule: Rule) {
+    this.#session = session
+    this.#path = path
+    this.#rule = rule
+  }
+
+  first(): First | undefined {
+    if (this.#copy?.isUnused === false) return this.#copy.first
+    if (this.#own?.isLeader() === true) return copyOf(this.#own.first)
+    throw this.#session.endReason ?? notReady(this.#path)
+  }
+
+  follow(onChange: () => void): Following {
+    const copy = this.#openCopy()
+    return { read: () => copy.first, stop: copy.use(onChange) }
+  }
+
+  async ready(synced: Promise<void>, signal: AbortSignal | undefined): Promise<void> {
+    const copy = this.#openCopy()
+    const earlier = this.#release
+    this.#release = copy.use(() => undefined)
+    earlier?.()
+    await synced
+    await abortable(copy.refresh(), signal)
+    // This throws the error that has ended the copy, if there is one.
+    if (this.#release !== undefined) this.first()
+  }
+
+  refresh(): Promise<void> | undefined {
+    return this.#copy?.refresh()
+  }
+
+  onWon(first: First, isLeader: () => boolean): void {
+    this.#own = { first, isLeader }
+  }
+
+  close(): void {
+    this.#release?.()
+    this.#release = undefined
+  }
+
+  #openCopy(): LeaderCopy {
+    if (this.#copy?.isOver === false) return this.#copy
+    return (this.#copy = new LeaderCopy(this.#session, this.#path, this.#rule.labels))
+  }
+}
+
+/** Reads the leader from the server, and again after each event, while it has users. */
+class LeaderCopy {
+  readonly #session: Coordinator
+  readonly #path: string
+  readonly #labels: readonly string[]
+  readonly #users = new Set<() => void>()
+  readonly #stopping = new AbortController()
+  #state: { readonly first: First | undefined } | { readonly error: unknown } | undefined
+  /** The calls of `refresh`. */
+  readonly #waiting: (() => void)[] = []
+  /** Makes the loop read again. */
+  #wake: () => void = () => undefined
+  #isOver = false
+
+  constructor(session: Coordinator, path: string, labels: readonly string[]) {
+    this.#session = session
+    this.#path = path
+    this.#labels = labels
+    const { signal } = this.#stopping
+    inSessions(session, { signal }, (current) => this.#follow(current)).catch((error: unknown) => {
+      this.#isOver = true
+      this.#publish({ error }, this.#waiting.length)
+    })
+  }
+
+  /** True after the last user has left. */
+  get isUnused(): boolean {
+    return this.#stopping.signal.aborted
+  }
+
+  /** True if it is unused, or an error has ended it. */
+  get isOver(): boolean {
+    return this.#isOver || this.isUnused
+  }
+
+  /** @throws ZooKeeperError `CONNECTION_LOSS` before the first read, or the error that has ended the copy. */
+  get first(): First | undefined {
+    const end = this.#session.endReason
+    if (end !== undefined) throw end
+    if (this.#state === undefined) throw notReady(this.#path)
+    if ('error' in this.#state) throw this.#state.error
+    return this.#state.first && copyOf(this.#state.first)
+  }
+
+  /** @returns The function that removes the user. The copy ends with its last user. */
+  use(onChange: () => void): () => void {
+    const user = (): void => onChange()
+    this.#users.add(user)
+    return () => {
+      if (this.#users.delete(user) && this.#users.size === 0) this.#stopping.abort()
+    }
+  }
+
+  /** Resolves when the copy shows a read that began after this call, or has ended. */
+  refresh(): Promise<void> {
+    if (this.#isOver) return Promise.resolve()
+    this.#wake()
+    return new Promise((resolve) => this.#waiting.push(resolve))
+  }
+
+  async #follow(session: Coordinator): Promise<never> {
+    const { signal } = this.#stopping
+    const watches = new ReadWatches(session, () => this.#wake())
+    const onState = (): unknown => session.endReason && this.#wake()
+    const stops = [onAliveChange(session, onState), onAbort(signal, () => this.#wake())]
+    try {
+      for (;;) {
+        signal.throwIfAborted()
+        const changed = new Promise<void>((resolve) => (this.#wake = resolve))
+        const served = this.#waiting.length
+        this.#publish({ first: await this.#read(session, watches) }, served)
+        await changed
+      }
+    } finally {
+      watches.clear()
+      for (const stop of stops) stop()
+    }
+  }
+
+  async #read(session: Coordinator, watches: ReadWatches): Promise<First | undefined> {
+    const queue = this.#path
+    const firstOf = ({ children }: { readonly children: string[] }): string | undefined =>
+      contendersAmong(queue, children, this.#labels)[0]?.path
+    for (;;) {
+      watches.clear()
+      try {
+        const listed = await session.patient.getChildren(queue).catch(noChildren)
+        const path = firstOf(listed)
+        if (path !== undefined) {
+          const znode = await watches.set(path, (zk, watch) => zk.getData(path, watch))
+          // In a queue that was created again, another candidate can have that name.
+          if (znode.stat.czxid > (listed.stat?.pzxid ?? 0)) continue
+          return firstAt(path, znode)
+        }
+        if ((await watches.set(queue, (zk, watch) => zk.exists(queue, watch))) === null)
+          return undefined
+        const listing = await watches.set(queue, (zk, watch) => zk.getChildren(queue, watch))
+        if (firstOf(listing) === undefined) return undefined
+      } catch (error) {
+        if (codeOf(error) !== 'NO_NODE') throw session.endReason ?? error
+      }
+    }
+  }
+
+  /** @param served The number of calls of `refresh` that came before the read. */
+  #publish(state: { first: First | undefined } | { error: unknown }, served: number): void {
+    this.#state = state
+    for (const user of this.#users) user()
+    for (const resolve of this.#waiting.splice(0, served)) resolve()
+  }
+}
+
+function firstAt(path: string, { data, stat }: Znode): First {
+  return { data, term: stat.czxid, session: stat.ephemeralOwner, path }
+}
+
+/** A caller may change the bytes. */
+function copyOf(first: First): First {
+  return { ...first, data: Buffer.from(first.data) }
+}
+
+function noChildren(error: unknown): { children: string[]; stat?: undefined } {
+  if (codeOf(error) === 'NO_NODE') return { children: [] }
+  throw error
+}
