@@ -411,14 +411,14 @@ export abstract class Coordinator<Id extends AnySessionId = AnySessionId> {
   abstract mirror(path: string, extent: Extent, listener?: MirrorListener): Mirror
 
   /**
-   * Internal. Like `mirror`, but a replica also reports the changes, by watches of those modes. Returns the function that
+   * Internal. Like `mirror`, but a replica also reports the changes, by a watch. Returns the function that
    * ends this, which is idempotent.
    *
    * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
    */
   abstract follow(
     path: string,
-    modes: readonly WatchMode[],
+
     extent: Extent,
     listener: MirrorListener,
   ): () => void

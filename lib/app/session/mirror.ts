@@ -5,6 +5,7 @@
  */
 import type { WatchEvent } from '../../core/protocol/watch-event.js'
 import type { Change } from '../../core/tree/change.js'
+import type { WatchMode } from './session-watches.js'
 
 /**
  * `znode`: its stat and data.
@@ -16,6 +17,15 @@ import type { Change } from '../../core/tree/change.js'
  * `atomicSubtree`: like `subtree`, and `Mirror.isExact` tells whether all of it shows one moment.
  */
 export type Extent = 'znode' | 'children' | 'subtree' | 'atomicSubtree'
+
+/** The watches that report the changes within an extent. */
+export const WATCH_MODES: Readonly<Record<Extent, readonly WatchMode[]>> = {
+  znode: ['persistent'],
+  // The second mode names the children. The first also reports a child whose ACL hides it from the second.
+  children: ['persistent', 'persistentRecursive'],
+  subtree: ['persistentRecursive'],
+  atomicSubtree: ['persistentRecursive'],
+}
 
 /** No function is called during a call of the recipe. A replica calls only `onEvent`, and only for `follow`. */
 export interface MirrorListener {

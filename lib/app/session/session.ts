@@ -21,6 +21,7 @@ import type { Decoded, Encoding } from '../api/data.js'
 import { attempt, handledOnAbort, settled } from '../api/deferred.js'
 import type { Reconfiguration, ReplicaEvents, Status, Voter } from './handle.js'
 import type { Extent, Mirror, MirrorListener } from './mirror.js'
+import { WATCH_MODES } from './mirror.js'
 import type { Namespace } from './namespace.js'
 import type { ReadOp } from '../api/op.js'
 import type { LocalReads, Origin, SessionOptions } from './origin.js'
@@ -129,13 +130,8 @@ export class Session extends Coordinator<SessionId> {
   }
 
   /** Internal. */
-  follow(
-    path: string,
-    modes: readonly WatchMode[],
-    _: Extent,
-    { onEvent }: MirrorListener,
-  ): () => void {
-    return keepWatching(this.#namespace, path, modes, onEvent)
+  follow(path: string, extent: Extent, { onEvent }: MirrorListener): () => void {
+    return keepWatching(this.#namespace, path, WATCH_MODES[extent], onEvent)
   }
 
   /** Internal. */

@@ -1,7 +1,7 @@
 /** Keeps the server's watches for the areas of a copy, and asks again for a watch that a server has refused. */
 import { warn } from '../../app/api/warning.js'
+import { WATCH_MODES } from '../../app/session/mirror.js'
 import { ERRNO } from '../../core/protocol/error-code.js'
-import type { Extent } from '../../app/session/mirror.js'
 import type { Clock, TimerHandle } from '../../app/session/port.js'
 import type { WatchMode } from '../../app/session/session-watches.js'
 import { errorName, WIRE_ERROR } from '../../shell/jute/opcodes.js'
@@ -11,14 +11,6 @@ import type { Area } from './areas.js'
 const RETRY_MS = 1000
 /** A server under load throttles single requests. That is a reason for a warning only if it happens so often in a row. */
 const THROTTLED_MAX = 5
-
-const MODES: Readonly<Record<Extent, readonly WatchMode[]>> = {
-  znode: ['persistent'],
-  // The second mode names the children. The first also reports a child whose ACL hides it from the second.
-  children: ['persistent', 'persistentRecursive'],
-  subtree: ['persistentRecursive'],
-  atomicSubtree: ['persistentRecursive'],
-}
 
 /** The counted watches of one session. A watch is in place before each later request, also on later connections. */
 export interface SessionWatches {
@@ -63,7 +55,7 @@ export class AreaWatches {
     const modes = this.#modes.get(area) ?? new Set<WatchMode>()
     this.#modes.set(area, modes)
     if (watches === undefined) return
-    const asked = MODES[area.extent].filter((mode) => !modes.has(mode))
+    const asked = WATCH_MODES[area.extent].filter((mode) => !modes.has(mode))
     for (const mode of asked) {
       modes.add(mode)
       watches.add(area.path, mode, (err) => {
@@ -72,7 +64,7 @@ export class AreaWatches {
         if (err !== 0) modes.delete(mode)
         if (!this.#modes.has(area)) return
         if (err !== 0) this.#onRefusal(area, err)
-        else if (mode === asked.at(-1) && modes.size === MODES[area.extent].length)
+        else if (mode === asked.at(-1) && modes.size === WATCH_MODES[area.extent].length)
           this.#onConfirmed(area)
       })
     }

@@ -90,7 +90,7 @@ export class Client extends Coordinator {
   }
 
   /** Internal. */
-  follow(path: string, _: unknown, extent: Extent, listener: MirrorListener): () => void {
+  follow(path: string, extent: Extent, listener: MirrorListener): () => void {
     const mirror = this.mirror(path, extent, listener)
     return () => mirror.release()
   }

@@ -3,7 +3,7 @@ import type { Deferred } from '../../app/api/deferred.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import { badArguments, checkSignal, describe } from '../../app/api/arguments.js'
+import { badArguments, checkPath, checkSignal, describe } from '../../app/api/arguments.js'
 import { handled } from '../../app/api/deferred.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { isCoordinator } from '../../app/session/coordinator.js'
@@ -25,6 +25,12 @@ export function checkSession(session: unknown): void {
   const isPromise = typeof (session as Partial<Promise<unknown>> | undefined)?.then === 'function'
   const found = isPromise ? 'a promise: await join() or connect() first' : describe(session)
   throw badArguments(`the first argument of a recipe must be a session, not ${found}`)
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if `session` is not a session or `path` is invalid. */
+export function checkPlace(session: unknown, path: unknown): void {
+  checkSession(session)
+  checkPath(path)
 }
 
 /**

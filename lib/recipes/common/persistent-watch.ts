@@ -8,7 +8,6 @@ import type { AnySessionId, Stat as StatOf } from '../../core/protocol/stat.js'
 import type { WatchListener } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Extent } from '../../app/session/mirror.js'
-import type { WatchMode } from '../../app/session/session-watches.js'
 
 /** The event that a watch delivers. */
 export type WatchEvent = Parameters<WatchListener>[0]
@@ -33,19 +32,17 @@ export interface WatchCallbacks {
 /**
  * Registers the watch before it returns. If the session had already ended, no callback is called.
  *
- * @param extent What a client copies. Default: the subtree for a recursive watch, otherwise the znode.
  * @returns A function that removes the watch. Idempotent.
  * @throws ZooKeeperError `OVERLOADED` if the thread has too many watches.
  */
 export function observe(
   session: Coordinator,
   path: string,
-  mode: WatchMode | readonly WatchMode[],
+  extent: Extent,
   { onEvent, onState, onEnd }: WatchCallbacks,
-  extent: Extent = extentOf(mode),
 ): () => void {
   if (session.endReason !== undefined) return () => undefined
-  const stopFollowing = session.follow(path, [mode].flat(), extent, { onEvent, onState })
+  const stopFollowing = session.follow(path, extent, { onEvent, onState })
   let isOpen = true
   const stateListener = (state: Coordinator['state'], error?: Error): void => {
     if (!isOpen) return
@@ -60,8 +57,4 @@ export function observe(
   }
   session.on('state', stateListener)
   return stop
-}
-
-export function extentOf(mode: WatchMode | readonly WatchMode[]): Extent {
-  return [mode].flat().includes('persistentRecursive') ? 'subtree' : 'znode'
 }

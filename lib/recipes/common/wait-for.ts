@@ -76,8 +76,7 @@ export function waitFor<T>(
 
 /** Wakes after each txn that changes the path, and when a client has loaded it. The caller has a mirror of the path. */
 export function onChange(session: Coordinator, path: string, extent: Extent = 'znode'): Waker {
-  const mode = extent === 'znode' ? 'persistent' : 'persistentRecursive'
-  return (wake) => session.follow(path, [mode], extent, { onEvent: wake, onState: wake })
+  return (wake) => session.follow(path, extent, { onEvent: wake, onState: wake })
 }
 
 /** Like `waitFor`, for a `read` of that path in the local state. It runs after each change, before the next txn is applied. */

@@ -5,7 +5,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { checkOptions, checkPath } from '../../app/api/arguments.js'
+import { checkOptions } from '../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -13,7 +13,7 @@ import { mirrored } from '../common/reads.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
-import { checkSession, quiet, writing } from '../common/endings.js'
+import { checkPlace, quiet, writing } from '../common/endings.js'
 
 export interface BarrierCloseOptions extends RequestOptions {
   /** Open the barrier when this session ends. Has no effect if the barrier was already closed without this option. */
@@ -33,8 +33,7 @@ export class Barrier {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     this.path = path
     this.#session = session
   }

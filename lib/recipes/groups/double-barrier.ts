@@ -12,13 +12,7 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath } from '../../core/protocol/path.js'
-import {
-  badArguments,
-  checkBoolean,
-  checkOptions,
-  checkPath,
-  describe,
-} from '../../app/api/arguments.js'
+import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
@@ -27,7 +21,7 @@ import type { Mirror } from '../../app/session/mirror.js'
 import { abortable } from '../common/requests.js'
 import { enter, leave } from '../common/entry.js'
 import type { OwnContender } from '../common/entry.js'
-import { checkSession, quiet } from '../common/endings.js'
+import { checkPlace, quiet } from '../common/endings.js'
 import { inSessions, isLostWithSession } from '../common/session-life.js'
 import { mirrored } from '../common/reads.js'
 import { awaitAbsence, waitFor } from '../common/wait-for.js'
@@ -84,8 +78,7 @@ export class DoubleBarrier {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid, or `size` is not an integer from 1 to 500. */
   constructor(session: Coordinator, path: string, size: number, options?: DoubleBarrierOptions) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
     this.#isTemporary = options?.temporary ?? session.resumes

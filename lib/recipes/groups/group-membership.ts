@@ -5,14 +5,15 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
-import { checkBoolean, checkName, checkOptions, checkPath } from '../../app/api/arguments.js'
+import { checkBoolean, checkName, checkOptions } from '../../app/api/arguments.js'
 import { op } from '../../app/api/op.js'
 import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Created } from '../../app/api/outcome.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { checkSession, quiet } from '../common/endings.js'
+import { checkPlace, quiet } from '../common/endings.js'
+import { mirrored } from '../common/reads.js'
 import { inSessions } from '../common/session-life.js'
 import { withParent } from '../common/parents.js'
 import { abortable, toJson } from '../common/requests.js'
@@ -103,8 +104,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S, path: string, options?: GroupOptions) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
     this.#isTemporary = options?.temporary ?? session.resumes
@@ -209,7 +209,12 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   ): Promise<OwnZnode> {
     await ResumableObject.replacedBy(place, this.#first)[0]?.end()
     // A client reports no event for a member that it finds at its first reading.
-    if (!session.hasWholeTree) await session.patient.sync(this.path)
+    await mirrored(
+      session,
+      this.path,
+      'subtree',
+      async ({ isLoaded }) => isLoaded || session.patient.sync(this.path),
+    )
     return this.#create(session, name, data)
   }
 

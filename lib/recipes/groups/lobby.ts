@@ -89,18 +89,12 @@ export class Lobby {
   #open(): void {
     this.#stops = [
       lobbies.set(this.#session, this.#path, this, String(this.#size)),
-      observe(
-        this.#session,
-        this.#path,
-        'persistentRecursive',
-        {
-          onEvent: (event) => {
-            for (const name of this.#concerned(event)) this.#followers.get(name)?.()
-          },
-          onState: () => this.#followers.forEach((wake) => wake()),
+      observe(this.#session, this.#path, EXTENT, {
+        onEvent: (event) => {
+          for (const name of this.#concerned(event)) this.#followers.get(name)?.()
         },
-        EXTENT,
-      ),
+        onState: () => this.#followers.forEach((wake) => wake()),
+      }),
     ]
   }
 

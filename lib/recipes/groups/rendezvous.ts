@@ -6,13 +6,13 @@
  */
 import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
-import { badArguments, checkOptions, checkPath, copyData } from '../../app/api/arguments.js'
+import { badArguments, checkOptions, copyData } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { mirrored } from '../common/reads.js'
 import { withParent } from '../common/parents.js'
 import { awaitState } from '../common/wait-for.js'
-import { checkSession, quiet, writing } from '../common/endings.js'
+import { checkPlace, quiet, writing } from '../common/endings.js'
 import { replaceData } from '../common/requests.js'
 
 /** The accepted offer. It is the same for all processes. */
@@ -49,8 +49,7 @@ export class Rendezvous {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     this.path = path
     this.#session = session
   }

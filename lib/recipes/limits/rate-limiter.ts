@@ -8,13 +8,12 @@ import {
   checkBoolean,
   checkDuration,
   checkOptions,
-  checkPath,
   describe,
 } from '../../app/api/arguments.js'
 
 import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { checkSession } from '../common/endings.js'
+import { checkPlace } from '../common/endings.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { judge } from '../sharing/key-points.js'
@@ -69,8 +68,7 @@ export class RateLimiter {
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    */
   constructor(session: Coordinator, path: string, options: RateLimiterOptions) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['limit', 'interval', 'evict'])
     const { limit, interval, evict } = options ?? {}
     checkBoolean('evict', evict)

@@ -31,9 +31,7 @@ export class LocalLine {
       this.#seen = undefined
       this.#follow()
     }
-    // The second mode also reports a contender whose ACL hides it from the first.
-    const modes = ['persistentRecursive', 'persistent'] as const
-    const stop = observe(session, path, modes, { onEvent: () => this.#follow(), onState })
+    const stop = observe(session, path, 'children', { onEvent: () => this.#follow(), onState })
     this.users = new Users(session, () => {
       stop()
       forget()

@@ -4,17 +4,11 @@
  */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import {
-  badArguments,
-  checkOptions,
-  checkPath,
-  checkSignal,
-  describe,
-} from '../../app/api/arguments.js'
+import { badArguments, checkOptions, checkSignal, describe } from '../../app/api/arguments.js'
 import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { checkSession, isExpected, quiet } from '../common/endings.js'
+import { isExpected, quiet } from '../common/endings.js'
 import type { OwnContender } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
@@ -167,12 +161,6 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
       endJob()
     }
   }
-}
-
-/** @throws TypeError (`BAD_ARGUMENTS`) if `session` is not a session or `path` is invalid. */
-export function checkPlace(session: unknown, path: unknown): void {
-  checkSession(session)
-  checkPath(path)
 }
 
 export function queued(queue: Omit<ContendOptions, 'session'>): Contest {

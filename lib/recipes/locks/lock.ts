@@ -1,7 +1,8 @@
 /** The lock without the herd effect: a release wakes only the next contender. */
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import { oneAtATime } from './line.js'
-import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
+import { plainHandle, LockBase, queued } from './lock-base.js'
+import { checkPlace } from '../common/endings.js'
 import type { LockHandle } from './lock-handle.js'
 import { LOCK_LABELS } from '../common/contenders.js'
 import { LABEL } from '../common/znode-names.js'

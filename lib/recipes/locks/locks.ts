@@ -10,9 +10,8 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { contendersOf } from '../common/contenders.js'
-import { checkSession, quiet, rejectCall } from '../common/endings.js'
+import { quiet, rejectCall, checkPlace } from '../common/endings.js'
 import { mirrored, childrenOf } from '../common/reads.js'
-import { checkPlace } from './lock-base.js'
 import type { LockHandle } from './lock-handle.js'
 import { LocksOrder } from './locks-order.js'
 import { toRequest } from './locks-request.js'
@@ -54,7 +53,6 @@ export class Locks<S extends Coordinator = DefaultSession> {
 
   /** Sends no request. */
   constructor(session: S, path: string) {
-    checkSession(session)
     checkPlace(session, path)
     this.path = path
     this.#session = session

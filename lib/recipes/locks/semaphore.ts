@@ -2,7 +2,8 @@
 import { badArguments, describe } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Rule } from './line.js'
-import { plainHandle, checkPlace, LockBase, queued } from './lock-base.js'
+import { plainHandle, LockBase, queued } from './lock-base.js'
+import { checkPlace } from '../common/endings.js'
 import type { LockHandle } from './lock-handle.js'
 import { LABEL } from '../common/znode-names.js'
 

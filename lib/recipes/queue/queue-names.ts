@@ -58,7 +58,7 @@ export function followTree(
       update([[nameOf(parent), nameOf(path)]])
   }
   load()
-  return observe(session, queue, 'persistentRecursive', { onEvent, onState: load, onEnd })
+  return observe(session, queue, 'subtree', { onEvent, onState: load, onEnd })
 }
 
 /** Like `followTree`, for a client. */
@@ -95,7 +95,7 @@ export function followCopy(
   }
   const callbacks = { onEvent, onState: load, onEnd }
   const stops = FOLDERS.map((folder) =>
-    observe(session, joinPath(queue, folder), 'persistent', callbacks, 'children'),
+    observe(session, joinPath(queue, folder), 'children', callbacks),
   )
   // The client may have the copies already.
   microtask(load)

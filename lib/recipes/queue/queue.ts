@@ -11,7 +11,6 @@ import {
   checkBoolean,
   checkDuration,
   checkOptions,
-  checkPath,
   checkRequestOptions,
   copyData,
   describe,
@@ -24,7 +23,7 @@ import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
-import { checkSession, endless, quiet, untilDrain, writing } from '../common/endings.js'
+import { checkPlace, endless, quiet, untilDrain, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { LateResults } from './late-results.js'
 import { ConsumeLoop, RunningItems } from './queue-consumption.js'
@@ -100,8 +99,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid. */
   constructor(session: S, path: string, options?: QueueOptions) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
     this.path = path

@@ -89,7 +89,7 @@ export class SharedKeys {
       onState: () => folder && this.copy.refreshSoon(),
       onEnd: () => this.#close(),
     }
-    const stop = observe(session, path, 'persistentRecursive', callbacks, 'atomicSubtree')
+    const stop = observe(session, path, 'atomicSubtree', callbacks)
     this.#stops.push(stop, open.set(session, path, this, kind))
     this.#timer = session.clock.setTimer(CHECK_MS, this.#onTimer)
   }

@@ -8,7 +8,6 @@ import {
   checkDuration,
   checkInteger,
   checkOptions,
-  checkPath,
   checkSignal,
   describe,
 } from '../../app/api/arguments.js'
@@ -21,7 +20,7 @@ import { abortable } from '../common/requests.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
-import { checkSession, writing } from '../common/endings.js'
+import { checkPlace, writing } from '../common/endings.js'
 import type { ReaderCount } from './shared-keys.js'
 import type { Command, Condition, OnChange, Result, Row } from './key-table.js'
 import { SYNC } from './key-writes.js'
@@ -110,8 +109,7 @@ export class Store<T = unknown> {
    * @throws TypeError (`BAD_ARGUMENTS`) if the path or an option is invalid.
    */
   constructor(session: Coordinator, path: string, options?: StoreOptions<T>) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['ttl', 'maxKeys', 'evict', 'timeout', 'validate'])
     const { ttl, maxKeys, evict, timeout, validate } = options ?? {}
     checkBoolean('evict', evict)

@@ -63,7 +63,7 @@ export class CopiedFeed {
       onEnd: callbacks.onEnd,
     }
     this.#mirror = session.mirror(path, 'atomicSubtree')
-    this.#stopWatching = observe(session, path, 'persistentRecursive', listener, 'atomicSubtree')
+    this.#stopWatching = observe(session, path, 'atomicSubtree', listener)
     TopicSubscribers.of(session, path).waitFor(this.started)
     session.on('state', this.#check)
     this.#check()

@@ -36,7 +36,7 @@ export function feed(session: Coordinator, path: string, callbacks: FeedCallback
         : last.stat.czxid !== scope.peek(path)?.stat.czxid
     read(SNAPSHOT, isGap)
   }
-  const stop = observe(session, path, 'persistentRecursive', { onEvent, onEnd: callbacks.onEnd })
+  const stop = observe(session, path, 'subtree', { onEvent, onEnd: callbacks.onEnd })
   state.onSnapshot.add(onSnapshot)
   return () => {
     state.onSnapshot.delete(onSnapshot)

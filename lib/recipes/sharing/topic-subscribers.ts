@@ -30,7 +30,7 @@ export class TopicSubscribers {
     this.#session = session
     this.#path = path
     this.hasTtl = !session.origin.isZooKeeper()
-    const stop = observe(session, subscribersPath(path), 'persistent', {
+    const stop = observe(session, subscribersPath(path), 'znode', {
       onEnd: () => this.#users.end(),
     })
     this.#users = new Users(session, () => {

@@ -4,13 +4,12 @@ import {
   badArguments,
   checkInteger,
   checkOptions,
-  checkPath,
   checkSignal,
   describe,
 } from '../../app/api/arguments.js'
 import { attempt } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { checkSession } from '../common/endings.js'
+import { checkPlace } from '../common/endings.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeoutOptions } from '../common/timeouts.js'
 import { toLine } from './topic-messages.js'
@@ -26,8 +25,7 @@ export class Topic<T = unknown> {
 
   /** Sends nothing, and needs no `close`. */
   constructor(session: Coordinator, path: string) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     this.path = path
     this.#session = session
     this.#messages = joinPath(path, MESSAGES)

@@ -16,16 +16,15 @@ import { joinPath, parentOf } from '../../core/protocol/path.js'
 import { checkOptions } from '../../app/api/arguments.js'
 import { checkEncoding } from '../../app/api/data.js'
 import type { Decoded, Encoding } from '../../app/api/data.js'
-import { Listeners } from '../../app/api/listeners.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import { Backlog } from './backlog.js'
-import { checkSession, quiet } from '../common/endings.js'
+import { checkPlace, quiet } from '../common/endings.js'
 import { notReady } from '../common/reads.js'
-import { ResumingWatch } from '../common/resuming-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
+import { LiveObject, LiveWatch } from './live-object.js'
 
 export interface CacheOptions<E extends Encoding = Encoding> {
   /** Encoding of the data; default 'buffer'. All readers of an entry share one Buffer, so do not write to it. */
@@ -73,22 +72,18 @@ export type CacheEvents<D, S extends Coordinator = DefaultSession> = {
  * On a client, reads throw until the subtree was read: await `ready()` first. A client reports net differences, and
  * during writes it can show a part of a txn (lib/client/copy/copy.ts).
  */
-export class Cache<
-  E extends Encoding = 'buffer',
-  S extends AnySession<S> = DefaultSession,
-> implements ReadonlyMap<string, CacheEntry<Decoded[E], S>> {
-  readonly path: string
-  #session: Coordinator
+export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = DefaultSession>
+  extends LiveObject<CacheEvents<Decoded[E], S>>
+  implements ReadonlyMap<string, CacheEntry<Decoded[E], S>>
+{
   readonly #encoding: E | undefined
   readonly #entries = new Map<string, CacheEntry<Decoded[E], S>>()
   /** The number of known children of each znode. */
   readonly #children = new Map<string, number>()
-  readonly #listeners = new Listeners<CacheEvents<Decoded[E], S>>(['change', 'end', 'resume'])
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
   readonly #pendingChanges = new Fifo<CacheChange<Decoded[E], S>>()
-  readonly #watch: ResumingWatch
+  readonly #watch: LiveWatch<CacheEvents<Decoded[E], S>>
   readonly #backlog: Backlog
-  #isLive = true
   /** False on a client until it has read the subtree. */
   #isLoaded = false
 
@@ -100,28 +95,21 @@ export class Cache<
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S | Coordinator, path: string, options?: CacheOptions<E>, kind = 'cache') {
-    checkSession(session)
+    checkPlace(session, path)
     checkOptions(options, ['encoding'])
     checkEncoding(options?.encoding)
-    this.path = path
-    this.#session = session
-    this.#encoding = options?.encoding
-    checkReadable(session, path)
-    this.#backlog = new Backlog(path)
-    this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
+    const watch = new LiveWatch<CacheEvents<Decoded[E], S>>(session, path, {
       kind,
-      onEvent: (event) => this.#onEvent(event),
-      onState: () => this.#onState(),
-      onEnd: (error) => this.#onEnd(error),
-      onResume: (next) => this.#onResume(next),
+      extent: 'subtree',
+      events: ['change'],
+      onChange: (event) => this.#onChange(event),
       close: () => this.close(),
     })
+    super(watch)
+    this.#watch = watch
+    this.#encoding = options?.encoding
+    this.#backlog = new Backlog(path)
     this.#catchUp()
-  }
-
-  /** True while the cache is updated. False after `close`, and between the end of a session and `resume`. */
-  get live(): boolean {
-    return this.#isLive
   }
 
   get size(): number {
@@ -130,7 +118,7 @@ export class Cache<
 
   get(path: string): CacheEntry<Decoded[E], S> | undefined {
     if (!this.#isLoaded) this.#current()
-    if (this.#isLive && this.#covers(path)) this.#tryUpdate(path)
+    if (this.#watch.isLive && this.#covers(path)) this.#tryUpdate(path)
     return this.#entries.get(path)
   }
 
@@ -176,78 +164,30 @@ export class Cache<
     return quiet(this.#session, options?.signal, syncing)
   }
 
-  /**
-   * `change` listeners run before the next txn is applied. No listener runs after `close`. If a listener throws, its
-   * error is rethrown later and does not affect the other listeners.
-   */
-  on<Name extends keyof CacheEvents<Decoded[E], S>>(
-    name: Name,
-    listener: CacheEvents<Decoded[E], S>[Name],
-  ): this {
-    this.#listeners.add(name, listener, false)
-    if (name === 'end') this.#watch.onEndListener()
-    return this
-  }
-
-  off<Name extends keyof CacheEvents<Decoded[E], S>>(
-    name: Name,
-    listener: CacheEvents<Decoded[E], S>[Name],
-  ): this {
-    this.#listeners.remove(name, listener)
-    return this
-  }
-
-  /** Stops the updates and removes the watch. The entries stay readable. Idempotent. */
-  close(): void {
+  override close(): void {
     this.#catchUp()
-    this.#isLive = false
-    this.#watch.end()
-    this.#listeners.clear()
+    super.close()
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.close()
+  get #session(): Coordinator {
+    return this.#watch.session
   }
 
-  #onEvent({ path }: WatchEvent): void {
-    this.#tryUpdate(path)
-    this.#tryUpdateParent(path)
-    this.#notify()
+  #onChange(event: WatchEvent | undefined): void {
+    if (event === undefined) this.#catchUp()
+    else {
+      this.#tryUpdate(event.path)
+      this.#tryUpdateParent(event.path)
+    }
+    // A listener that reads the cache may add more changes.
+    for (let change; (change = this.#pendingChanges.shift()) !== undefined;)
+      this.#watch.listeners.emit('change', change)
   }
 
   /** Creating or deleting a child also changes the stat of its parent. A recursive watch has no event for that. */
   #tryUpdateParent(path: string): void {
     const parent = parentOf(path)
     if (path !== this.path && this.#covers(parent)) this.#tryUpdate(parent)
-  }
-
-  /** Catches up when the session's state changes: reads that failed during a repair of the replica may work now. */
-  #onState(): void {
-    this.#catchUp()
-    this.#notify()
-  }
-
-  #onEnd(error: Error): boolean {
-    this.#isLive = false
-    return this.#listeners.emit('end', error)
-  }
-
-  #onResume(session: Coordinator): void {
-    this.#session = session
-    this.#isLive = true
-    this.#listeners.emit('resume', session.current as S)
-    this.#onState()
-  }
-
-  /** Emits all queued changes. A listener that reads the cache may queue more changes, which are emitted too. */
-  #notify(): void {
-    for (
-      let change = this.#pendingChanges.shift();
-      change !== undefined;
-      change = this.#pendingChanges.shift()
-    ) {
-      this.#listeners.emit('change', change)
-    }
   }
 
   #covers(path: string): boolean {
@@ -274,7 +214,7 @@ export class Cache<
   /** Updates all entries to the current state. No event reports the first state. */
   #catchUp(): void {
     const { mirror } = this.#watch
-    if (!this.#isLive || !mirror.isLoaded) return
+    if (!this.#watch.isLive || !mirror.isLoaded) return
     const paths = this.#backlog.take(this.#session, mirror)
     if (!this.#isLoaded) {
       this.#isLoaded = true
@@ -385,14 +325,5 @@ export class Cache<
       if (codeOf(error) === 'NO_AUTH') return undefined
       throw error
     }
-  }
-}
-
-function checkReadable(session: Coordinator, path: string): void {
-  if (!session.hasWholeTree) return session.scope.checkOpen()
-  try {
-    session.local.existsSync(path)
-  } catch (error) {
-    if (codeOf(error) !== 'NO_AUTH' && codeOf(error) !== 'CONNECTION_LOSS') throw error
   }
 }

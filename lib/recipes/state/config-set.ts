@@ -19,7 +19,6 @@ import {
   checkOptions,
   checkPath,
 } from '../../app/api/arguments.js'
-import { Listeners } from '../../app/api/listeners.js'
 import { checkSameZnode, checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -36,10 +35,10 @@ import type { ConfigValues, Layout } from './config-copy.js'
 import { leave } from '../common/entry.js'
 import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/reads.js'
-import { ResumingWatch } from '../common/resuming-watch.js'
-import { checkSession, quiet, writing } from '../common/endings.js'
+import { checkPlace, quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
+import { LiveObject, LiveWatch } from './live-object.js'
 
 /** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
 const READY = 'ready'
@@ -66,7 +65,7 @@ export interface ConfigSetOptions {
 }
 
 export type ConfigSetEvents<S extends Coordinator = DefaultSession> = {
-  /** All values at one moment, and the names of those that changed. */
+  /** All values at one moment, and the names of those that changed. It fires once for each txn. */
   change: (values: ConfigValues, names: readonly string[]) => void
   /** The session has ended with this error. */
   end: (error: Error) => void
@@ -84,18 +83,16 @@ export type ConfigSetEvents<S extends Coordinator = DefaultSession> = {
  *
  * On a client, `values` throws until the znodes were read: await `ready()` first. A client can skip states.
  */
-export class ConfigSet<S extends AnySession<S> = DefaultSession> {
-  readonly path: string
-  #session: Coordinator
+export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObject<
+  ConfigSetEvents<S>
+> {
   readonly #hasReady: boolean
-  readonly #listeners = new Listeners<ConfigSetEvents<S>>(['change', 'end', 'resume'])
   readonly #latest: Latest<ConfigValues>
-  readonly #watch: ResumingWatch
+  readonly #watch: LiveWatch<ConfigSetEvents<S>>
   readonly #layout: Layout
   readonly #copy: ConfigCopy
   /** The zxid of the latest watch event. */
   #eventZxid = 0
-  #isLive = true
   /** False on a client until it has read the znodes. */
   #isLoaded = false
 
@@ -106,32 +103,28 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S, path: string, options?: ConfigSetOptions) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['ready', 'resume'])
     checkBoolean('ready', options?.ready)
     checkBoolean('resume', options?.resume)
-    this.path = path
-    this.#session = session
+    const latest = new Latest<ConfigValues>(options?.resume === true)
+    const watch = new LiveWatch<ConfigSetEvents<S>>(session, path, {
+      kind: 'config-set',
+      extent: EXTENT,
+      events: ['change'],
+      latest,
+      onChange: (event) => this.#onChange(event),
+      close: () => this.close(),
+    })
+    super(watch)
+    this.#watch = watch
+    this.#latest = latest
     this.#hasReady = options?.ready === true
-    this.#latest = new Latest(options?.resume === true)
-    const end = session.endReason
-    if (end !== undefined) throw end
     this.#layout = this.#hasReady
       ? { path, reserved: [READY, WRITING], ready: this.#at(READY) }
       : { path, reserved: [], ready: undefined }
     this.#copy = new ConfigCopy(this.#layout)
-    this.#watch = new ResumingWatch(session, path, 'persistentRecursive', {
-      kind: 'config-set',
-      extent: EXTENT,
-      onEvent: (event) => this.#onEvent(event),
-      onState: () => this.#notify(),
-      onEnd: (error) => this.#onEnd(error),
-      onResume: (next) => this.#onResume(next),
-      close: () => this.close(),
-    })
-    // A client may have the copy already.
-    if (!this.#isLoaded) this.#refresh()
+    this.#refresh()
   }
 
   /** The values of one moment, frozen; `undefined` until this process has seen complete values. */
@@ -139,11 +132,6 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     this.#refresh()
     if (!this.#isLoaded) throw notReady(this.path)
     return this.#copy.values
-  }
-
-  /** True while the values are updated. False after `close`, and between the end of a session and `resume`. */
-  get live(): boolean {
-    return this.#isLive
   }
 
   /**
@@ -164,7 +152,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     const read = (): ConfigValues | undefined => {
       if (!mirror.isExact) return undefined
       // Without its watch, the object's own copy cannot be updated.
-      const copy = this.#isLive ? this.#copy : new ConfigCopy(this.#layout)
+      const copy = this.#watch.isLive ? this.#copy : new ConfigCopy(this.#layout)
       const isComplete = copy.update(this.#session, mirror)
       if (!isComplete && isFirst) this.#warnIfAbandoned()
       isFirst = false
@@ -302,21 +290,6 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
-   * `change` listeners run once per txn, before the next txn is applied. If a listener throws, the others are not
-   * affected.
-   */
-  on<Name extends keyof ConfigSetEvents<S>>(name: Name, listener: ConfigSetEvents<S>[Name]): this {
-    this.#listeners.add(name, listener, false)
-    if (name === 'end') this.#watch.onEndListener()
-    return this
-  }
-
-  off<Name extends keyof ConfigSetEvents<S>>(name: Name, listener: ConfigSetEvents<S>[Name]): this {
-    this.#listeners.remove(name, listener)
-    return this
-  }
-
-  /**
    * Iterates over the current values, if there are any, and then over later states. A slow reader gets only the newest.
    */
   [Symbol.asyncIterator](): AsyncIterableIterator<ConfigValues, undefined> {
@@ -325,16 +298,8 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     return this.#latest.iterate(values && { value: values })
   }
 
-  /** Removes the watch. The values stay readable. Idempotent. */
-  close(): void {
-    this.#isLive = false
-    this.#watch.end()
-    this.#latest.close()
-    this.#listeners.clear()
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.close()
+  get #session(): Coordinator {
+    return this.#watch.session
   }
 
   /** Sends the operations that `plan` derives from the local state as one multi. Plans again after a conflict. */
@@ -438,7 +403,9 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
     })
   }
 
-  #onEvent({ zxid }: WatchEvent): void {
+  #onChange(event: WatchEvent | undefined): void {
+    if (event === undefined) return this.#notify()
+    const { zxid } = event
     // A txn can cause several events. At the first one the local state already has the whole txn, so the others are
     // ignored.
     if (zxid !== this.#eventZxid) this.#notify()
@@ -448,10 +415,11 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
   #notify(): void {
     this.#refresh()
     const names = this.#copy.takeChanged()
-    if (names === undefined || !(this.#latest.hasIterators || this.#listeners.has('change'))) return
+    if (names === undefined || !(this.#latest.hasIterators || this.#watch.listeners.has('change')))
+      return
     const values = this.#copy.values ?? {}
     this.#latest.push(values)
-    this.#listeners.emit('change', values, names)
+    this.#watch.listeners.emit('change', values, names)
   }
 
   /** Reads the first values. No event reports them. */
@@ -464,7 +432,7 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
   }
 
   #refresh(): void {
-    if (!this.#isLive) return
+    if (!this.#watch.isLive) return
     const { mirror } = this.#watch
     if (this.#isLoaded) this.#update(mirror)
     else if (mirror.isExact) this.#load(mirror)
@@ -488,19 +456,6 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> {
 
   #at(name: string): string {
     return joinPath(this.path, name)
-  }
-
-  #onEnd(error: Error): boolean {
-    this.#isLive = false
-    this.#latest.end(error)
-    return this.#listeners.emit('end', error)
-  }
-
-  #onResume(session: Coordinator): void {
-    this.#session = session
-    this.#isLive = true
-    this.#listeners.emit('resume', session.current as S)
-    this.#notify()
   }
 }
 

@@ -7,14 +7,7 @@
 import { escaped } from '../../core/base/brief.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
-import {
-  badArguments,
-  checkBoolean,
-  checkOptions,
-  checkPath,
-  describe,
-} from '../../app/api/arguments.js'
-import { Listeners } from '../../app/api/listeners.js'
+import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
@@ -27,10 +20,10 @@ import { awaitState } from '../common/wait-for.js'
 import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/reads.js'
 import { inTurn } from '../common/per-path.js'
-import { ResumingWatch } from '../common/resuming-watch.js'
 import { isLostWithSession } from '../common/session-life.js'
-import { checkSession, quiet, writing } from '../common/endings.js'
+import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { LiveObject, LiveWatch } from './live-object.js'
 
 /** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
 export type Validate<T> = (value: unknown) => T
@@ -83,14 +76,13 @@ interface Shown<T> {
  * On a client, the getters throw until the znode was read: await `ready()` first. Changes that follow each other
  * quickly may be reported as one.
  */
-export class Config<T, S extends AnySession<S> = DefaultSession> {
-  readonly path: string
-  #session: Coordinator
+export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObject<
+  ConfigEvents<T, S>
+> {
   readonly #validate: Validate<T>
   readonly #initial: { readonly value: T } | undefined
-  readonly #listeners = new Listeners<ConfigEvents<T, S>>(['change', 'invalid', 'end', 'resume'])
   readonly #latest: Latest<T>
-  readonly #watch: ResumingWatch
+  readonly #watch: LiveWatch<ConfigEvents<T, S>>
   #shown: Shown<T> | undefined
   /** The error from reading or validating the stored value; `undefined` if that value is valid. */
   #fault: unknown
@@ -99,7 +91,6 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
   #pendingEvents: (() => void)[] = []
   /** True from a warning until the next valid value. */
   #hasWarned = false
-  #isLive = true
   /** False on a client until it has read the znode. */
   #isLoaded = false
 
@@ -111,36 +102,32 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
    * @throws The error that ended the session, if it has ended.
    */
   constructor(session: S | Coordinator, path: string, options: ConfigOptions<T>) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     checkOptions(options, ['validate', 'initial', 'resume'])
     checkBoolean('resume', options?.resume)
     if (typeof options?.validate !== 'function') {
       const found = describe(options?.validate)
       throw badArguments(`option 'validate' must be a function, not ${found}`)
     }
-    const end = session.endReason
-    if (end !== undefined) throw end
-    this.path = path
-    this.#session = session
-    this.#validate = options.validate
-    this.#latest = new Latest(options.resume === true)
-    if (options.initial !== undefined) {
-      toJson(options.initial)
-      this.#initial = { value: options.validate(options.initial) }
-      this.#shown = { value: this.#initial.value, version: -1 }
-    }
-    if (session.hasWholeTree) this.#load()
-    this.#watch = new ResumingWatch(session, path, 'persistent', {
+    if (options.initial !== undefined) toJson(options.initial)
+    const initial =
+      options.initial === undefined ? undefined : { value: options.validate(options.initial) }
+    const latest = new Latest<T>(options.resume === true)
+    const watch = new LiveWatch<ConfigEvents<T, S>>(session, path, {
       kind: 'config',
-      onEvent: () => this.#notify(),
-      onState: () => this.#notify(),
-      onEnd: (error) => this.#onEnd(error),
-      onResume: (next) => this.#onResume(next),
+      extent: 'znode',
+      events: ['change', 'invalid'],
+      latest,
+      onChange: () => this.#notify(),
       close: () => this.close(),
     })
-    // A client may have the copy already.
-    if (!this.#isLoaded) this.#refresh()
+    super(watch)
+    this.#watch = watch
+    this.#latest = latest
+    this.#validate = options.validate
+    this.#initial = initial
+    this.#shown = initial && { value: initial.value, version: -1 }
+    this.#refresh()
   }
 
   /**
@@ -164,11 +151,6 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
   get fault(): unknown {
     this.#refreshOrThrow()
     return this.#fault
-  }
-
-  /** True while the value is updated. False after `close`, and between the end of a session and `resume`. */
-  get live(): boolean {
-    return this.#isLive
   }
 
   /**
@@ -310,18 +292,6 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
     return (await replaceData(this.#session, this.path, data, read, signal)) !== undefined
   }
 
-  /** `change` and `invalid` fire before the next txn is applied. If a listener throws, the others are not affected. */
-  on<Name extends keyof ConfigEvents<T, S>>(name: Name, listener: ConfigEvents<T, S>[Name]): this {
-    this.#listeners.add(name, listener, false)
-    if (name === 'end') this.#watch.onEndListener()
-    return this
-  }
-
-  off<Name extends keyof ConfigEvents<T, S>>(name: Name, listener: ConfigEvents<T, S>[Name]): this {
-    this.#listeners.remove(name, listener)
-    return this
-  }
-
   /**
    * Iterates over the current value, if there is one, and then over later ones. A slow reader gets only the newest. The
    * loop ends after `close`. If the session ends, the loop throws its error, except after an expiry with `resume` set.
@@ -331,16 +301,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
     return this.#latest.iterate(this.#isLoaded ? this.#shown : undefined)
   }
 
-  /** Removes the watch. The value stays readable. Idempotent. */
-  close(): void {
-    this.#isLive = false
-    this.#watch.end()
-    this.#latest.close()
-    this.#listeners.clear()
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.close()
+  get #session(): Coordinator {
+    return this.#watch.session
   }
 
   /** Returns the stored value and its stat, for a compare-and-set. */
@@ -377,12 +339,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
    */
   #notify(): void {
     this.#refresh()
-    for (
-      let emit = this.#pendingEvents.shift();
-      emit !== undefined;
-      emit = this.#pendingEvents.shift()
-    )
-      emit()
+    for (let emit; (emit = this.#pendingEvents.shift()) !== undefined;) emit()
   }
 
   /** Reads the first value. No event reports it. */
@@ -399,7 +356,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
   }
 
   #refresh(): void {
-    if (!this.#isLive) return
+    if (!this.#watch.isLive) return
     if (!this.#isLoaded) return this.#watch.mirror.isLoaded ? this.#load() : undefined
     try {
       const stat = this.#session.local.existsSync(this.path)
@@ -430,7 +387,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
       this.#latest.push(value)
       this.#pendingEvents.push(() => {
         this.#hasWarned = false
-        this.#listeners.emit('change', value, version)
+        this.#watch.listeners.emit('change', value, version)
       })
     } catch (error) {
       this.#refuse(error, stat.dataLength > 0)
@@ -440,27 +397,14 @@ export class Config<T, S extends AnySession<S> = DefaultSession> {
   #refuse(error: unknown, hasValue: boolean): void {
     this.#fault = error
     this.#pendingEvents.push(() => {
-      const isHeard = this.#listeners.emit('invalid', error)
-      if (isHeard || !hasValue || !this.#isLive || this.#hasWarned) return
+      const isHeard = this.#watch.listeners.emit('invalid', error)
+      if (isHeard || !hasValue || !this.#watch.isLive || this.#hasWarned) return
       this.#hasWarned = true
       // The error's message may quote the value, which may be a secret.
       warn(
         `the value at ${this.path} is invalid, so this process does not use it. Until a valid one is stored, ready() rejects with BAD_DATA, also in a process that starts. The event 'invalid' and the property 'fault' have the reason`,
       )
     })
-  }
-
-  #onEnd(error: Error): boolean {
-    this.#isLive = false
-    this.#latest.end(error)
-    return this.#listeners.emit('end', error)
-  }
-
-  #onResume(session: Coordinator): void {
-    this.#session = session
-    this.#isLive = true
-    this.#listeners.emit('resume', session.current as S)
-    this.#notify()
   }
 }
 

@@ -5,7 +5,7 @@
  * @see org.apache.curator.framework.recipes.atomic.DistributedAtomicLong, …shared.SharedCount
  */
 import { codeOf } from '../../core/base/kind.js'
-import { badArguments, checkPath, checkRequestOptions, describe } from '../../app/api/arguments.js'
+import { badArguments, checkRequestOptions, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -15,7 +15,7 @@ import { createIfAbsent } from '../common/parents.js'
 import { fetchTexts, mirrored, notReady, textOf, unlessGone } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { replaceData } from '../common/requests.js'
-import { checkSession, quiet } from '../common/endings.js'
+import { checkPlace, quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { maskError } from '../sharing/inherited-acl.js'
 import { callCounter } from './counter-calls.js'
@@ -54,8 +54,7 @@ export class Counter {
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
-    checkSession(session)
-    checkPath(path)
+    checkPlace(session, path)
     this.path = path
     this.#session = session
     this.#znode = {

@@ -214,7 +214,7 @@ function watchAnswers(session: Coordinator, queue: string): Waiting {
   const answerAt = (own: string | undefined, end: Error): string | undefined =>
     answers.get(own) ??
     (codeOf(end) === 'SESSION_EXPIRED' && end.cause === undefined ? undefined : UNREAD)
-  return { awaitSum, answerAt, stop: observe(session, queue, 'persistentRecursive', { onEvent }) }
+  return { awaitSum, answerAt, stop: observe(session, queue, 'subtree', { onEvent }) }
 }
 
 async function awaitSum(

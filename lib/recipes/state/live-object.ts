@@ -1,0 +1,192 @@
+/**
+ * The base of the recipes that keep a value up to date by a watch: `Cache`, `Config` and `ConfigSet`. They continue after
+ * an expiry. A session that resumes keeps the watch by itself. For another session, the watch is set again in the next one.
+ */
+import { Listeners } from '../../app/api/listeners.js'
+import { codeOf } from '../../core/base/kind.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Extent, Mirror } from '../../app/session/mirror.js'
+import type { Latest } from '../common/latest.js'
+import type { WatchEvent } from '../common/persistent-watch.js'
+import { inSessions } from '../common/session-life.js'
+import { observe } from '../common/persistent-watch.js'
+import { identityOf, ResumableObject } from '../common/resumable-object.js'
+import type { RecipeIdentity } from '../common/resumable-object.js'
+
+type Listener = (...args: never[]) => void
+
+export abstract class LiveObject<Events extends Record<keyof Events, Listener>> {
+  readonly path: string
+  readonly #watch: LiveWatch<Events>
+
+  /** Internal. A subclass keeps the watch too. Protected members could collide with those of an application's subclass. */
+  protected constructor(watch: LiveWatch<Events>) {
+    this.path = watch.path
+    this.#watch = watch
+  }
+
+  /** True while the object is updated. False after `close`, and between the end of a session and `resume`. */
+  get live(): boolean {
+    return this.#watch.isLive
+  }
+
+  /**
+   * Listeners run before the next txn is applied, and never after `close`. If a listener throws, its error is rethrown later
+   * and does not affect the other listeners.
+   */
+  on<Name extends keyof Events & string>(name: Name, listener: Events[Name]): this {
+    this.#watch.listeners.add(name, listener, false)
+    if (name === 'end') this.#watch.endReplaced(true)
+    return this
+  }
+
+  off<Name extends keyof Events & string>(name: Name, listener: Events[Name]): this {
+    this.#watch.listeners.remove(name, listener)
+    return this
+  }
+
+  /** Stops the updates and removes the watch. The last state stays readable. Idempotent. */
+  close(): void {
+    this.#watch.close()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.close()
+  }
+}
+
+export interface LiveWatchOptions<Events> {
+  /** The name of the recipe. After an expiry, only a new object of the same recipe can replace the watch's owner. */
+  readonly kind: string
+  readonly extent: Extent
+  /** The names of the events besides `end` and `resume`. */
+  readonly events: readonly (keyof Events & string)[]
+  /** The iterators that end with the watch. */
+  readonly latest?: Pick<Latest<unknown>, 'end' | 'close'>
+  /** Called for each event. Without an event, anything may have changed. */
+  readonly onChange: (event?: WatchEvent) => void
+  /** Closes the owner. Called when the application has created a replacement. */
+  readonly close: () => void
+}
+
+type SessionListeners = Listeners<{
+  end: (error: Error) => void
+  resume: (session: Coordinator) => void
+}>
+
+export class LiveWatch<Events extends Record<keyof Events, Listener>> {
+  readonly path: string
+  /** It keeps a client's copy also between two sessions. */
+  readonly mirror: Mirror
+  readonly listeners: Listeners<Events>
+  /** The session to use now. That is always the first one if it resumes. */
+  session: Coordinator
+  isLive = true
+  readonly #first: Coordinator
+  readonly #options: LiveWatchOptions<Events>
+  readonly #identity: RecipeIdentity
+  #object: ResumableObject | undefined
+  #stop: (() => void) | undefined
+
+  /**
+   * Registers the watch before it returns, and calls no function of the options.
+   *
+   * @throws The error that ended the session, if it has ended.
+   */
+  constructor(session: Coordinator, path: string, options: LiveWatchOptions<Events>) {
+    session.scope.checkOpen()
+    this.path = path
+    this.session = session
+    this.listeners = new Listeners([...options.events, 'end', 'resume'] as (keyof Events &
+      string)[])
+    this.#first = session
+    this.#options = options
+    this.#identity = identityOf(session, options.kind, path)
+    this.mirror = session.mirror(path, options.extent)
+    this.endReplaced(false)
+    this.#watch(session)
+  }
+
+  /** Closes the objects of an expired session that the owner replaces. */
+  endReplaced(hasEndListener: boolean): void {
+    for (const object of ResumableObject.replacedBy(this.#identity, this.#first, hasEndListener))
+      void object.end()
+  }
+
+  close(): void {
+    this.isLive = false
+    this.#stopWatching()
+    this.#options.latest?.close()
+    this.listeners.clear()
+  }
+
+  get #sessionListeners(): SessionListeners {
+    return this.listeners as unknown as SessionListeners
+  }
+
+  #stopWatching(): void {
+    this.#stop?.()
+    this.#stop = undefined
+    this.mirror.release()
+    this.#object?.forget()
+  }
+
+  #watch(session: Coordinator): void {
+    const { extent, onChange } = this.#options
+    const onEnd = (error: Error): void => {
+      const isReported = this.#onEnd(error)
+      if (codeOf(error) === 'SESSION_EXPIRED') void this.#resume(session, isReported)
+    }
+    const stop = observe(session, this.path, extent, {
+      onEvent: onChange,
+      onState: onChange,
+      onEnd,
+    })
+    const onResume = (): void => this.#onResume(session)
+    session.on('resume', onResume)
+    this.#stop = () => {
+      stop()
+      session.off('resume', onResume)
+    }
+  }
+
+  /** @returns true if the application has an `end` listener. */
+  #onEnd(error: Error): boolean {
+    this.isLive = false
+    this.#options.latest?.end(error)
+    return this.#sessionListeners.emit('end', error)
+  }
+
+  #onResume(session: Coordinator): void {
+    this.session = session
+    this.isLive = true
+    this.#sessionListeners.emit('resume', session.current)
+    this.#options.onChange()
+  }
+
+  /** Continues in the next session. If there is none, `end` fires again. Never rejects. */
+  async #resume(expired: Coordinator, isReported: boolean): Promise<void> {
+    if (this.#stop === undefined) return
+    this.#object?.forget()
+    this.#object = new ResumableObject(expired, this.#identity, this.#options.close)
+    this.#object.isEndReported = isReported
+    try {
+      // The sync adds a delay, in which an application that handles the expiry itself can create its objects again.
+      const next = await inSessions(
+        expired,
+        { signal: undefined, resume: true },
+        async (session) => {
+          await session.patient.sync()
+          return session
+        },
+      )
+      if (this.#stop === undefined) return
+      this.#object.markResumed()
+      this.#watch(next)
+      this.#onResume(next)
+    } catch (error) {
+      if (this.#stop !== undefined) this.#onEnd(error as Error)
+      this.#stopWatching()
+    }
+  }
+}
