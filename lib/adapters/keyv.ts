@@ -20,7 +20,7 @@ export interface KeyvStoreOptions extends BackendOptions {
   readonly evict?: boolean | undefined
 }
 
-interface Entry {
+interface KeyvEntry {
   readonly key: string
   readonly value: unknown
   readonly ttl?: number | undefined
@@ -88,7 +88,7 @@ export class KeyvStore extends EventEmitter {
   }
 
   /** Resolves with `true` for each entry. The declarations of Keyv 5 and 6 disagree about that. */
-  async setMany(entries: readonly Entry[]): Promise<Foreign> {
+  async setMany(entries: readonly KeyvEntry[]): Promise<Foreign> {
     const writes = entries.map(({ key, value, ttl }) => this.set(key, value, ttl))
     // When the caller learns of a failure, no key may have its old value.
     await Promise.allSettled(writes)

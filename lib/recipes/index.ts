@@ -5,10 +5,16 @@ export { SimpleLock } from './locks/simple-lock.js'
 export { ReadWriteLock } from './locks/read-write-lock.js'
 export type { WriteHandle } from './locks/read-write-lock.js'
 export { Locks } from './locks/locks.js'
-export type { GrantedLock, LockInfo, LocksSnapshot } from './locks/locks.js'
-export type { LockMode, LockRequestOptions } from './locks/locks-request.js'
+export type {
+  GrantedLock,
+  LockInfo,
+  LocksSnapshot,
+  LockMode,
+  LockRequestOptions,
+} from './locks/locks.js'
 export { Semaphore } from './locks/semaphore.js'
-export type { AcquireOptions, Lockable, LockHandle } from './locks/lock-handle.js'
+export type { AcquireOptions, Lockable } from './locks/lock-base.js'
+export type { LockHandle } from './common/ownership.js'
 export { LeaderElection } from './locks/leader-election.js'
 export type {
   CampaignOptions,

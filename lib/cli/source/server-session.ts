@@ -3,7 +3,7 @@
  * keep the server's own codes and numbers.
  */
 import { ClientError, connectionLoss, refusalOf } from '../../client/link/client-error.js'
-import { LINK_CLOCK } from '../../client/link/clock.js'
+import { LINK_CLOCK } from '../../client/link/network.js'
 import type { Server } from '../../client/link/connect-string.js'
 import { Link } from '../../client/link/link.js'
 import type { Askable, Credential, LinkOptions } from '../../client/link/link.js'

@@ -9,7 +9,7 @@ import type { Area } from './areas.js'
 
 /** The pause after a refusal. A server refuses when the session has too many watches. */
 const RETRY_MS = 1000
-/** A server under load throttles single requests. That is a reason for a warning only if it happens so often in a row. */
+/** A server under load throttles single requests. That is a reason for a warning only if it happens this often in a row. */
 const THROTTLED_MAX = 5
 
 /** The counted watches of one session. A watch is in place before each later request, also on later connections. */

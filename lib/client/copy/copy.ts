@@ -41,10 +41,9 @@ import { ancestorsOf, Area, Areas, isBegun, isFollowing, NEED } from './areas.js
 import { CopiedTree } from './copied-tree.js'
 import { Moments } from './moments.js'
 import { CHILDREN, News, OWN } from './news.js'
-import { reportUpdate } from './reports.js'
+import { reportUpdate, Update } from './update.js'
 import { Round } from './round.js'
 import type { Send } from './round.js'
-import { Update } from './update.js'
 
 /** The session from which the copy reads: a `Link`. */
 export interface Source {

@@ -19,7 +19,7 @@ import type { CopiedTree } from './copied-tree.js'
 import { CHILDREN, OWN } from './news.js'
 import type { News } from './news.js'
 
-/** So many znodes of 1 MiB fit into one answer. */
+/** This many znodes of 1 MiB fit into one answer. */
 const READS_PER_REQUEST = 15
 /** The application's requests wait behind at most this many of the copy's. */
 const IN_FLIGHT_MAX = 64

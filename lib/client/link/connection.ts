@@ -19,9 +19,8 @@ import { writeRequest } from '../../shell/jute/requests.js'
 import type { ClientRequest } from '../../shell/jute/requests.js'
 import { JuteWriter } from '../../shell/jute/writer.js'
 import { ClientError, connectionLoss } from './client-error.js'
-import { checkResults } from './fitting-results.js'
-import { otherProtocol } from './other-protocol.js'
 import type { Channel, ChannelListener, Network, Target } from './network.js'
+import type { OperationResult } from '../../shell/jute/results.js'
 
 export type Sendable = Exclude<ClientRequest, { kind: 'unknown' }>
 
@@ -304,4 +303,35 @@ function tooLarge(request: Sendable, bytes: number, bytesMax: number): ZooKeeper
   const message = `the request has ${bytes} bytes, but a server takes at most ${bytesMax} (jute.maxbuffer)`
   const path = 'path' in request ? request.path : undefined
   return new ZooKeeperError('BAD_ARGUMENTS', message, { path })
+}
+
+/** @throws JuteError if the results in an answer do not belong to the operations of its request. Later code relies on that. */
+function checkResults(request: ClientRequest, { body }: Reply): void {
+  if (body === undefined || !('results' in body) || !('operations' in request)) return
+  const { results } = body
+  const { operations } = request
+  // Each read fails by itself. Writes fail together.
+  const hasFailed = results[0]?.kind === 'error'
+  const fits = ({ kind }: OperationResult, index: number): boolean => {
+    if (request.kind === 'multi' && hasFailed) return kind === 'error'
+    if (request.kind === 'multiRead' && kind === 'error') return true
+    const asked = operations[index]!.kind
+    return kind === asked || (kind.startsWith('create') && asked.startsWith('create'))
+  }
+  if (results.length === operations.length && results.every(fits)) return
+  throw new JuteError('BAD_VALUE', `the results do not fit the operations of a ${request.kind}`)
+}
+
+const WRONG_PORT = 'Check the port: it must be that of a gateway or of ZooKeeper'
+/** A TLS record begins with its type, here an alert or a handshake, and the major version 3. */
+const TLS_STARTS = ['\u0015\u0003', '\u0016\u0003']
+/** A Redis error, such as `-ERR`, `-NOAUTH` or `-DENIED`. */
+const REDIS_START = /^-[A-Z]{3}$/
+
+/** Recognizes another protocol than ZooKeeper's by the first four bytes of an answer, and returns the text for an error. */
+function otherProtocol(start: string): string | undefined {
+  if (start === 'HTTP') return `the server answers in HTTP. ${WRONG_PORT}`
+  if (REDIS_START.test(start)) return `the server answers like Redis. ${WRONG_PORT}`
+  if (!TLS_STARTS.includes(start.slice(0, 2))) return undefined
+  return 'the server expects TLS, and this client does not use it. Check the port and the TLS options'
 }

@@ -2,6 +2,8 @@
 import { lookup } from 'node:dns'
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
+import type { Clock } from '../../app/session/port.js'
+import { systemClock } from '../../shell/time/system-clock.js'
 import type { Server } from './connect-string.js'
 
 /** Each of `ca`, `cert`, `key` and `crl` is the path of a PEM file, or the PEM text itself. */
@@ -44,6 +46,12 @@ export interface Network {
   /** Finds all addresses of a host. It may call `done` before it returns. */
   resolve(host: string, done: (found: readonly string[] | Error) => void): void
   dial(target: Target, listener: ChannelListener): Channel
+}
+
+/** The machine's clock. Its timers keep the process running, because there is no socket between two attempts to connect. */
+export const LINK_CLOCK: Clock = {
+  ...systemClock,
+  setTimer: (delayMs, fire) => setTimeout(fire, delayMs),
 }
 
 const RECEIVED_BYTES = 64 * 1024

@@ -15,10 +15,9 @@ import type { Moment } from '../../app/api/lease.js'
 import type { Clock, TimerHandle } from '../../app/session/port.js'
 import { decodeLease, LEASE_PATH } from '../../shell/jute/extensions.js'
 import type { LeaseAnswer } from '../../shell/jute/extensions.js'
-import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
+import { WIRE_ERROR, CREATE_FLAGS } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Connection, Sendable } from './connection.js'
-import type { Ephemerals } from './ephemerals.js'
 
 // The following times are parts of the session timeout.
 
@@ -40,7 +39,10 @@ const EMPTY_PATH: Sendable = { kind: 'exists', path: '', watch: false }
 const PING: Sendable = { kind: 'ping' }
 const SYNC: Sendable = { kind: 'sync', path: '/' }
 /** A txn that changes nothing. */
-const CHECK: Sendable = { kind: 'multi', operations: [{ kind: 'check', path: '/', version: -1 }] }
+export const CHECK: Extract<Sendable, { kind: 'multi' }> = {
+  kind: 'multi',
+  operations: [{ kind: 'check', path: '/', version: -1 }],
+}
 
 export interface ServerKind {
   readonly isGateway: boolean
@@ -160,4 +162,50 @@ export class Renewal {
 
 function leaseIn({ body }: Reply): LeaseAnswer | undefined {
   return body?.kind === 'getData' ? decodeLease(body.data) : undefined
+}
+
+/** A long list of ephemerals is read less often: once in as many rounds as it has this many paths. */
+const PATHS_PER_ROUND = 64
+
+/** Tells whether a session may own an ephemeral znode, and so whether anything rests on its lease. */
+export class Ephemerals {
+  readonly #counts: (path: string) => boolean
+  /** True if a create was sent after the latest read. */
+  #hasCreated = false
+  /** False if the latest read has found none. */
+  #hasFound = false
+  #roundsToSkip = 0
+
+  /** @param counts False for an ephemeral on which nothing rests. */
+  constructor(counts: (path: string) => boolean) {
+    this.#counts = counts
+  }
+
+  get mayExist(): boolean {
+    return this.#hasCreated || this.#hasFound
+  }
+
+  onSend(request: Sendable): void {
+    this.#hasCreated ||=
+      request.kind === 'multi' ? request.operations.some(isEphemeral) : isEphemeral(request)
+  }
+
+  /** Finds out whether all are gone. Call it behind a txn of the session, so that the server is up to date. */
+  review(connection: Connection): void {
+    if (!this.mayExist || this.#roundsToSkip-- > 0) return
+    this.#hasCreated = false
+    this.#hasFound = true
+    connection.send({ kind: 'getEphemerals', prefix: '/' }, (reply) => {
+      if (reply?.body?.kind !== 'getEphemerals') return
+      const { paths } = reply.body
+      this.#hasFound = paths.some((path) => this.#counts(path))
+      this.#roundsToSkip = Math.floor(paths.length / PATHS_PER_ROUND)
+    })
+  }
+}
+
+function isEphemeral(request: object): boolean {
+  if (!('flags' in request)) return false
+  const { flags } = request
+  return flags === CREATE_FLAGS.ephemeral || flags === CREATE_FLAGS.ephemeralSequential
 }

@@ -23,7 +23,7 @@ import { sendUntilTaken, serverError, statIn } from './wire.js'
 const KINDS: readonly WatchKind[] = ['data', 'child', 'persistent', 'persistentRecursive']
 
 /** The present session. */
-interface Carrier {
+interface PresentSession {
   readonly link: Link
   readonly flights: Flights
 }
@@ -37,7 +37,7 @@ interface Gap {
 }
 
 export class ClientWatches extends WatchTable<Watcher> {
-  #carrier: Carrier | undefined
+  #session: PresentSession | undefined
   #gap: Gap | undefined
   /** The watched paths that had no znode when the client last looked. */
   readonly #absent = new Set<string>()
@@ -47,8 +47,8 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   /** Moves the watches that resume to a new session. */
-  attach(carrier: Carrier): void {
-    this.#carrier = carrier
+  attach(session: PresentSession): void {
+    this.#session = session
     if (this.#gap !== undefined) this.#gap.isNewSession = true
     for (const path of this.paths()) {
       for (const mode of ['persistent', 'persistentRecursive'] as const)
@@ -61,7 +61,7 @@ export class ClientWatches extends WatchTable<Watcher> {
     super.add(path, kind, watcher)
     if (kind === 'data' || kind === 'child') return
     this.#addLasting(path, kind)
-    const { link, flights } = this.#carrier!
+    const { link, flights } = this.#session!
     if (kind === 'persistentRecursive' || !link.isConnected) return
     sendUntilTaken(link, { kind: 'exists', path, watch: false }, (reply) => {
       if (reply === undefined) return
@@ -77,8 +77,8 @@ export class ClientWatches extends WatchTable<Watcher> {
     for (const one of kinds) {
       // While an event is on its way to this table, the link's one-shot watch may already be that of a later read.
       const isLasting = one !== 'data' && one !== 'child'
-      if (isLasting || this.#carrier?.flights.isCaughtUp === true)
-        this.#carrier?.link.watches.remove(path, one)
+      if (isLasting || this.#session?.flights.isCaughtUp === true)
+        this.#session?.link.watches.remove(path, one)
     }
     this.noteAbsent(path, this.#absent.has(path))
     return kinds.length > 0
@@ -86,7 +86,7 @@ export class ClientWatches extends WatchTable<Watcher> {
 
   /** Resolves with 0 when the server has the watch, or with the server's error. */
   confirmed(path: string, mode: WatchMode): Promise<number> {
-    const { watches } = this.#carrier!.link
+    const { watches } = this.#session!.link
     return new Promise((resolve) => {
       watches.add(path, mode, (err) => {
         if (err === 0) watches.remove(path, mode)
@@ -102,7 +102,7 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   onEvent({ type, path, zxid: told }: Notification): void {
-    const { link, flights } = this.#carrier!
+    const { link, flights } = this.#session!
     const zxid = Number(told < 0 ? link.lastZxid : told)
     // After a move, a gateway reports a deletion for each missing znode that may have existed.
     const isGuess = type === 'NodeDeleted' && !link.isConnected
@@ -120,12 +120,12 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   onDisconnected(): void {
-    this.#gap ??= { since: Number(this.#carrier!.link.lastZxid), isNewSession: false }
+    this.#gap ??= { since: Number(this.#session!.link.lastZxid), isNewSession: false }
   }
 
   /** Call it before the session's requests are sent. The events then come before their answers. */
   onConnected(): void {
-    const { link, flights } = this.#carrier!
+    const { link, flights } = this.#session!
     const gap = this.#gap
     if (gap === undefined) return
     // After a restore the zxids may begin again.
@@ -157,7 +157,7 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   #addLasting(path: string, mode: WatchMode): void {
-    const link = this.#carrier?.link
+    const link = this.#session?.link
     link?.watches.add(path, mode, (err) => {
       if (err === 0 || err === WIRE_ERROR.CONNECTION_LOSS) return
       if (err !== WIRE_ERROR.THROTTLED_OP || link.server.isGateway)
@@ -184,7 +184,7 @@ export class ClientWatches extends WatchTable<Watcher> {
   }
 
   #report(path: string, kind: WatchKind, type: WatchEventType): void {
-    const zxid = Number(this.#carrier!.link.lastZxid)
+    const zxid = Number(this.#session!.link.lastZxid)
     const event = Object.freeze({ type, path, zxid, missed: true } as const)
     const watchers = this.watchersOf(path, kind)
     if (kind === 'data' || kind === 'child')

@@ -12,15 +12,14 @@ import {
 } from '../../app/api/arguments.js'
 import type { Clock } from '../../app/session/port.js'
 import { heapRoomBytes } from '../../shell/memory/heap-room.js'
-import { performance, setTimeout } from '../../shell/time/real-time.js'
-import { systemClock } from '../../shell/time/system-clock.js'
+import { performance } from '../../shell/time/real-time.js'
 import { parseConnectString } from '../link/connect-string.js'
 import type { Credential } from '../link/credentials.js'
-import { networkOf } from '../link/network.js'
+import { LINK_CLOCK, networkOf } from '../link/network.js'
 import type { ClientTlsOptions, Network } from '../link/network.js'
 import { openClient, sessionTimeoutMs } from './client.js'
 import type { Client } from './client.js'
-import { checkCredential } from './identities.js'
+import { checkCredential } from '../link/credentials.js'
 
 export interface ConnectOptions {
   /** The session timeout to ask for, in ms. The servers may change it: `timeout` has the actual value. Default: 10,000. */
@@ -50,9 +49,6 @@ const REQUEST_BYTES_MIN = 16 * 1024
 
 const OPTIONS = ['sessionTimeout', 'resume', 'auth', 'tls', 'maxRequestBytes', 'signal']
 
-/** Its timers keep the process running, because there is no socket between two attempts to connect. */
-const CLOCK: Clock = { ...systemClock, setTimer: (delayMs, fire) => setTimeout(fire, delayMs) }
-
 /**
  * Opens a session at a gateway or at Apache ZooKeeper. It tries the servers until one answers or the signal is aborted.
  * A warning says why none does.
@@ -67,7 +63,11 @@ export async function connect(servers: string, options?: ConnectOptions): Promis
   const network = await networkOf(options?.tls)
   // The seed only spreads clients over the servers.
   const random = new Random((process.pid + Math.floor(performance.now() * 1000)) >>> 0)
-  return connectIn({ clock: CLOCK, network, random, heapBytes: heapRoomBytes() }, servers, options)
+  return connectIn(
+    { clock: LINK_CLOCK, network, random, heapBytes: heapRoomBytes() },
+    servers,
+    options,
+  )
 }
 
 /** Like `connect`. The simulated world passes its own surroundings. */

@@ -4,13 +4,12 @@
  */
 import { Fifo } from '../../core/base/fifo.js'
 import { REQUESTS_PER_SESSION_MAX } from '../../core/base/limits.js'
-import type { Outcome, SyncOperation } from '../../core/protocol/request.js'
+import type { Outcome, SyncOperation, RequestBody } from '../../core/protocol/request.js'
 import type { PendingRequest, RequestQueue } from '../../app/session/request-queue.js'
 import type { Submission } from '../../app/session/submission.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Copy } from '../copy/copy.js'
 import type { Askable } from '../link/link.js'
-import { doubtfulPath } from './doubts.js'
 import type { Receipt } from './receipts.js'
 
 /** For the session's queue a read is a sync: it changes nothing, so it can be aborted or repeated. */
@@ -175,4 +174,16 @@ function settle({ request, outcome }: Flight): void {
     // A read throws when it converts its answer.
     request.reject(error)
   }
+}
+
+/** A recipe answers these errors by reading its copy and trying again. An ACL may have hidden their cause. */
+const CONFLICTS: readonly string[] = ['NODE_EXISTS', 'NO_NODE', 'BAD_VERSION']
+
+/** Finds the znode of which the copy may be wrong after a write, although no event says so. */
+function doubtfulPath(body: RequestBody, outcome: Outcome | Error): string | undefined {
+  if (body.kind === 'setAcl') return body.path
+  if (!('kind' in outcome) || outcome.kind !== 'error' || !CONFLICTS.includes(outcome.code))
+    return undefined
+  const refused = body.kind === 'multi' ? body.operations[outcome.index ?? 0] : body
+  return refused !== undefined && 'path' in refused ? refused.path : undefined
 }

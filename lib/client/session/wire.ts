@@ -24,12 +24,10 @@ import type { Reply } from '../../shell/jute/replies.js'
 import type { OperationResult as WireResult } from '../../shell/jute/results.js'
 import type { Receiver } from '../link/connection.js'
 import type { Askable, Link } from '../link/link.js'
+import { CHECK } from '../link/renewal.js'
 
 /** The zxid and the time of a txn. */
 export type Stamp = Pick<Stat, 'mzxid' | 'mtime'>
-
-/** Apache's `sync` asks no quorum, so a deposed leader would answer it. This txn changes nothing, and needs one. */
-const SYNC: Askable = { kind: 'multi', operations: [{ kind: 'check', path: '/', version: -1 }] }
 
 /** The codes that prove that a write was refused. A server also reports its own failures as `RUNTIME_INCONSISTENCY`. */
 const DECIDED: ReadonlySet<string> = new Set(
@@ -54,7 +52,8 @@ export function requestOf(body: RequestBody, link: Link): Askable {
     case 'setAcl':
       return { ...body, kind: 'setACL' }
     case 'sync':
-      return SYNC
+      // Apache's `sync` asks no quorum, so a deposed leader would answer it. This txn needs one.
+      return CHECK
     default:
       throw new InvariantError(`a client must not send a ${body.kind} as a write`)
   }

@@ -3,7 +3,7 @@
  * order to replay exactly. The same value may be pushed several times.
  */
 
-interface Entry<T> {
+interface HeapItem<T> {
   readonly value: T
   readonly sequence: number
 }
@@ -11,7 +11,7 @@ interface Entry<T> {
 /** A priority queue; `push` and `pop` take O(log size), `peek` O(1). */
 export class Heap<T> {
   readonly #compare: (left: T, right: T) => number
-  readonly #entries: Entry<T>[] = []
+  readonly #entries: HeapItem<T>[] = []
   #pushed: number = 0
 
   /** @param compare Negative if `left` comes first, as for `Array.sort`; must not change over time. */
@@ -44,7 +44,7 @@ export class Heap<T> {
   }
 
   /** Sifts up: stores `entry` at `index`, or nearer to the root if the heap order requires it. */
-  #rise(index: number, entry: Entry<T>): void {
+  #rise(index: number, entry: HeapItem<T>): void {
     let hole = index
     while (hole > 0) {
       const parentIndex = (hole - 1) >> 1
@@ -57,7 +57,7 @@ export class Heap<T> {
   }
 
   /** Sifts down: stores `entry` at the root, or further down if the heap order requires it. */
-  #sink(entry: Entry<T>): void {
+  #sink(entry: HeapItem<T>): void {
     let hole = 0
     for (;;) {
       const childIndex = this.#smallerChildOf(hole)
@@ -77,7 +77,7 @@ export class Heap<T> {
     return this.#isBefore(left, right) ? 2 * index + 1 : 2 * index + 2
   }
 
-  #isBefore(left: Entry<T>, right: Entry<T>): boolean {
+  #isBefore(left: HeapItem<T>, right: HeapItem<T>): boolean {
     const order = this.#compare(left.value, right.value)
     return order !== 0 ? order < 0 : left.sequence < right.sequence
   }

@@ -1,6 +1,6 @@
 /** A binary heap of distinct keys, each with a number. Unlike in `Heap`, a key can be moved or removed at any time. */
 
-interface Entry<K> {
+interface RankedKey<K> {
   readonly key: K
   rank: number
   index: number
@@ -8,8 +8,8 @@ interface Entry<K> {
 
 /** `set`, `delete` and `popBelow` take O(log size). */
 export class KeyedHeap<K> {
-  readonly #entries: Entry<K>[] = []
-  readonly #byKey = new Map<K, Entry<K>>()
+  readonly #entries: RankedKey<K>[] = []
+  readonly #byKey = new Map<K, RankedKey<K>>()
 
   get size(): number {
     return this.#entries.length
@@ -59,7 +59,7 @@ export class KeyedHeap<K> {
   }
 
   /** Moves the entry up or down until the heap is in order. */
-  #settle(entry: Entry<K>): void {
+  #settle(entry: RankedKey<K>): void {
     const entries = this.#entries
     while (entry.index > 0) {
       const parent = entries[(entry.index - 1) >> 1]!
@@ -73,13 +73,13 @@ export class KeyedHeap<K> {
     }
   }
 
-  #swap(one: Entry<K>, other: Entry<K>): void {
+  #swap(one: RankedKey<K>, other: RankedKey<K>): void {
     const { index } = one
     this.#put(one, other.index)
     this.#put(other, index)
   }
 
-  #put(entry: Entry<K>, index: number): void {
+  #put(entry: RankedKey<K>, index: number): void {
     this.#entries[index] = entry
     entry.index = index
   }

@@ -16,7 +16,7 @@ export function heapBytesOfAcl(acl: readonly Acl[]): number {
   return isOpen(acl) ? 0 : LIST_BYTES + acl.length * ENTRY_BYTES + 2 * bytesOfAcl(acl)
 }
 
-interface Entry {
+interface CountedAcl {
   readonly key: string
   readonly acl: readonly Acl[]
   /** The number of znodes that use this list. */
@@ -24,11 +24,11 @@ interface Entry {
 }
 
 export class AclTable {
-  readonly #byKey: Map<string, Entry> = new Map()
+  readonly #byKey: Map<string, CountedAcl> = new Map()
   /**
    * The entries of `#byKey`, keyed by the list object. This lookup is faster, and most callers pass a shared list.
    */
-  readonly #byList: Map<readonly Acl[], Entry> = new Map()
+  readonly #byList: Map<readonly Acl[], CountedAcl> = new Map()
   #bytes = 0
 
   /** Approximate memory of all lists. */

@@ -3,13 +3,50 @@
  * session is alive.
  */
 import { refusalError } from '../../app/api/refusal.js'
+import type { DefaultSession } from '../../app/session/any-session.js'
+import type { AlwaysSet } from '../../app/session/compatible-types.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave, leaveTogether } from './entry.js'
 import type { OwnContender } from './entry.js'
 import { peekStat } from './reads.js'
 import { onAliveChange } from './session-life.js'
-import type { LockHandle } from '../locks/lock-handle.js'
 import { onChange } from './wait-for.js'
+
+interface HandleSession {
+  /**
+   * The session in which the lock was acquired. It does not resume, so a write through it never takes effect after the
+   * expiry that has ended the lock.
+   */
+  readonly session?: unknown
+}
+
+/** The handle of a lock, or of a permit of a semaphore, that was acquired. */
+export interface LockHandle<S extends Coordinator = DefaultSession>
+  extends AsyncDisposable, AlwaysSet<HandleSession, S> {
+  /**
+   * True while no other process can hold the lock (promise P8 in docs/promises.md). Each read checks the session's
+   * lease again by the clock of this process. So if the thread was blocked for too long, `held` is false as soon as the
+   * thread continues. Once false, it stays false.
+   *
+   * There is one exception: if another client deletes the lock's znode, the next process may hold the lock before
+   * `held` turns false.
+   */
+  readonly held: boolean
+  /**
+   * Fencing token: the czxid of the lock's znode. A later holder has a greater token. So a storage system can remember
+   * the greatest token that it has seen, and refuse all requests with a smaller one.
+   */
+  readonly token: number
+  /** Aborted with a `ZooKeeperError` as soon as the lock is known to be lost. A release does not abort it. */
+  readonly lost: AbortSignal
+  /**
+   * Releases the lock. `held` is false from the call on. Resolves when others can have the lock, also if it was lost
+   * before. Every call returns the same promise.
+   *
+   * @throws ZooKeeperError `NO_AUTH` if an ACL forbids the session to delete its own znode.
+   */
+  release(): Promise<void>
+}
 
 export class Ownership implements LockHandle<Coordinator> {
   readonly #session: Coordinator

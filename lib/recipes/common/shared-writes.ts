@@ -9,7 +9,7 @@ import { microtask } from '../../app/api/microtask.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 
-/** With the longest paths, so many operations still fit in a request to Apache ZooKeeper. */
+/** With the longest paths, this many operations still fit in a request to Apache ZooKeeper. */
 const OPERATIONS_MAX = 128
 
 type Result = OperationResult<Coordinator['id']>

@@ -25,8 +25,8 @@ import { checkPlace, quiet } from '../common/endings.js'
 import { inSessions, isLostWithSession } from '../common/session-life.js'
 import { mirrored } from '../common/reads.js'
 import { awaitAbsence, waitFor } from '../common/wait-for.js'
-import { EXTENT, Lobby, READY, roundOf } from './lobby.js'
-import type { Round } from './lobby.js'
+import { EXTENT, WaitingMembers, READY, roundOf } from './waiting-members.js'
+import type { Round } from './waiting-members.js'
 import { LABEL } from '../common/znode-names.js'
 
 /** This many members fit into the multi that begins a round. */
@@ -179,7 +179,7 @@ export class DoubleBarrier {
     entry: OwnContender,
     signal: AbortSignal | undefined,
   ): Promise<void> {
-    const wakers = [(wake: () => void) => this.#lobby.follow(entry.name, wake)]
+    const wakers = [(wake: () => void) => this.#waitingMembers.follow(entry.name, wake)]
     for (;;) {
       const read = (): Step | undefined => (mirror.isExact ? this.#nextStep(entry) : undefined)
       const step = await waitFor(this.#session, read, { wakers, signal })
@@ -188,8 +188,8 @@ export class DoubleBarrier {
     }
   }
 
-  get #lobby(): Lobby {
-    return Lobby.of(this.#session, this.path, this.size)
+  get #waitingMembers(): WaitingMembers {
+    return WaitingMembers.of(this.#session, this.path, this.size)
   }
 
   #nextStep(entry: OwnContender): Step | undefined {
@@ -199,7 +199,7 @@ export class DoubleBarrier {
     if (session.local.existsSync(entry.path)?.czxid !== entry.czxid) throw deleted(entry)
     // Only the member that arrived last begins the round. If that member dies, a watch event wakes the remaining
     // members, and the last of them begins the round.
-    const members = this.#lobby.nextRound()
+    const members = this.#waitingMembers.nextRound()
     return members?.at(-1) === entry.name ? { kind: 'begin', after: round, members } : undefined
   }
 

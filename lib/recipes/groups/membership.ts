@@ -4,10 +4,16 @@ import { nameOf } from '../../core/protocol/path.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
-import { quiet } from '../common/endings.js'
+import { quiet, isExpected } from '../common/endings.js'
+import { Ownership } from '../common/ownership.js'
 import { toJson } from '../common/requests.js'
-import type { Ownership } from '../common/ownership.js'
-import type { PersistentMembership } from './persistent-membership.js'
+import { codeOf, reasonOf } from '../../core/base/kind.js'
+import { warn } from '../../app/api/warning.js'
+import { leave } from '../common/entry.js'
+import { inSessions } from '../common/session-life.js'
+import { waitFor } from '../common/wait-for.js'
+import { ResumableObject } from '../common/resumable-object.js'
+import type { RecipeIdentity } from '../common/resumable-object.js'
 
 /** The result of `GroupMembership.join`. */
 export class Membership<S extends Coordinator = DefaultSession> {
@@ -87,5 +93,118 @@ export class Membership<S extends Coordinator = DefaultSession> {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.leave()
+  }
+}
+
+/** The znode of a member. */
+export interface OwnZnode {
+  readonly path: string
+  readonly czxid: number
+}
+
+export interface PersistentMembershipOptions {
+  readonly place: RecipeIdentity
+  /** Creates the member's znode again. `before` is the znode of the lost membership. */
+  readonly create: (
+    session: Coordinator,
+    data: string,
+    before: OwnZnode,
+    signal: AbortSignal,
+  ) => Promise<OwnZnode>
+  /** The process is a member again after a loss. */
+  readonly onRenewal: (membership: Membership<Coordinator>, session: Coordinator) => void
+  /** Called when the automatic rejoining has stopped for good. */
+  readonly onEnd: () => void
+}
+
+/**
+ * Keeps a process in its group. When a membership is lost, the process joins again under the same name. It does so in
+ * the same session if its lease is confirmed again, otherwise in the next session. The lost `Membership` object stays
+ * lost.
+ */
+export class PersistentMembership {
+  /** The member's metadata, as JSON. */
+  data: string
+  readonly #options: PersistentMembershipOptions
+  readonly #ending = new AbortController()
+  #ownership: Ownership | undefined
+  #object: ResumableObject | undefined
+  #renewing: Promise<void> | undefined
+  #isLossKnown = false
+
+  constructor(data: string, options: PersistentMembershipOptions) {
+    this.data = data
+    this.#options = options
+  }
+
+  /** Makes a `Membership` for a znode that was created, and renews it after a loss. */
+  adopt(session: Coordinator, own: OwnZnode): Membership<Coordinator> {
+    const ownership = new Ownership(session, own)
+    this.#ownership = ownership
+    const membership = new Membership<Coordinator>(ownership, this)
+    ownership.lost.addEventListener('abort', () => this.#onLost(session, own), { once: true })
+    ownership.check()
+    return membership
+  }
+
+  /**
+   * Records that the application has seen `held` turn false or has accessed the signal `lost`. If the application then
+   * calls `join` after a loss, the new membership replaces this one.
+   */
+  markLossKnown(): void {
+    this.#isLossKnown = true
+    this.#object?.markLossKnown()
+  }
+
+  /** Stops the automatic rejoining. Also leaves the group if the membership has ever been lost. */
+  close(): void {
+    if (this.#object === undefined) this.#endRenewal()
+    else this.end().catch(() => undefined)
+  }
+
+  /** Ends the membership and its renewal. Resolves when the process is not a member any more. */
+  async end(): Promise<void> {
+    this.#endRenewal()
+    // A renewal whose create is on its way deletes that znode again. Only then is the name free.
+    await Promise.all([this.#ownership?.release(), this.#renewing])
+  }
+
+  /** Ends the renewal: the process does not join again. */
+  #endRenewal(): void {
+    this.#ending.abort()
+    this.#object?.forget()
+    this.#options.onEnd()
+  }
+
+  #onLost(session: Coordinator, own: OwnZnode): void {
+    if (this.#ending.signal.aborted) return
+    // The session is alive, so another client has deleted the znode. The process does not join again.
+    if (session.alive) return this.#endRenewal()
+    this.#object?.forget()
+    this.#object = new ResumableObject(session, this.#options.place, () => this.end())
+    if (this.#isLossKnown) this.#object.markLossKnown()
+    this.#renewing = this.#renew(session, own)
+  }
+
+  /** Joins the group again after the membership was lost. Never rejects. */
+  async #renew(lost: Coordinator, before: OwnZnode): Promise<void> {
+    const { signal } = this.#ending
+    try {
+      await inSessions(lost, { signal, resume: true }, async (session) => {
+        // The sync adds a delay, in which an application that handles the expiry itself can join again.
+        if (session !== lost) await session.patient.sync('/', { signal })
+        await waitFor(session, () => session.alive || undefined, { signal })
+        const own = await this.#options.create(session, this.data, before, signal)
+        if (signal.aborted) return leave(session, own.path, own.czxid)
+        const membership = this.adopt(session, own)
+        // If the new membership is lost already, `#onLost` has handled that loss, so this call has nothing to do.
+        if (this.#ownership?.held !== true) return
+        this.#object?.markResumed()
+        this.#options.onRenewal(membership, session)
+      })
+    } catch (error) {
+      if (isExpected(undefined, signal, error) || codeOf(error) === 'OUTCOME_UNKNOWN') return
+      warn(`this process has not become a member again, at ${before.path}: ${reasonOf(error)}`)
+    }
   }
 }

@@ -100,7 +100,7 @@ async function start(
   }
   signal.throwIfAborted()
   const path = `/shards/${name}`
-  const share = await inSessions(given, { signal, resume: true }, async (current) => {
+  const own = await inSessions(given, { signal, resume: true }, async (current) => {
     const session = given.resumes ? given : current
     const group = new GroupMembership(session, `${path}/members`, { temporary: true })
     try {
@@ -108,14 +108,14 @@ async function start(
       // A client reads the owners while it joins.
       return await mirrored(session, owners, 'subtree', async () => {
         const membership = await group.join({ shards: count }, { signal })
-        return new Share({ session, group, membership, owners, count, job })
+        return new OwnShards({ session, group, membership, owners, count, job })
       })
     } catch (error) {
       group.close()
       throw error
     }
   })
-  return share.run(signal)
+  return own.run(signal)
 }
 
 interface Parts {
@@ -129,7 +129,7 @@ interface Parts {
 }
 
 /** The part of the shards that this process owns. */
-class Share {
+class OwnShards {
   readonly #parts: Parts
   readonly #owners: Cache<'buffer', Coordinator>
   #membership: Membership<Coordinator>

@@ -26,7 +26,7 @@ import {
   ttlOf,
   writtenBy,
 } from './permit-znodes.js'
-import type { PermitBatch, Found, Paths, Rate, Stored, Taking } from './permit-znodes.js'
+import type { PermitBatch, Found, Paths, Rate, Stored, NewBatch } from './permit-znodes.js'
 
 /** The refusals of a write that mean that the znodes have changed since they were read. */
 const CONFLICTS: readonly unknown[] = ['BAD_VERSION', 'NODE_EXISTS', 'NO_NODE', 'NOT_EMPTY']
@@ -152,12 +152,12 @@ export class PermitStock {
     const sentAt = this.#clock.mono()
     const hasTtl = !withoutTtl.has(session.origin.identity)
     const hasLog = sentAt - (logRefusedAt.get(session.jobs) ?? -Infinity) > LOG_RETRY_MS
-    const taking = { earlier, holdMs, count, unused: this.unused, hasTtl, hasLog }
-    const written = await this.#write(session, state.stored, taking)
+    const next = { earlier, holdMs, count, unused: this.unused, hasTtl, hasLog }
+    const written = await this.#write(session, state.stored, next)
     const stat = (hasLog ? written?.log : written?.own)?.stat
     if (stat === undefined) return undefined
     this.#timing.onAnswer(stat, sentAt)
-    if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, state.stored, taking))
+    if (!hasTtl && hasLog) sweepFor(session, ttlOf(this.#rate, state.stored, next))
     if (calls === 0) this.#streak = (this.#held?.count ?? 0) - this.unused
     // The write may have hit a log that was deleted and created again. It has not counted the permits of that log.
     const read = hasLog ? state.stored.log?.stat : state.stored.stat
@@ -168,8 +168,8 @@ export class PermitStock {
   }
 
   /** Returns `undefined` after a conflict. */
-  async #write(session: Coordinator, stored: Stored, taking: Taking): Promise<Found | undefined> {
-    const ops = opsToTake(this.#rate, this.#paths, stored, taking, this.#clock.wall())
+  async #write(session: Coordinator, stored: Stored, next: NewBatch): Promise<Found | undefined> {
+    const ops = opsToTake(this.#rate, this.#paths, stored, next, this.#clock.wall())
     const whole = session.whole
     const onRefusal = (error: unknown): void => {
       if (codeOf(error) !== 'NO_AUTH') throw error
@@ -178,7 +178,7 @@ export class PermitStock {
     }
     const createParents = (): Promise<unknown>[] => [
       ...(stored.stat ? [] : createParent(session, parentOf(this.#rate.path))),
-      ...(taking.hasLog ? createParent(whole, LOGS) : []).map((made) =>
+      ...(next.hasLog ? createParent(whole, LOGS) : []).map((made) =>
         handled(made.catch(onRefusal)),
       ),
     ]
@@ -189,7 +189,7 @@ export class PermitStock {
       const code = codeOf(error)
       // The write may have given back the unused permits. A second one would give back permits that were used.
       if (code === 'OUTCOME_UNKNOWN') this.abandon()
-      if (code === 'UNIMPLEMENTED' && taking.hasTtl) withoutTtl.add(session.origin.identity)
+      if (code === 'UNIMPLEMENTED' && next.hasTtl) withoutTtl.add(session.origin.identity)
       else if (code === 'NO_AUTH' && failedOp(ops, error)?.path === this.#paths.log)
         onRefusal(error)
       else if (!CONFLICTS.includes(code)) throw error

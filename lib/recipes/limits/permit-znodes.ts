@@ -96,7 +96,7 @@ export interface Stored {
   readonly batches: readonly PermitBatch[]
 }
 
-export interface Taking {
+export interface NewBatch {
   /** The stored batches that still count. */
   readonly earlier: readonly PermitBatch[]
   readonly holdMs: number
@@ -149,15 +149,15 @@ export function opsToTake(
   rate: Rate,
   paths: Paths,
   stored: Stored,
-  taking: Taking,
+  next: NewBatch,
   wall: number,
 ): Op[] {
   const { stat, log } = stored
-  const { earlier, holdMs, count, hasTtl } = taking
-  const ttl = ttlOf(rate, stored, taking)
+  const { earlier, holdMs, count, hasTtl } = next
+  const ttl = ttlOf(rate, stored, next)
   // A time to live cannot be changed. So znodes with a shorter one are created again.
   const kept = log?.ttlMs === ttl ? log : undefined
-  const interval = nextInterval(rate, stored.interval, taking, wall)
+  const interval = nextInterval(rate, stored.interval, next, wall)
   const data = JSON.stringify({
     ...interval,
     czxid: kept?.stat.czxid,
@@ -172,7 +172,7 @@ export function opsToTake(
   const createOwn = op.create(paths.own, text, hasTtl ? { ttl: ttl + 1 } : {})
   const createLog = op.create(paths.log, data, hasTtl ? { ttl } : {})
   const own = stat === undefined ? createOwn : op.setData(paths.own, text, stat.version)
-  if (!taking.hasLog) return [own]
+  if (!next.hasLog) return [own]
   if (log === undefined) return [own, createLog]
   if (kept !== undefined) return [own, op.setData(paths.log, data, log.stat.version)]
   const isReplaceable = log.isMade && stat?.numChildren === 0 && stat.aversion === 0
@@ -196,7 +196,7 @@ export function writtenBy(
 }
 
 /** Returns the time for which the log must stay after the write. */
-export function ttlOf(rate: Rate, { log }: Stored, { earlier, holdMs }: Taking): number {
+export function ttlOf(rate: Rate, { log }: Stored, { earlier, holdMs }: NewBatch): number {
   const longestMs = Math.max(HOLD_MS_MAX, holdMs, ...earlier.map((batch) => batch.holdMs))
   return Math.max(Math.ceil(rate.intervalMs + longestMs + SKEW_MS), log?.ttlMs ?? 0)
 }
@@ -246,13 +246,13 @@ function unlogged(
 function nextInterval(
   rate: Rate,
   { end, taken }: Interval,
-  taking: Taking,
+  next: NewBatch,
   wall: number,
 ): Interval {
   const latest = Math.ceil(wall + rate.intervalMs)
   // An end that is far away comes from a clock that was ahead.
-  if (end <= wall || end > latest + SKEW_MS) return { end: latest, taken: taking.count }
-  return { end: Math.ceil(end), taken: Math.max(taken - taking.unused, 0) + taking.count }
+  if (end <= wall || end > latest + SKEW_MS) return { end: latest, taken: next.count }
+  return { end: Math.ceil(end), taken: Math.max(taken - next.unused, 0) + next.count }
 }
 
 /** Shortens a long log. A batch joins the next one, so its permits count a little longer. */

@@ -1,6 +1,6 @@
 /**
  * The common part of all locks: it checks arguments, has the method `with`, and releases all its handles when the lock
- * object is disposed of. A `Contest` decides who gets the lock.
+ * object is disposed of. A `LockAlgorithm` decides who gets the lock.
  */
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -11,23 +11,56 @@ import { warn } from '../../app/api/warning.js'
 import { isExpected, quiet } from '../common/endings.js'
 import type { OwnContender } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
-import type { AcquireOptions, Lockable, LockHandle } from './lock-handle.js'
+import type { LockHandle } from '../common/ownership.js'
 import { Ownership } from '../common/ownership.js'
 import { contend, contendNow } from './waiting.js'
 import type { ContendOptions } from './line.js'
 
+/**
+ * The interface of everything that can be acquired: `Lock`, `SimpleLock`, both sides of a `ReadWriteLock`, `Semaphore`.
+ */
+export interface Lockable<
+  Handle extends LockHandle<Coordinator> = LockHandle,
+> extends AsyncDisposable {
+  /**
+   * Waits for the lock without limit. The lock is not re-entrant: a holder that acquires it again waits for itself.
+   *
+   * @throws `signal.reason` as soon as the signal is aborted. The znode of the call is then deleted.
+   * @throws ZooKeeperError `SESSION_EXPIRED`, `SESSION_CLOSED` or `REPLICA_FAILED` if the session ends first.
+   *   With the option `resume` of `join`, the call continues after an expiry.
+   */
+  acquire(options?: AcquireOptions): Promise<Handle>
+  /**
+   * Resolves with `undefined` if `acquire` would have to wait. Waits for the answer of the ensemble, but not for other
+   * holders. The result was true at some moment during the call.
+   */
+  tryAcquire(options?: AcquireOptions): Promise<Handle | undefined>
+  /**
+   * Acquires the lock, calls `run`, and releases the lock also if `run` throws.
+   *
+   * @returns The result of `run`, also if the lock was lost meanwhile. A warning reports that. `run` can see a loss by
+   *   `handle.lost` and `handle.held`.
+   */
+  with<T>(run: (handle: Handle) => T | Promise<T>, options?: AcquireOptions): Promise<T>
+}
+
+export interface AcquireOptions {
+  /** Aborts the wait for the lock. Has no effect once the lock is acquired. */
+  readonly signal?: AbortSignal | undefined
+}
+
 /** An acquired znode, and the session that owns it. */
-export interface Own extends Pick<OwnContender, 'path' | 'czxid'> {
+export interface HeldZnode extends Pick<OwnContender, 'path' | 'czxid'> {
   readonly session: Coordinator
 }
 
 /** A lock's algorithm. Its methods acquire the lock, and call `take` when the session certainly owns it. */
-export interface Contest {
-  contend<T>(session: Coordinator, signal: AbortSignal, take: (own: Own) => T): Promise<T>
+export interface LockAlgorithm {
+  contend<T>(session: Coordinator, signal: AbortSignal, take: (own: HeldZnode) => T): Promise<T>
   contendNow<T>(
     session: Coordinator,
     signal: AbortSignal,
-    take: (own: Own) => T,
+    take: (own: HeldZnode) => T,
   ): Promise<T | undefined>
 }
 
@@ -35,18 +68,18 @@ export interface Contest {
  * Wraps an acquired znode in an `Ownership`, which is released when the lock object is disposed of. The ownership may
  * already be lost when it is returned. Default of `token`: the znode's czxid.
  */
-export type Adopt = (own: Own, token?: number) => Ownership
+export type Adopt = (own: HeldZnode, token?: number) => Ownership
 
 /** Makes the handle that `acquire` returns. */
-type Shape<Handle> = (ownership: Ownership, adopt: Adopt) => Handle
+type MakeHandle<Handle> = (ownership: Ownership, adopt: Adopt) => Handle
 
 type Acquiring<T> = (session: Coordinator, signal: AbortSignal) => Promise<T>
 
 export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockable<Handle> {
   readonly path: string
   readonly #session: Coordinator
-  readonly #contest: Contest
-  readonly #shape: Shape<Handle>
+  readonly #algorithm: LockAlgorithm
+  readonly #makeHandle: MakeHandle<Handle>
   /** The ownerships that were acquired through this object and not released yet. */
   readonly #held = new Set<Ownership>()
   /** One for each call that waits. */
@@ -54,22 +87,27 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
   /** The error for all calls after the disposal. */
   #disposal: DOMException | undefined
 
-  constructor(session: Coordinator, path: string, contest: Contest, shape: Shape<Handle>) {
+  constructor(
+    session: Coordinator,
+    path: string,
+    algorithm: LockAlgorithm,
+    makeHandle: MakeHandle<Handle>,
+  ) {
     this.#session = session
     this.path = path
-    this.#contest = contest
-    this.#shape = shape
+    this.#algorithm = algorithm
+    this.#makeHandle = makeHandle
   }
 
   acquire(options?: AcquireOptions): Promise<Handle> {
     return this.#until(options, (session, signal) =>
-      this.#contest.contend(session, signal, this.#take),
+      this.#algorithm.contend(session, signal, this.#take),
     )
   }
 
   tryAcquire(options?: AcquireOptions): Promise<Handle | undefined> {
     return this.#until(options, (session, signal) =>
-      this.#contest.contendNow(session, signal, this.#take),
+      this.#algorithm.contendNow(session, signal, this.#take),
     )
   }
 
@@ -135,7 +173,7 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
     return ownership
   }
 
-  readonly #take = (own: Own): Handle => this.#shape(this.#adopt(own), this.#adopt)
+  readonly #take = (own: HeldZnode): Handle => this.#makeHandle(this.#adopt(own), this.#adopt)
 
   #until<T>(options: AcquireOptions | undefined, run: Acquiring<T>): Promise<T> {
     return quiet(this.#session, options?.signal, this.#acquire(options, run))
@@ -163,7 +201,7 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
   }
 }
 
-export function queued(queue: Omit<ContendOptions, 'session'>): Contest {
+export function queued(queue: Omit<ContendOptions, 'session'>): LockAlgorithm {
   // Node.js 20 takes microseconds for a field that follows a spread.
   const rulesIn = (session: Coordinator): ContendOptions => ({ session, ...queue })
   return {

@@ -3,7 +3,7 @@ import type { AnySession, DefaultSession } from '../../app/session/any-session.j
 import { oneAtATime } from './line.js'
 import { plainHandle, LockBase, queued } from './lock-base.js'
 import { checkPlace } from '../common/endings.js'
-import type { LockHandle } from './lock-handle.js'
+import type { LockHandle } from '../common/ownership.js'
 import { LOCK_LABELS } from '../common/contenders.js'
 import { LABEL } from '../common/znode-names.js'
 
@@ -29,7 +29,7 @@ export class Lock<S extends AnySession<S> = DefaultSession> extends LockBase<Loc
   /** Sends no request. */
   constructor(session: S, path: string) {
     checkPlace(session, path)
-    const contest = queued({ path, label: LABEL.lock, rule: RULE, sharesWrite: true })
-    super(session, path, contest, plainHandle)
+    const algorithm = queued({ path, label: LABEL.lock, rule: RULE, sharesWrite: true })
+    super(session, path, algorithm, plainHandle)
   }
 }

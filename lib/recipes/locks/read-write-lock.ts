@@ -8,10 +8,9 @@ import { leave } from '../common/entry.js'
 import { isWithoutReceipt } from '../common/session-life.js'
 import { plainHandle, LockBase, queued } from './lock-base.js'
 import { checkPlace } from '../common/endings.js'
-import type { Adopt } from './lock-base.js'
+import type { Adopt, Lockable } from './lock-base.js'
 import type { Rule } from './line.js'
-import type { Lockable, LockHandle } from './lock-handle.js'
-import type { Ownership } from '../common/ownership.js'
+import type { LockHandle, Ownership } from '../common/ownership.js'
 import { KAZOO_LABEL, LABEL } from '../common/znode-names.js'
 
 export const READ_WRITE_RULE: Rule = {

@@ -4,7 +4,7 @@ import type { AnySession, DefaultSession } from '../../app/session/any-session.j
 import type { Rule } from './line.js'
 import { plainHandle, LockBase, queued } from './lock-base.js'
 import { checkPlace } from '../common/endings.js'
-import type { LockHandle } from './lock-handle.js'
+import type { LockHandle } from '../common/ownership.js'
 import { LABEL } from '../common/znode-names.js'
 
 /**

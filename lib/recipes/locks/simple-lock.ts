@@ -9,8 +9,8 @@ import { leave } from '../common/entry.js'
 import { awaitAbsence } from '../common/wait-for.js'
 import { plainHandle, LockBase } from './lock-base.js'
 import { checkPlace } from '../common/endings.js'
-import type { Contest, Own } from './lock-base.js'
-import type { LockHandle } from './lock-handle.js'
+import type { LockAlgorithm, HeldZnode } from './lock-base.js'
+import type { LockHandle } from '../common/ownership.js'
 import { withParent } from '../common/parents.js'
 import { inTurn } from '../common/per-path.js'
 
@@ -31,11 +31,11 @@ export class SimpleLock<S extends AnySession<S> = DefaultSession> extends LockBa
   /** Sends no request. `path` is the znode itself. Missing ancestors are created later. */
   constructor(session: S, path: string) {
     checkPlace(session, path)
-    super(session, path, contest(path), plainHandle)
+    super(session, path, algorithm(path), plainHandle)
   }
 }
 
-function contest(path: string): Contest {
+function algorithm(path: string): LockAlgorithm {
   return {
     contend: async (session, signal, take) => {
       const first = await tryTake(session, path, signal, take)
@@ -53,7 +53,7 @@ async function wait<T>(
   session: Coordinator,
   path: string,
   signal: AbortSignal,
-  take: (own: Own) => T,
+  take: (own: HeldZnode) => T,
 ): Promise<{ readonly value: T }> {
   for (;;) {
     signal.throwIfAborted()
@@ -69,7 +69,7 @@ async function tryTake<T>(
   session: Coordinator,
   path: string,
   signal: AbortSignal,
-  take: (own: Own) => T,
+  take: (own: HeldZnode) => T,
 ): Promise<{ readonly value: T } | undefined> {
   for (;;) {
     signal.throwIfAborted()
@@ -90,13 +90,13 @@ async function tryCreate(
   session: Coordinator,
   path: string,
   signal: AbortSignal,
-): Promise<Own | undefined> {
+): Promise<HeldZnode | undefined> {
   return abortable(createOwn(session, path), signal, (made) => {
     if (made !== undefined) leave(session, path, made.czxid).catch(() => undefined)
   })
 }
 
-async function createOwn(session: Coordinator, path: string): Promise<Own | undefined> {
+async function createOwn(session: Coordinator, path: string): Promise<HeldZnode | undefined> {
   try {
     const { stat } = await withParent(session, parentOf(path), () =>
       session.patient.create(path, undefined, { ephemeral: true, stat: true }),

@@ -10,10 +10,8 @@ import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
 import { KeyRoom } from './key-room.js'
-import { splitRuns } from './key-runs.js'
-import { KeyTable } from './key-table.js'
-import type { OnChange, Row } from './key-table.js'
 import {
+  splitRuns,
   checkpointPath,
   listKeysZnodes,
   lockPath,
@@ -21,6 +19,8 @@ import {
   parseKeysName,
   readKeysZnode,
 } from './key-znodes.js'
+import { KeyTable } from './key-table.js'
+import type { OnChange, Row } from './key-table.js'
 import type { Answer, CommandBatch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
 import { notReady } from '../common/reads.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
@@ -31,7 +31,7 @@ const ZNODE_BYTES = 640
 const ANSWER_TIMEOUTS = 4
 
 /** An event of one of the znodes. */
-type Step = readonly [type: WatchEvent['type'], name: KeysName]
+type ZnodeEvent = readonly [type: WatchEvent['type'], name: KeysName]
 
 export class KeyCopy {
   table: KeyTable = new KeyTable()
@@ -61,7 +61,7 @@ export class KeyCopy {
   #access: readonly unknown[] = []
   #isRefreshDue = false
   /** The events that a client has not applied yet. */
-  #steps: Step[] = []
+  #events: ZnodeEvent[] = []
   /** The session in which a client has got its latest event. */
   #eventSession: Coordinator['id']
   readonly #expected = new Map<CommandBatch['seen'], Answer[]>()
@@ -90,7 +90,7 @@ export class KeyCopy {
       if (this.isLoaded) return this.table
       throw notReady(path)
     }
-    if (folder !== undefined && this.#steps.length > 0) this.#applySteps()
+    if (folder !== undefined && this.#events.length > 0) this.#applyEvents()
     if (this.#generation !== scope.state.generation) this.#readAll()
     return this.table
   }
@@ -177,7 +177,7 @@ export class KeyCopy {
     const name = parentOf(path) === folder ? parseKeysName(nameOf(path)) : undefined
     if (name?.kind !== kind) return
     if (isCopied) {
-      this.#steps.push([type, name])
+      this.#events.push([type, name])
       return this.refreshSoon()
     }
     if (type === 'NodeCreated') this.checkAccess()
@@ -200,15 +200,15 @@ export class KeyCopy {
   }
 
   /** A client can miss whole batches. It finds that out before it applies a later one. */
-  #applySteps(): void {
+  #applyEvents(): void {
     const { session, folder } = this.#place
-    const steps = this.#steps.filter(([, { role }]) => role !== 'lock')
-    this.#steps = []
+    const events = this.#events.filter(([, { role }]) => role !== 'lock')
+    this.#events = []
     this.checkAccess()
     if (this.#generation === undefined) return
     // The lock of a compaction may have come and gone.
     this.isCompacting = true
-    const isUsual = steps.sort(byUrgency).every(([type, name]) => {
+    const isUsual = events.sort(byUrgency).every(([type, name]) => {
       const isAhead =
         type === 'NodeCreated' && name.role === 'head' && name.position > this.position
       return !isAhead && this.#follow(type, name)
@@ -281,7 +281,7 @@ export class KeyCopy {
   #readAll(): void {
     const { session, path, folder } = this.#place
     const { generation, lastZxid } = session.scope.state
-    this.#steps = []
+    this.#events = []
     this.isLoaded = folder === undefined
     const names = listKeysZnodes(this.#place)
     const head = names.findLast(({ role }) => role === 'head')
@@ -357,11 +357,11 @@ export class KeyCopy {
 }
 
 /** New checkpoints come first, and new batches last. */
-function byUrgency(left: Step, right: Step): number {
+function byUrgency(left: ZnodeEvent, right: ZnodeEvent): number {
   return rankOf(left) - rankOf(right) || left[1].position - right[1].position
 }
 
-function rankOf([type, { role }]: Step): number {
+function rankOf([type, { role }]: ZnodeEvent): number {
   if (type !== 'NodeCreated') return 1
   return role === 'batch' ? 2 : 0
 }

@@ -21,7 +21,7 @@ import { maskError, nextNumberOf, readAcl, unlessLost } from './inherited-acl.js
 
 /** From about here on, a stat's 32 bits cannot tell the next sequence number. */
 const POSITION_MAX = 2 ** 31 - 2 ** 24
-/** A client that holds the lock gives up after its copy has caught up so often without showing one moment. */
+/** A client that holds the lock gives up after its copy has caught up this often without showing one moment. */
 const WAITS_MAX = 3
 /** A client leaves compactions to others for this long after they were too quick for it. */
 const OUTRUN_MS = 2000

@@ -17,8 +17,6 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 import type { KeyFolder } from './key-folder.js'
-import { joinRuns } from './key-runs.js'
-import type { Run } from './key-runs.js'
 import type { Command, Result, Stored } from './key-table.js'
 
 export type KeysKind = 'store' | 'limits'
@@ -196,4 +194,49 @@ export function readKeysZnode<T, R>(
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })
   }
+}
+
+/**
+ * Consecutive commands of one kind with the same options. A value is the field after the key. Runs make a batch smaller,
+ * and every process parses it faster.
+ */
+export type Run = readonly [
+  kind: Command[0],
+  keys: readonly string[],
+  values: readonly unknown[],
+  ...options: unknown[],
+]
+
+/** A command without such neighbours stays as it is. */
+function joinRuns(commands: readonly Command[]): (Command | Run)[] {
+  const items: (Command | Run)[] = []
+  for (let start = 0, end = 1; start < commands.length; start = end++) {
+    const first = commands[start]!
+    while (end < commands.length && areAlike(first, commands[end]!)) end += 1
+    items.push(end - start === 1 ? first : runOf(commands.slice(start, end)))
+  }
+  return items
+}
+
+export function splitRuns(items: readonly (Command | Run)[]): Command[] {
+  const commands: unknown[] = []
+  for (const item of items) {
+    const [kind, keys, values, first, second, third] = item as Run
+    if (typeof keys === 'string') commands.push(item)
+    else
+      for (let at = 0; at < keys.length; at++)
+        commands.push([kind, keys[at], values[at], first, second, third])
+  }
+  return commands as Command[]
+}
+
+function areAlike(left: Command, right: Command): boolean {
+  return (
+    left[0] === right[0] && left[3] === right[3] && left[4] === right[4] && left[5] === right[5]
+  )
+}
+
+function runOf(commands: readonly Command[]): Run {
+  const [kind, , , ...options] = commands[0]!
+  return [kind, commands.map((each) => each[1]), commands.map((each) => each[2]), ...options]
 }

@@ -11,7 +11,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { codeOf } from '../../core/base/kind.js'
 import { abortable } from '../common/requests.js'
 import { CopiedFeed } from './topic-copied-feed.js'
-import { feed } from './topic-feed.js'
+import { feed } from './topic-writes.js'
 import type { FeedCallbacks } from './topic-writes.js'
 import { fromLine } from './topic-messages.js'
 

@@ -4,6 +4,8 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { keptPath, subscribersPath } from './topic-messages.js'
+import { parentOf } from '../../core/protocol/path.js'
+import { observe } from '../common/persistent-watch.js'
 
 export interface FeedCallbacks {
   /** Gets the lines of one write. */
@@ -113,4 +115,50 @@ function report({ session, callbacks }: Reader, { path }: Write): void {
     if (codeOf(error) !== 'BAD_DATA') throw error
     callbacks.onGap('a write was not UTF-8')
   }
+}
+
+const SNAPSHOT = 'its replica has caught up by a snapshot'
+
+/**
+ * Reports every write that a replica applies after this call, while its txn is applied.
+ *
+ * @param path The znode of the messages.
+ * @returns A function that ends the reports. Idempotent.
+ */
+export function feed(session: Coordinator, path: string, callbacks: FeedCallbacks): () => void {
+  const { scope } = session
+  const { state } = scope
+  const position = (): Position | undefined => {
+    const znode = scope.peek(path)
+    return znode && { stat: znode.stat, created: znode.created, countedZxid: znode.stat.pzxid }
+  }
+  let last = position()
+  const read = (cause: string, isGap: boolean): void => {
+    // A state that has diverged must not be read. The snapshot that repairs it follows.
+    if (!scope.isReadable) return
+    const before = last
+    last = position()
+    reportWrites({ session, path, callbacks }, before, last, cause, isGap)
+  }
+  const onEvent = (): void => read('it could not read a write', false)
+  const onSnapshot = (sinceZxid: number): void => {
+    const isGap =
+      last === undefined
+        ? mayHaveExisted(session.whole, scope.toTreePath(path), sinceZxid)
+        : last.stat.czxid !== scope.peek(path)?.stat.czxid
+    read(SNAPSHOT, isGap)
+  }
+  const stop = observe(session, path, 'subtree', { onEvent, onEnd: callbacks.onEnd })
+  state.onSnapshot.add(onSnapshot)
+  return () => {
+    state.onSnapshot.delete(onSnapshot)
+    stop()
+  }
+}
+
+/** False if the nearest ancestor that exists has got and lost no child since that zxid. */
+function mayHaveExisted(whole: Coordinator, path: string, sinceZxid: number): boolean {
+  const parent = parentOf(path)
+  const stat = whole.scope.peek(parent)?.stat
+  return stat === undefined ? mayHaveExisted(whole, parent, sinceZxid) : stat.pzxid >= sinceZxid
 }

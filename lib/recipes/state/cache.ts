@@ -20,7 +20,7 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
-import { Backlog } from './backlog.js'
+import { UnreadChanges } from './unread-changes.js'
 import { checkPlace, quiet } from '../common/endings.js'
 import { notReady } from '../common/reads.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
@@ -83,7 +83,7 @@ export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = Defa
   /** Changes that a read found before the watch fired. Listeners get them when the watch fires. */
   readonly #pendingChanges = new Fifo<CacheChange<Decoded[E], S>>()
   readonly #watch: LiveWatch<CacheEvents<Decoded[E], S>>
-  readonly #backlog: Backlog
+  readonly #unread: UnreadChanges
   /** False on a client until it has read the subtree. */
   #isLoaded = false
 
@@ -108,7 +108,7 @@ export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = Defa
     super(watch)
     this.#watch = watch
     this.#encoding = options?.encoding
-    this.#backlog = new Backlog(path)
+    this.#unread = new UnreadChanges(path)
     this.#catchUp()
   }
 
@@ -158,7 +158,7 @@ export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = Defa
     const syncing = this.#session.patient.sync(this.path, options).then(() => {
       this.#catchUp()
       // A session that is closing still answers the sync, but no longer lets the cache read.
-      if (this.#backlog.isReset) this.#session.scope.checkOpen()
+      if (this.#unread.isReset) this.#session.scope.checkOpen()
       return this
     })
     return quiet(this.#session, options?.signal, syncing)
@@ -201,7 +201,7 @@ export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = Defa
       this.#update(path)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
-      this.#backlog.reset()
+      this.#unread.reset()
     }
   }
 
@@ -215,7 +215,7 @@ export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = Defa
   #catchUp(): void {
     const { mirror } = this.#watch
     if (!this.#watch.isLive || !mirror.isLoaded) return
-    const paths = this.#backlog.take(this.#session, mirror)
+    const paths = this.#unread.take(this.#session, mirror)
     if (!this.#isLoaded) {
       this.#isLoaded = true
       this.#compareAll()
@@ -235,7 +235,7 @@ export class Cache<E extends Encoding = 'buffer', S extends AnySession<S> = Defa
       for (const path of there) this.#update(path)
     } catch {
       // Reads fail while the replica has diverged or the session is ending. Keep the last known entries.
-      this.#backlog.reset()
+      this.#unread.reset()
     }
   }
 

@@ -6,7 +6,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { isSameData } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { Backlog } from './backlog.js'
+import { UnreadChanges } from './unread-changes.js'
 
 /** The values by name. */
 export type ConfigValues = Readonly<Record<string, unknown>>
@@ -20,7 +20,7 @@ export interface Layout {
   readonly ready: string | undefined
 }
 
-interface Entry {
+interface ParsedValue {
   readonly value: unknown
   readonly stat: Stat
 }
@@ -32,9 +32,9 @@ export function namesOf(session: Coordinator, { path, reserved }: Layout): strin
 
 export class ConfigCopy {
   readonly #layout: Layout
-  readonly #backlog: Backlog
+  readonly #unread: UnreadChanges
   /** `undefined` until there have been complete values. */
-  #entries: Map<string, Entry> | undefined
+  #entries: Map<string, ParsedValue> | undefined
   /** The entries as one object. It is made when somebody reads it, because that takes time for each name. */
   #values: ConfigValues | undefined
   /** The names that must be read again; `undefined` stands for all. */
@@ -45,7 +45,7 @@ export class ConfigCopy {
 
   constructor(layout: Layout) {
     this.#layout = layout
-    this.#backlog = new Backlog(layout.path)
+    this.#unread = new UnreadChanges(layout.path)
   }
 
   get values(): ConfigValues | undefined {
@@ -63,7 +63,7 @@ export class ConfigCopy {
    */
   update(session: Coordinator, mirror: Mirror): boolean {
     const { path, reserved, ready } = this.#layout
-    const paths = this.#backlog.take(session, mirror)
+    const paths = this.#unread.take(session, mirror)
     if (paths === undefined) this.#stale = undefined
     for (const changed of paths ?? []) {
       const isValue = changed !== path && parentOf(changed) === path
@@ -86,7 +86,7 @@ export class ConfigCopy {
     return changed && [...changed]
   }
 
-  #store(read: readonly (readonly [name: string, entry: Entry | undefined])[]): void {
+  #store(read: readonly (readonly [name: string, entry: ParsedValue | undefined])[]): void {
     if (this.#entries === undefined) this.#changed = new Set()
     const entries = (this.#entries ??= new Map())
     for (const [name, entry] of read) {
@@ -99,7 +99,7 @@ export class ConfigCopy {
   }
 
   /** Returns the known entry if it is still right. */
-  #read(session: Coordinator, name: string): Entry | undefined {
+  #read(session: Coordinator, name: string): ParsedValue | undefined {
     const path = joinPath(this.#layout.path, name)
     const stat = session.local.existsSync(path)
     if (stat === null) return undefined

@@ -1,12 +1,11 @@
 /** One connection with promises, for tests that choose each request and each server themselves. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ClientError, connectionLoss, refusalOf } from '../../../lib/client/link/client-error.js'
-import { LINK_CLOCK } from '../../../lib/client/link/clock.js'
+import { LINK_CLOCK, TCP } from '../../../lib/client/link/network.js'
 import { Connection } from '../../../lib/client/link/connection.js'
 import type { Sendable } from '../../../lib/client/link/connection.js'
 import { authRequestOf } from '../../../lib/client/link/credentials.js'
 import type { Askable, Credential } from '../../../lib/client/link/link.js'
-import { TCP } from '../../../lib/client/link/network.js'
 import type { Answer } from '../../../lib/cli/source/server-session.js'
 import type { Long } from '../../../lib/shell/jute/long.js'
 import type { Notification, Reply } from '../../../lib/shell/jute/replies.js'

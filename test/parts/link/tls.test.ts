@@ -1,8 +1,7 @@
 // A link with TLS checks the name of its server, and shows its own certificate.
 import anyTest, { type TestFn } from 'ava'
-import { LINK_CLOCK } from '../../../lib/client/link/clock.js'
+import { LINK_CLOCK, networkOf } from '../../../lib/client/link/network.js'
 import { Link } from '../../../lib/client/link/link.js'
-import { networkOf } from '../../../lib/client/link/network.js'
 import type { Network } from '../../../lib/client/link/network.js'
 import { FakeSessions } from '../gateway/fake-sessions.js'
 import { gatewayOver } from '../gateway/support.js'

@@ -39,9 +39,9 @@ export function roundOf(session: Coordinator, path: string): Round {
   })
 }
 
-const lobbies = new PerPath<Lobby>()
+const all = new PerPath<WaitingMembers>()
 
-export class Lobby {
+export class WaitingMembers {
   readonly #session: Coordinator
   readonly #path: string
   readonly #size: number
@@ -57,9 +57,9 @@ export class Lobby {
     this.#size = size
   }
 
-  /** Later calls return the same lobby while a member follows it. */
-  static of(session: Coordinator, path: string, size: number): Lobby {
-    return lobbies.get(session, path, String(size)) ?? new Lobby(session, path, size)
+  /** Later calls return the same object while a member follows it. */
+  static of(session: Coordinator, path: string, size: number): WaitingMembers {
+    return all.get(session, path, String(size)) ?? new WaitingMembers(session, path, size)
   }
 
   /** Returns the members with which a round can begin now, in the order of their arrival. */
@@ -88,7 +88,7 @@ export class Lobby {
 
   #open(): void {
     this.#stops = [
-      lobbies.set(this.#session, this.#path, this, String(this.#size)),
+      all.set(this.#session, this.#path, this, String(this.#size)),
       observe(this.#session, this.#path, EXTENT, {
         onEvent: (event) => {
           for (const name of this.#concerned(event)) this.#followers.get(name)?.()

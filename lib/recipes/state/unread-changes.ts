@@ -7,7 +7,7 @@
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Firing, Mirror } from '../../app/session/mirror.js'
 
-export class Backlog {
+export class UnreadChanges {
   readonly #path: string
   /** While all of these stay the same, the watch reports every change. */
   #basis: readonly unknown[] = []
