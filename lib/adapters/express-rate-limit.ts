@@ -1,6 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/adapters/express-rate-limit`: one count of hits for all processes. */
-import { dateOf } from '../app/session/port.js'
+import { dateOf } from '../recipes/common/date.js'
 import { Hits } from './hits.js'
 import type { HitsOptions, Window } from './hits.js'
 import { libraryNow } from './peer.js'

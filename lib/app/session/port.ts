@@ -28,8 +28,3 @@ export interface Clock {
   /** Cancels the timer. Ignores one that has fired. */
   clearTimer(timer: TimerHandle): void
 }
-
-/** Converts a time to a `Date`. Does not read the machine's clock, because a session can have virtual time. */
-export function dateOf(time: number | string): Date {
-  return new Date(time)
-}

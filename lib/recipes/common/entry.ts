@@ -175,7 +175,7 @@ function isOwnName({ id }: Coordinator, path: string): boolean {
   return nameOf(path).startsWith(`${id}-`)
 }
 
-/** Like `leave`, but the calls of one turn share a write. Later requests of the session may overtake it. */
+/** Like `leave`, but concurrent calls share a write. Later requests of the session may overtake it. */
 export function leaveTogether(session: Coordinator, path: string, czxid: number): Promise<void> {
   if (!session.hasWholeTree || !isOwnName(session, path)) return leave(session, path, czxid)
   return new Promise((resolve) => {

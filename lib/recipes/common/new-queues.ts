@@ -1,6 +1,6 @@
 /**
  * Creates many queues of contenders at little cost, as locks with a key in their path need it. One multi creates the
- * containers of one turn, each with its first contender.
+ * containers of concurrent calls, each with its first contender.
  *
  * Those contenders have the same czxid. No two of them are in one queue, so the tokens of each queue still grow.
  */

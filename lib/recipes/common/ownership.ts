@@ -114,7 +114,7 @@ export class Ownership implements LockHandle<Coordinator> {
     return this.#leave()
   }
 
-  /** Like `release`, for a caller that sends nothing before the result. The calls of one turn share a write. */
+  /** Like `release`, for a caller that sends nothing before the result. Concurrent calls share a write. */
   releaseTogether(): Promise<void> {
     this.surrender()
     return this.#leave(leaveTogether)

@@ -1,5 +1,5 @@
 /**
- * Lets the calls of one turn share a multi. A txn costs every replica more than an operation does.
+ * Lets concurrent calls share a multi. A txn costs every replica more than an operation does.
  *
  * The multi is sent in a microtask, so other requests of the session can overtake it. If one of its operations fails,
  * all do. Each call then sends its own request, and gets its own error.

@@ -13,7 +13,7 @@ import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { translate, warningFor } from './cron-dialects.js'
 import { DAY_MS, TimeZone } from './time-zone.js'
-import { dateOf } from '../../app/session/port.js'
+import { dateOf } from '../common/date.js'
 
 const SECOND_MS = 1000
 

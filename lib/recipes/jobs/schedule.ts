@@ -21,7 +21,7 @@ import { endless } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { checkJob, runInTurn } from './singleton.js'
 import type { SingletonRun, Turn } from './singleton.js'
-import { dateOf } from '../../app/session/port.js'
+import { dateOf } from '../common/date.js'
 import { sleep } from '../common/wait-for.js'
 
 /**

@@ -4,7 +4,7 @@
  * The times are stored as ranges and not as one latest time, because a wall clock may have been ahead for a while. Some
  * times then had their run early and are settled, while times before them are not.
  */
-import { dateOf } from '../../app/session/port.js'
+import { dateOf } from '../common/date.js'
 import type { Cron } from './cron.js'
 
 /** Two times in ms since 1970. Both belong to the range. */

@@ -124,7 +124,7 @@ export class RateLimiter {
     return attempt(() => {
       checkTimeoutOptions(options)
       const shared = this.#keys()
-      this.#readerCount ??= shared.addReader()
+      if (this.#readerCount === undefined) this.#readerCount = shared.addReader()
       return shared.writes.submit(SYNC, () => this, options)
     })
   }

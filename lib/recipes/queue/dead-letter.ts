@@ -12,7 +12,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
 import { fetchChildren, fetchZnode } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
-import { dateOf } from '../../app/session/port.js'
+import { dateOf } from '../common/date.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
 
 interface Failure {

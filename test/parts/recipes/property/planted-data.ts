@@ -6,15 +6,15 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'backlog-ignored',
     recipe: 'cache',
     bug: 'the size and the iteration of a cache lack the txn whose watches are firing',
-    file: 'state/backlog.js',
-    edits: [['if (!isNew || firing.length === 0)', 'if (true)']],
+    file: 'state/unread-changes.js',
+    edits: [['if (!isNew)', 'if (true)']],
   },
   {
     name: 'get-what-was-told',
     recipe: 'cache',
     bug: 'a cache returns the entry from its last event instead of the current state',
     file: 'state/cache.js',
-    edits: [['if (this.#isLive && this.#covers(path))', 'if (false)']],
+    edits: [['if (this.#watch.isLive && this.#covers(path))', 'if (false)']],
   },
   {
     name: 'leaving-untold',
@@ -86,7 +86,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'one-missing',
     recipe: 'double-barrier',
     bug: 'a round begins with one member too few',
-    file: 'groups/lobby.js',
+    file: 'groups/waiting-members.js',
     edits: [
       ['numChildren ?? 0) < this.#size', 'numChildren ?? 0) < this.#size - 1'],
       ['if (waiting.length < this.#size)', 'if (waiting.length < this.#size - 1)'],
@@ -103,7 +103,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'next-round-early',
     recipe: 'double-barrier',
     bug: 'a round begins before the members of the previous round have left',
-    file: 'groups/lobby.js',
+    file: 'groups/waiting-members.js',
     edits: [['.members.some(isThere))', '.members.length < 0)']],
   },
   {
@@ -195,14 +195,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     edits: [['if (made !== undefined)', 'if (made !== undefined && session.hasWholeTree)']],
   },
   {
-    name: 'client-ignores-log',
+    name: 'log-ignored',
     recipe: 'rate-limiter',
-    bug: 'a client counts only its own permits',
+    bug: 'a process counts only its own permits',
     file: 'limits/permit-stock.js',
     edits: [
       [
-        'this.#window.look(stored);',
-        'this.#window.look(fetched ? { ...stored, batches: stored.batches.filter((one) => this.#contains(one)) } : stored);',
+        'this.#window.count(stored);',
+        'this.#window.count({ ...stored, batches: stored.batches.filter((one) => this.#contains(one)) });',
       ],
     ],
   },
@@ -270,14 +270,14 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'followed-no-more',
     recipe: 'next-session',
     bug: 'watches are not set again in the next session',
-    file: 'common/resuming-watch.js',
+    file: 'state/live-object.js',
     edits: [['this.#watch(next);', '']],
   },
   {
     name: 'member-no-more',
     recipe: 'next-session',
     bug: 'a member does not rejoin after its session has expired',
-    file: 'groups/persistent-membership.js',
+    file: 'groups/membership.js',
     edits: [['this.#renewing = this.#renew(session, own);', '']],
   },
   {
@@ -317,8 +317,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     bug: 'a process believes its wall clock although its previous look contradicts it',
     file: 'limits/permit-window.js',
     edits: [
-      ['now - this.#lookedAt <= RECENT_MS', 'false'],
-      ['Math.max(now - ageMs, this.#lookedAt)', 'now - ageMs'],
+      ['now - this.#readAt <= RECENT_MS', 'false'],
+      ['Math.max(now - ageMs, this.#readAt)', 'now - ageMs'],
     ],
   },
   {

@@ -73,15 +73,15 @@ export const PLANTED: readonly PlantedBug[] = [
     name: 'abort-leaves-watch',
     recipe: 'lock',
     bug: 'a wait leaves its watch',
-    file: 'locks/waiting.js',
-    edits: [['this.#line?.release();', '']],
+    file: 'locks/local-line.js',
+    edits: [['this.#release?.();', '']],
   },
   {
     name: 'turn-without-lease',
     recipe: 'lock',
     bug: 'a contender whose turn comes during a lapse of its lease does not check again afterwards',
-    file: 'locks/waiting.js',
-    edits: [[', onAliveChange(session, check));', ');']],
+    file: 'common/wait-for.js',
+    edits: [['stops.push(onAliveChange(session, wake));', '']],
   },
   {
     name: 'shared-release-lost',
@@ -152,7 +152,7 @@ export const PLANTED: readonly PlantedBug[] = [
     recipe: 'semaphore',
     bug: 'a contender for a permit is not woken',
     file: 'locks/line.js',
-    edits: [['[...gone, ...this.#admit()]', '(this.#admit(), gone)']],
+    edits: [['names.push(next.name);', '']],
   },
   {
     name: 'simple-abort-leaves-znode',
@@ -165,15 +165,15 @@ export const PLANTED: readonly PlantedBug[] = [
     name: 'simple-watch-left',
     recipe: 'simple-lock',
     bug: 'a wait that ends leaves its watch',
-    file: 'common/await-state.js',
-    edits: [['stop();\n', '\n']],
+    file: 'common/wait-for.js',
+    edits: [['stops.push(waker(wake));', 'waker(wake);']],
   },
   {
     name: 'client-trusts-old-listing',
     recipe: 'lock',
     bug: 'a client’s contender that its listing does not show yet has its turn',
     file: 'locks/listed-line.js',
-    edits: [['sequence === 0 && check === undefined', 'this.#present.size === 0']],
+    edits: [['sequence === 0 && check === undefined', 'this.#line.present.size === 0']],
   },
   {
     name: 'client-misses-downgrade',
@@ -195,7 +195,7 @@ export const PLANTED: readonly PlantedBug[] = [
     bug: 'a client does not list the candidates again when its blocker has left',
     file: 'locks/listed-line.js',
     edits: [
-      ['waiting > 0 && this.#wakers.size === waiting', 'false'],
+      ['waiting > 0 && wakers.size === waiting', 'false'],
       [
         "codeOf(error) === 'NO_NODE' || codeOf(error) === 'CONNECTION_LOSS')\n            return void this.#read();",
         "codeOf(error) === 'NO_NODE') return;",
