@@ -16,14 +16,14 @@ export abstract class BufferedIterator<T> implements AsyncIterableIterator<T, un
   #end: End
 
   /** If true, the iterator takes no more values. */
-  protected get isOver(): boolean {
+  get isOver(): boolean {
     return this.#isOver
   }
 
   protected abstract get isEmpty(): boolean
 
   /** Removes the first item of the buffer. Returns `undefined` if that item is no value. */
-  protected abstract take(): { readonly value: T } | undefined
+  protected abstract takeNext(): { readonly value: T } | undefined
 
   protected abstract clear(): void
 
@@ -72,7 +72,7 @@ export abstract class BufferedIterator<T> implements AsyncIterableIterator<T, un
   protected deliver(): void {
     while (this.#waiting.length > 0) {
       if (!this.isEmpty) {
-        const next = this.take()
+        const next = this.takeNext()
         if (next !== undefined) this.#waiting.shift()?.resolve({ value: next.value, done: false })
       } else if (this.#isOver) {
         const [answer, end] = [this.#waiting.shift(), this.#end]

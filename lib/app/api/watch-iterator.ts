@@ -23,7 +23,7 @@ export class WatchIterator extends BufferedIterator<WatchEvent> {
     return this.#buffer.length === 0
   }
 
-  protected take(): { readonly value: WatchEvent } {
+  protected takeNext(): { readonly value: WatchEvent } {
     return { value: this.#buffer.shift()! }
   }
 

@@ -5,7 +5,7 @@
 import { microtask } from '../api/microtask.js'
 
 export class HeldWrites {
-  /** The write that collects the calls of this microtask. It is younger than all of `#held`. */
+  /** The write that collects the calls of this microtask. Its calls came after those of all writes in `#held`. */
   #collecting: (() => void) | undefined
   /** The writes that may wait for longer. They have no order among them. */
   #held = new Set<() => void>()

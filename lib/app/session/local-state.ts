@@ -35,7 +35,7 @@ export class LocalState {
   /** Counts how often `tree` was replaced. */
   generation = 0
   readonly watches: WatchTable<Watcher>
-  /** Stands for every mirror of a replica. */
+  /** A replica has the whole tree, so its `mirror` always returns this object. */
   readonly mirror: WholeTree = new WholeTree()
   /** The bytes of this thread's heap that the state and the watches can take. */
   heapBytes: number = Infinity

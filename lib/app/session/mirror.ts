@@ -27,7 +27,7 @@ export const WATCH_MODES: Readonly<Record<Extent, readonly WatchMode[]>> = {
   atomicSubtree: ['persistentRecursive'],
 }
 
-/** No function is called during a call of the recipe. A replica calls only `onEvent`, and only for `follow`. */
+/** These functions are never called during a call to the session. A replica calls only `onEvent`, and only for `follow`. */
 export interface MirrorListener {
   /**
    * Reports a change of the copy within the extent, after the copy has it. The first loading has no events.

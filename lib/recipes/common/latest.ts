@@ -78,7 +78,7 @@ export class LatestIterator<T> extends BufferedIterator<T> {
     return this.#next === undefined
   }
 
-  protected take(): { readonly value: T } | undefined {
+  protected takeNext(): { readonly value: T } | undefined {
     this.#taken = this.#next
     this.clear()
     return this.#taken

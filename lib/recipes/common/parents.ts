@@ -29,6 +29,9 @@ export interface ParentOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+/** Resolves when the missing parents were created. */
+type AwaitParents = () => Promise<unknown>
+
 /** The creates that are on their way. Concurrent calls share them. */
 const creating = new PerPath<Promise<unknown>>()
 
@@ -44,24 +47,29 @@ export function withParent<T>(
   request: () => Promise<T>,
   options: ParentOptions = {},
 ): Promise<T> {
-  return withParents(session, () => createParent(session, parent, options), request, options.signal)
+  const create = (): Promise<unknown>[] => createParent(session, parent, options)
+  const prepare = (): AwaitParents => {
+    // An empty lasting parent must not overtake a concurrent call that creates the same znode with data.
+    if (options.lifetime === 'lasting') return () => Promise.all(create())
+    return prepareParents(session, create)
+  }
+  return withParents(prepare, request, options.signal)
 }
 
 /**
  * Like `withParent`, for any number of parents.
  *
- * @param create Calls `createParent` for each.
+ * @param prepare Called before each attempt, such as `prepareParents`.
  * @param isParentMissing Tells whether a missing parent has caused that `NO_NODE`.
  */
 export async function withParents<T>(
-  session: Coordinator,
-  create: () => Promise<unknown>[],
+  prepare: () => AwaitParents,
   request: () => Promise<T>,
   signal?: AbortSignal,
   isParentMissing?: (error: unknown) => boolean,
 ): Promise<T> {
   for (;;) {
-    const awaitParents = prepareParents(session, create)
+    const awaitParents = prepare()
     try {
       return await request()
     } catch (error) {
@@ -75,12 +83,12 @@ export async function withParents<T>(
  * A replica knows the missing parents, and sends their creates now. So they share a round trip with the next request.
  * A client looks for them only after a request has missed one.
  *
- * @returns The function to call in that case. It resolves when the parents were created.
+ * @returns The function to call in that case.
  */
 export function prepareParents(
   session: Coordinator,
   create: () => Promise<unknown>[],
-): () => Promise<unknown> {
+): AwaitParents {
   const sent = session.hasWholeTree ? create() : undefined
   return () => Promise.all(sent ?? create())
 }

@@ -51,7 +51,7 @@ export class PerPath<T> {
 /** Counts the users of a shared object, and ends that object after the last one. */
 export class Users {
   count = 0
-  /** The object waits this long for a new user. If that is not 0, it must call `end` when its session ends. */
+  /** The time to wait for a new user. An object that sets this field must call `end` when its session ends. */
   lingerMs = 0
   readonly #clock: Clock
   #onEnd: (() => void) | undefined

@@ -78,7 +78,26 @@ export async function fetchZnode(
   signal?: AbortSignal,
 ): Promise<Znode | undefined> {
   if (!session.hasWholeTree) return session.patient.getData(path, { signal }).catch(unlessGone)
-  return session.local.existsSync(path) === null ? undefined : session.local.getDataSync(path)
+  return znodeOf(session, path)
+}
+
+/**
+ * Calls `write` with the result of `fetchZnode`. A replica does that before it returns, so the write keeps its place among
+ * the requests of the session.
+ */
+export function withZnode<T>(
+  session: Coordinator,
+  path: string,
+  signal: AbortSignal | undefined,
+  write: (found: Znode | undefined) => Promise<T>,
+): Promise<T> {
+  return session.hasWholeTree
+    ? write(znodeOf(session, path))
+    : fetchZnode(session, path, signal).then(write)
+}
+
+function znodeOf({ local }: Coordinator, path: string): Znode | undefined {
+  return local.existsSync(path) === null ? undefined : local.getDataSync(path)
 }
 
 /** Resolves with no names if the znode does not exist. */

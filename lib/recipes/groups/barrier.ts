@@ -110,7 +110,7 @@ export class Barrier {
     if (stat === null) return false
     if (ephemeral === true || stat.ephemeralOwner === 0) return true
     try {
-      // Without the check, a client could take a second replacement for an opening (`wasOpenBetween`).
+      // Without the check, a client could mistake a second replacement for an opening (`wasOpenBetween`).
       const ops = [
         checkSameZnode(this.path, stat.czxid),
         op.delete(this.path),

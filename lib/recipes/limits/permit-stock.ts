@@ -9,6 +9,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { parentOf } from '../../core/protocol/path.js'
 import type { Clock } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { fetchTexts } from '../common/reads.js'
 import { LeaderTiming } from './leader-timing.js'
 import { failedOp } from '../common/multis.js'
@@ -122,8 +123,15 @@ export class PermitStock {
 
   async fetch(session: Coordinator): Promise<Found> {
     const paths = this.#paths
-    const [own, log, first] = await fetchTexts(session.whole, [paths.own, paths.log, paths.first])
-    return { own, log, first: first?.stat }
+    try {
+      const [own, log, first] = await fetchTexts(session.whole, [paths.own, paths.log, paths.first])
+      return { own, log, first: first?.stat }
+    } catch (error) {
+      if (codeOf(error) !== 'NO_AUTH' || (error as ZooKeeperError).path !== paths.own) throw error
+      // The caller knows the path in its namespace.
+      const { path } = this.#rate
+      throw new ZooKeeperError('NO_AUTH', `no permission to read ${path}`, { path })
+    }
   }
 
   /** Counts the permits in the znodes, without the unused ones of this process. */

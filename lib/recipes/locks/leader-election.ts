@@ -189,7 +189,7 @@ export class LeaderElection<S extends AnySession<S> = DefaultSession> {
     }
     const refresh = (): void => {
       try {
-        iterator.push(following.read())
+        if (!iterator.isOver) iterator.push(following.read())
       } catch (error) {
         // CONNECTION_LOSS: a diverged replica is being repaired, or a client has not read the leader yet. A call follows.
         if (codeOf(error) !== 'CONNECTION_LOSS') iterator.end({ reason: error })

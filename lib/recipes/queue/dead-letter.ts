@@ -10,7 +10,7 @@ import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
-import { fetchChildren, fetchZnode } from '../common/reads.js'
+import { fetchChildren, fetchZnode, withZnode } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { dateOf } from '../common/date.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
@@ -61,10 +61,11 @@ export class DeadLetter {
     const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
     assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
     const { path } = this
-    const found = await fetchZnode(this.#session, path)
-    if (found === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
-    const anew = itemCreation(this.#queue, item, found.data, found.stat.czxid)
-    await multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
+    await withZnode(this.#session, path, undefined, (found) => {
+      if (found === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
+      const anew = itemCreation(this.#queue, item, found.data, found.stat.czxid)
+      return multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
+    })
   }
 
   /** @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before. */

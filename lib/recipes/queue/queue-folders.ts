@@ -13,7 +13,7 @@ import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { failedOp } from '../common/multis.js'
-import { createParent, withParents } from '../common/parents.js'
+import { createParent, prepareParents, withParents } from '../common/parents.js'
 import { ITEMS, folderOf, itemLabel } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
 
@@ -47,8 +47,7 @@ export function multiInFolders(
 ): Promise<OperationResult<Coordinator['id']>[]> {
   const create = isTemporary ? createParent : createLasting
   return withParents(
-    session,
-    () => foldersOf(ops).flatMap((path) => create(session, path)),
+    () => prepareParents(session, () => foldersOf(ops).flatMap((path) => create(session, path))),
     () => session.patient.multi(ops),
     undefined,
     (error) => failedOp(ops, error)?.kind === 'create',

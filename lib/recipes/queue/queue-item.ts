@@ -5,6 +5,7 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
+import { peekStat } from '../common/reads.js'
 import { deadLetterOps } from './dead-letter.js'
 import { leave } from '../common/entry.js'
 import { Ownership } from '../common/ownership.js'
@@ -102,6 +103,13 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.#controller().signal
   }
 
+  /** Returns the newest data of the znode that this process knows. Used only by `Queue`. */
+  storedData(): Buffer {
+    const { stored, claim, czxid } = this.place
+    const isKnown = peekStat(claim.session, this.path)?.czxid === czxid
+    return isKnown ? claim.session.local.getDataSync(this.path).data : stored
+  }
+
   /** Calls `callback` when the item is lost. Used only by `Queue`. */
   onLost(callback: (reason: unknown) => void): void {
     const { lost } = this.#ownership
@@ -168,7 +176,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const { queue, item } = this.place.claim
     if (!this.held) throw this.#ownership.whyNotHeld()
     const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
-    await this.#settle(deadLetterOps(path, this.place.stored, error, this.attempt))
+    await this.#settle(deadLetterOps(path, this.storedData(), error, this.attempt))
   }
 
   /** Unlocks the item, unless `done` was called. */

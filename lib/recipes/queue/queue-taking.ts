@@ -10,7 +10,7 @@ import type { Claim } from './queue-index.js'
 import { QueueItem } from './queue-item.js'
 import { Mark } from './queue-mark.js'
 import { abortable } from '../common/requests.js'
-import { fetchZnode } from '../common/reads.js'
+import { fetchZnode, withZnode } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { historyIn } from './retries.js'
 import { LOCKS } from '../common/znode-names.js'
@@ -30,14 +30,15 @@ interface Locked {
 export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buffer | undefined> {
   const { session, item } = claim
   try {
-    const found = await fetchZnode(session, item.path, signal)
-    if (found !== undefined)
-      await session.patient.multi([
-        checkSameZnode(item.path, found.stat.czxid),
-        op.delete(item.path),
-      ])
-    claim.report(found !== undefined)
-    return found?.data
+    return await withZnode(session, item.path, signal, async (found) => {
+      if (found !== undefined)
+        await session.patient.multi([
+          checkSameZnode(item.path, found.stat.czxid),
+          op.delete(item.path),
+        ])
+      claim.report(found !== undefined)
+      return found?.data
+    })
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE') throw error
     claim.report(false)

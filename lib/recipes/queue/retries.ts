@@ -171,11 +171,12 @@ export class Retries {
   }
 
   async #count(item: QueueItem<Coordinator>): Promise<void> {
-    const { lock, mark, stored } = item.place
+    const { lock, mark } = item.place
+    const data = item.storedData()
     await mark.removeWith((unmarking) =>
       this.#session.patient.multi([
         checkSameZnode(lock, item.place.token),
-        op.setData(item.path, stored),
+        op.setData(item.path, data),
         ...unmarking,
       ]),
     )

@@ -172,7 +172,7 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
   ])
 }
 
-/** Sends a multi that does not submit the calls which wait for the compaction. */
+/** Sends a multi ahead of the store's calls, which must go on waiting for the compaction. */
 function send({ session }: KeysPlace, ops: readonly Op[]): ReturnType<Coordinator['multi']> {
   return session.scope.held.overtake(() => session.multi(ops))
 }

@@ -214,8 +214,8 @@ export class KeyRoom {
 
   /** Returns the limit for new keys, of a share that all sets have together. */
   #limitOf(share: number, { all, evicting }: Sum, ownBytes: number): number {
-    // By `OWN_SHARE`, a set that does not evict needs free room of half its size. A set that evicts leaves it three
-    // quarters, so that it can grow.
+    // By `OWN_SHARE`, a set that does not evict needs free room of half its size. A set that evicts leaves room for
+    // three quarters of that size, so that the other set can grow.
     const spare = this.#evicts ? 0.75 * (all - evicting) : 0
     const least = this.#evicts ? EVICTING_SHARE_MIN * share : BYTES_MIN
     const limit = OWN_SHARE * (share - (all - ownBytes) - spare)

@@ -46,7 +46,7 @@ export function checkKey(key: unknown): asserts key is string {
 
 /**
  * Counts the objects that may read the keys synchronously. A client keeps its copy for them. Programs need not close such
- * an object. So only these objects hold the count, and it disappears when they have been collected.
+ * an object. So `SharedKeys` holds the count weakly: it disappears when all readers have been garbage-collected.
  */
 export interface ReaderCount {
   readers: number

@@ -113,7 +113,7 @@ export class TopicSubscription<T> extends BufferedIterator<T> implements Subscri
     return this.#buffer.length === 0
   }
 
-  protected take(): { readonly value: T } | undefined {
+  protected takeNext(): { readonly value: T } | undefined {
     const lines = this.#buffer.first
     if (typeof lines !== 'string') return this.#report(this.#buffer.shift() as ZooKeeperError)
     const found = lines.indexOf('\n', this.#offset)

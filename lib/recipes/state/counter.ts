@@ -20,7 +20,7 @@ import type { Stat } from '../common/persistent-watch.js'
 import { maskError } from '../sharing/inherited-acl.js'
 import { callCounter } from './counter-calls.js'
 import type { Addition, Attempt, CounterZnode } from './counter-calls.js'
-import { addThroughQueue, fetchIsShared, writersOf } from './shared-number.js'
+import { addThroughQueue, fetchIsShared, isShared, writersOf } from './shared-number.js'
 import type { Count } from './shared-number.js'
 
 /** An empty string counts as 0, because another program may create the znode without data. */
@@ -47,7 +47,7 @@ export class Counter {
   readonly #session: Coordinator
   readonly #znode: CounterZnode
   #mirror: Mirror | undefined
-  /** The stat at the latest read. It names the queue of additions. */
+  /** On a client: the stat at the latest read. It names the queue of additions. */
   #seen: Stat | undefined
   /** On a client: the latest answer about the znode's ACL. */
   #asked: { readonly acl: readonly Acl[]; readonly stat: Stat } | undefined
@@ -154,10 +154,12 @@ export class Counter {
     first: AbortSignal | undefined,
   ): Promise<Attempt> {
     const session = this.#session
-    const count = await this.#fetch(first)
+    // A replica must not await before its write, or later requests of the session would overtake that.
+    const fetched = session.hasWholeTree ? undefined : await this.#fetch(first)
+    const count = fetched ?? this.#read()
     const { stat } = count
     if (stat === null) return this.#addAlone(count, choose)
-    const isWanted = last === 'overtaken' || count.isShared
+    const isWanted = last === 'overtaken' || (fetched?.isShared ?? isShared(session, stat))
     if (!isWanted || last === 'unqueued') return this.#addAlone(count, choose)
     const acl = await this.#aclOf(stat, first)
     if (acl === undefined) return undefined
@@ -201,7 +203,7 @@ export class Counter {
     return this.#parse(textOf(this.#session, this.path))
   }
 
-  /** Reads the znode and its queue of additions. From the second call on, a client needs one round trip for both. */
+  /** Reads the znode and its queue of additions from the server. From the second call on, they share a round trip. */
   async #fetch(signal: AbortSignal | undefined): Promise<Count & { readonly isShared: boolean }> {
     const session = this.#session
     for (;;) {

@@ -19,7 +19,7 @@ export abstract class LiveObject<Events extends Record<keyof Events, Listener>> 
   readonly path: string
   readonly #watch: LiveWatch<Events>
 
-  /** Internal. A subclass keeps the watch too. Protected members could collide with those of an application's subclass. */
+  /** Internal. A subclass needs its own field for the watch, because a protected one could collide with an application's. */
   protected constructor(watch: LiveWatch<Events>) {
     this.path = watch.path
     this.#watch = watch
@@ -63,7 +63,7 @@ export interface LiveWatchOptions<Events> {
   readonly events: readonly (keyof Events & string)[]
   /** The iterators that end with the watch. */
   readonly latest?: Pick<Latest<unknown>, 'end' | 'close'>
-  /** Called for each event. Without an event, anything may have changed. */
+  /** Called with each event, and without an argument when anything may have changed. */
   readonly onChange: (event?: WatchEvent) => void
   /** Closes the owner. Called when the application has created a replacement. */
   readonly close: () => void

@@ -25,7 +25,14 @@ import { enter, leave } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import { observe } from '../common/persistent-watch.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { fetchChildren, fetchTexts, mirrored, textOf, unlessGone } from '../common/reads.js'
+import {
+  childrenOf,
+  fetchChildren,
+  fetchTexts,
+  mirrored,
+  textOf,
+  unlessGone,
+} from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { onChange, waitFor } from '../common/wait-for.js'
 import { LABEL } from '../common/znode-names.js'
@@ -76,7 +83,16 @@ interface Queued {
 
 type AclVersion = Pick<SharedNumber, 'czxid' | 'aversion'>
 
-/** Resolves with true if other processes are adding to the number now. */
+/** True if other processes are adding to the number now, as far as this replica sees. */
+export function isShared(session: Coordinator, znode: AclVersion): boolean {
+  try {
+    return queuesOf(znode).some((queue) => hasOthers(session, childrenOf(session, queue)))
+  } catch (error) {
+    return falseIfForbidden(error)
+  }
+}
+
+/** Like `isShared`, for a client. */
 export function fetchIsShared(
   session: Coordinator,
   znode: AclVersion,
