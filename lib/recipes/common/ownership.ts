@@ -6,11 +6,11 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
 import type { AlwaysSet } from '../../app/session/compatible-types.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { Mirror } from '../../app/session/mirror.js'
 import { leave, leaveTogether } from './entry.js'
 import type { OwnContender } from './entry.js'
-import { peekStat } from './reads.js'
+import { isThere } from './reads.js'
 import { onAliveChange } from './session-life.js'
-import { onChange } from './wait-for.js'
 
 interface HandleSession {
   /**
@@ -55,9 +55,11 @@ export class Ownership implements LockHandle<Coordinator> {
   readonly token: number
   readonly #ending = new AbortController()
   readonly #onEnd: (() => void) | undefined
-  readonly #stops: (() => void)[]
-  /** Whether the znode existed when the ownership ended. A client's copy of it is gone from then on. */
-  #wasThere = true
+  readonly #stopLife: () => void
+  /** On a client it replaces the watch. The znode counts as existing until the mirror is loaded. */
+  readonly #mirror: Mirror
+  /** On a client: whether the znode existed when the ownership ended. Its copy is gone from then on. */
+  #wasThere: boolean | undefined
   #isOver = false
   #releasing: Promise<void> | undefined
 
@@ -78,13 +80,8 @@ export class Ownership implements LockHandle<Coordinator> {
     this.#czxid = czxid
     this.token = token
     this.#onEnd = onEnd
-    const { check } = this
-    this.#stops = [onAliveChange(session, check)]
-    try {
-      this.#stops.push(onChange(session, path)(check))
-    } catch {
-      // The thread has too many watches. `held` still reads the znode.
-    }
+    this.#stopLife = onAliveChange(session, this.check)
+    this.#mirror = session.mirror(path, 'znode', { onEvent: this.check, onState: this.check })
   }
 
   get path(): string {
@@ -120,8 +117,15 @@ export class Ownership implements LockHandle<Coordinator> {
     return this.#leave(leaveTogether)
   }
 
-  /** Ends the ownership if it is lost. A change of the znode's data does not end it. */
-  readonly check = (): void => void this.held
+  /**
+   * Checks that the ownership is still held, and if so watches the znode again. This function is also the listener of
+   * that watch. A change of the znode's data does not end the ownership.
+   *
+   * A replica uses a one-shot watch, because each new persistent one can cost a message to its leader.
+   */
+  readonly check = (): void => {
+    if (this.held && this.#session.hasWholeTree) this.#watch()
+  }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release()
@@ -132,8 +136,15 @@ export class Ownership implements LockHandle<Coordinator> {
    * being repaired. `held` then depends on the session's lease alone.
    */
   get #isThere(): boolean {
-    const stat = peekStat(this.#session, this.#path)
-    return stat === undefined ? this.#wasThere : stat?.czxid === this.#czxid
+    return this.#wasThere ?? isThere(this.#session, this.#path, this.#czxid)
+  }
+
+  #watch(): void {
+    try {
+      this.#session.local.existsSync(this.#path, { watch: this.check })
+    } catch {
+      // Reads fail while the replica has diverged. The session's next `state` event calls `check` again.
+    }
   }
 
   #lose(): void {
@@ -174,8 +185,11 @@ export class Ownership implements LockHandle<Coordinator> {
   surrender(): boolean {
     if (this.#isOver) return false
     this.#isOver = true
-    this.#wasThere = this.#isThere
-    for (const stop of this.#stops) stop()
+    this.#stopLife()
+    if (this.#session.hasWholeTree)
+      this.#session.removeWatches(this.#path, this.check, { type: 'data' }).catch(() => undefined)
+    else this.#wasThere = this.#isThere
+    this.#mirror.release()
     this.#onEnd?.()
     return true
   }
