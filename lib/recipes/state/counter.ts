@@ -4,6 +4,7 @@
  *
  * @see org.apache.curator.framework.recipes.atomic.DistributedAtomicLong, …shared.SharedCount
  */
+import { op } from '../../app/api/op.js'
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkRequestOptions, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -159,14 +160,15 @@ export class Counter {
     const count = fetched ?? this.#read()
     const { stat } = count
     if (stat === null) return this.#addAlone(count, choose)
+    if (last === 'unqueued') return this.#addBesideQueue(count, choose)
     const isWanted = last === 'overtaken' || (fetched?.isShared ?? isShared(session, stat))
-    if (!isWanted || last === 'unqueued') return this.#addAlone(count, choose)
+    if (!isWanted) return this.#addAlone(count, choose)
     const acl = await this.#aclOf(stat, first)
     if (acl === undefined) return undefined
     const writers = writersOf(acl)
     // A client without the permission ADMIN cannot copy an ACL with passwords.
     if (writers !== undefined && (writers.length === 0 || maskError(this.path, writers)))
-      return this.#addAlone(count, choose)
+      return this.#addBesideQueue(count, choose)
     const { amount, signal } = checked(count.value, choose)
     const counter = {
       session,
@@ -186,6 +188,21 @@ export class Counter {
       return (await createIfAbsent(this.#session, this.path, String(sum), signal)) ? sum : undefined
     const written = await replaceData(this.#session, this.path, String(sum), stat, signal)
     return written === undefined ? 'overtaken' : sum
+  }
+
+  /**
+   * Like `addAlone`. While others add, its check of the version can fail again and again before the permission is checked.
+   * So after a conflict it asks for the permission, by a multi whose checks contradict each other.
+   */
+  async #addBesideQueue(count: Count, choose: (value: number) => Addition): Promise<Attempt> {
+    const attempt = await this.#addAlone(count, choose)
+    if (attempt !== 'overtaken') return attempt
+    const { path } = this
+    const ops = [op.setData(path, ''), op.check(path, 0), op.check(path, 1)]
+    await this.#session.patient.multi(ops).catch((error: unknown) => {
+      if (codeOf(error) === 'NO_AUTH') throw error
+    })
+    return attempt
   }
 
   /** Returns the ACL that the znode has with that stat; `undefined` if it has changed since. */

@@ -551,3 +551,18 @@ test('a limiter keeps its limit in fixed intervals if it may not write below /zo
   await world.advance(2500)
   t.is(await tryAll(), 5)
 })
+
+test('a distant client that may not add gets its refusal while another keeps adding', async (t) => {
+  const { machine, client, other } = await simulated(t)
+  await other.addAuth('digest', 'billing:example')
+  await other.create('/count', '0', { acl: [...acl.creatorAll, ...acl.readOnly] })
+  machine.delayMs = { up: 20, down: 20 }
+  let isRefused = false
+  const adding = (async () => {
+    for (let n = 0; n < 2000 && !isRefused; n++) await new Counter(other, '/count').add(1)
+    return isRefused
+  })()
+  await t.throwsAsync(new Counter(client, '/count').add(1), { code: 'NO_AUTH' })
+  isRefused = true
+  t.true(await adding)
+})
