@@ -38,7 +38,7 @@ export interface Rate {
 export interface Paths {
   readonly own: string
   readonly log: string
-  /** The ephemeral of a process that goes first (permit-priority.ts). A child of the log would keep that from being replaced. */
+  /** The ephemeral of a process that goes first (`PermitPriority`). A child of the log would keep that from being replaced. */
   readonly first: string
 }
 

@@ -20,11 +20,10 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData, isSameZnode } from '../../core/protocol/stat.js'
-import { UnreadChanges } from './unread-changes.js'
+import { LiveObject, LiveWatch, UnreadChanges } from './live-object.js'
 import { checkPlace, quiet } from '../common/endings.js'
 import { notReady } from '../common/reads.js'
 import type { Stat, WatchEvent } from '../common/persistent-watch.js'
-import { LiveObject, LiveWatch } from './live-object.js'
 
 export interface CacheOptions<E extends Encoding = Encoding> {
   /** Encoding of the data; default 'buffer'. All readers of an entry share one Buffer, so do not write to it. */

@@ -6,7 +6,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Mirror } from '../../app/session/mirror.js'
 import { isSameData } from '../../core/protocol/stat.js'
 import type { Stat } from '../common/persistent-watch.js'
-import { UnreadChanges } from './unread-changes.js'
+import { UnreadChanges } from './live-object.js'
 
 /** The values by name. */
 export type ConfigValues = Readonly<Record<string, unknown>>

@@ -6,7 +6,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'backlog-ignored',
     recipe: 'cache',
     bug: 'the size and the iteration of a cache lack the txn whose watches are firing',
-    file: 'state/unread-changes.js',
+    file: 'state/live-object.js',
     edits: [['if (!isNew)', 'if (true)']],
   },
   {
