@@ -3,6 +3,7 @@ import { lookup } from 'node:dns'
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../app/session/port.js'
+import { setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import type { Server } from './connect-string.js'
 

@@ -11,12 +11,21 @@ const fake = (): void =>
 if (when === 'before') fake()
 const { join } = await import('vivarium')
 const { schedule } = await import('vivarium/recipes')
+const { serve } = await import('vivarium/gateway')
+const { connect } = await import('vivarium/client')
 const { ensemble } = await import('vivarium/testing')
 if (when === 'after') fake()
 
 const zk = await join({ dir, sessionTimeout: 60_000 })
 mock.timers.tick(3_600_000)
 console.log(zk.alive ? 'alive' : 'not alive')
+
+const gateway = await serve(zk.replica, { host: '127.0.0.1', port: 0 })
+const client = await connect(`127.0.0.1:${gateway.port}`)
+mock.timers.tick(3_600_000)
+console.log(client.state)
+await client.close()
+await gateway.close()
 
 const stop = new AbortController()
 const onTime = (_: AbortSignal, { time }: { time: Date }): void => {

@@ -10,7 +10,7 @@ for (const when of ['before', 'after']) {
       when,
     ])
     const { code, stderr } = await child.end()
-    t.deepEqual(child.lines, ['alive', 'real time', 'simulated'], stderr)
+    t.deepEqual(child.lines, ['alive', 'connected', 'real time', 'simulated'], stderr)
     t.is(code, 0)
   })
 }
