@@ -27,7 +27,9 @@ export class Hits {
   readonly #backend: Backend<number>
   /** The number of running calls that lower a count, by key; `undefined` stands for all keys. Memory does not show them yet. */
   readonly #lowering = new Map<string | undefined, number>()
-  /** A `subtract` may have to wait for a sync. Later calls for its key then wait for the same promise, and so keep their order. */
+  /** The number of running hits that a barrier has delayed, by key. A sync that began before they left does not show them. */
+  readonly #delayed = new Map<string, number>()
+  /** The sync that the latest `subtract` of a key waits for. Later calls for that key wait too, and so keep their order. */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
 
   constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
@@ -38,17 +40,25 @@ export class Hits {
 
   /** @param ceiling From this count on, further hits change nothing for the caller. They are answered from memory. */
   add(key: string, windowMs: number, ceiling: number): Promise<Window> {
-    return this.#backend.run(async ({ store }) => {
+    return this.#backend.run(({ store }) => {
       const own = storedKeyOf(key)
-      const barrier = this.#barrierOf(own)
-      if (barrier !== undefined) await barrier
-      const known = windowOf(store, own)
-      const isLowered = this.#lowering.has(own) || this.#lowering.has(undefined)
-      if (known !== undefined && known.count >= ceiling && !isLowered)
-        return { ...known, count: known.count + 1 }
-      const count = await store.add(own, 1, { ttl: storeTtlOf(windowMs) })
-      return { count: Math.max(count, 1), leftMs: windowOf(store, own)?.leftMs ?? 0 }
+      const add = (): Promise<Window> => this.#add(store, own, windowMs, ceiling)
+      return this.#barrierOf(own)?.then(() => counted(this.#delayed, own, add)) ?? add()
     })
+  }
+
+  async #add(
+    store: Store<number>,
+    key: string,
+    windowMs: number,
+    ceiling: number,
+  ): Promise<Window> {
+    const known = windowOf(store, key)
+    const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
+    if (known !== undefined && known.count >= ceiling && !isLowered)
+      return { ...known, count: known.count + 1 }
+    const count = await store.add(key, 1, { ttl: storeTtlOf(windowMs) })
+    return { count: Math.max(count, 1), leftMs: windowOf(store, key)?.leftMs ?? 0 }
   }
 
   /** Takes one hit back, if the key has one. The libraries do not await that, so the key's next hit must not overtake it. */
@@ -57,12 +67,13 @@ export class Hits {
     return this.#lower(own, async (store) => {
       const barrier = this.#barrierOf(own)
       // This process may lack a hit of another one.
-      if (barrier !== undefined || !windowOf(store, own)?.count)
-        await this.#setBarrier(own, barrier?.then(() => store.ready()) ?? store.ready())
+      if (!windowOf(store, own)?.count)
+        await this.#setBarrier(own, Promise.all([barrier, store.ready()]))
+      else if (barrier !== undefined) await barrier
       const known = windowOf(store, own)
-      if (known === undefined || known.count === 0) return known
+      if (!known?.count && !this.#delayed.has(own)) return known
       // A compare-and-set would keep losing against the hits of a busy key.
-      const options = { ttl: storeTtlOf(known.leftMs) }
+      const options = { ttl: storeTtlOf(known?.leftMs ?? 0) }
       if ((await store.add(own, -1, options)) < 0) await store.add(own, 1, options)
       return windowOf(store, own)
     })
@@ -108,16 +119,24 @@ export class Hits {
     return barrier
   }
 
-  async #lower<R>(key: string | undefined, work: (store: Store<number>) => Promise<R>): Promise<R> {
-    const lowering = this.#lowering
-    lowering.set(key, (lowering.get(key) ?? 0) + 1)
-    try {
-      return await this.#backend.run(({ store }) => work(store))
-    } finally {
-      const rest = lowering.get(key)! - 1
-      if (rest === 0) lowering.delete(key)
-      else lowering.set(key, rest)
-    }
+  #lower<R>(key: string | undefined, work: (store: Store<number>) => Promise<R>): Promise<R> {
+    return counted(this.#lowering, key, () => this.#backend.run(({ store }) => work(store)))
+  }
+}
+
+/** Counts the call for its key while it runs. */
+async function counted<Key, R>(
+  calls: Map<Key, number>,
+  key: Key,
+  call: () => Promise<R>,
+): Promise<R> {
+  calls.set(key, (calls.get(key) ?? 0) + 1)
+  try {
+    return await call()
+  } finally {
+    const rest = calls.get(key)! - 1
+    if (rest === 0) calls.delete(key)
+    else calls.set(key, rest)
   }
 }
 

@@ -4,6 +4,7 @@ import type { ExecutionContext } from 'ava'
 import { RateLimitStore } from '../../../lib/adapters/express-rate-limit.js'
 import { createStore } from '../../../lib/adapters/fastify-rate-limit.js'
 import type { FastifyStore } from '../../../lib/adapters/fastify-rate-limit.js'
+import { simulated } from '../client/simulated.js'
 import { scene } from '../recipes/support.js'
 
 const HOUR_MS = 3_600_000
@@ -80,3 +81,15 @@ for (const method of ['resetKey', 'resetAll', 'decrement'] as const) {
     t.is((await store.get('key'))?.totalHits, 1)
   })
 }
+
+test('many decrements of a key without hits delay its next hit by one sync', async (t) => {
+  const { world, machine, client } = await simulated(t)
+  const store = new RateLimitStore(client, '/limits')
+  await store.increment('other')
+  machine.delayMs = { up: 20, down: 20 }
+  const begun = world.now
+  const decrements = Array.from({ length: 300 }, () => store.decrement('key'))
+  t.like(await store.increment('key'), { totalHits: 1 })
+  t.true(world.now - begun < 10 * 40, `${world.now - begun} ms`)
+  await Promise.all(decrements)
+})
