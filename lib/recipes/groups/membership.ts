@@ -96,6 +96,14 @@ export class Membership<S extends Coordinator = DefaultSession> {
   }
 }
 
+/** For each membership, the signal that is aborted when its renewal ends. */
+const renewalEnds = new WeakMap<object, AbortSignal>()
+
+/** True if the process will not join again by itself: it has left, a later `join` has replaced it, or its znode was deleted. */
+export function isFinal(membership: Membership<Coordinator>): boolean {
+  return renewalEnds.get(membership)?.aborted === true
+}
+
 /** The znode of a member. */
 export interface OwnZnode {
   readonly path: string
@@ -142,6 +150,7 @@ export class PersistentMembership {
     const ownership = new Ownership(session, own)
     this.#ownership = ownership
     const membership = new Membership<Coordinator>(ownership, this)
+    renewalEnds.set(membership, this.#ending.signal)
     ownership.lost.addEventListener('abort', () => this.#onLost(session, own), { once: true })
     ownership.check()
     return membership

@@ -15,7 +15,8 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { Cache } from '../state/cache.js'
 import { GroupMembership } from '../groups/group-membership.js'
 import { endless } from '../common/endings.js'
-import { inSessions } from '../common/session-life.js'
+import { inSessions, isLostWithSession } from '../common/session-life.js'
+import { isFinal } from '../groups/membership.js'
 import type { Membership } from '../groups/membership.js'
 import { Ownership } from '../common/ownership.js'
 import { mirrored } from '../common/reads.js'
@@ -144,6 +145,7 @@ class OwnShards {
   readonly #jobs = new Set<Promise<void>>()
   readonly #ending = new AbortController()
   #isBalanceScheduled = false
+  #isJoining = false
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -208,7 +210,8 @@ class OwnShards {
   }
 
   #balance(): void {
-    if (this.#ending.signal.aborted || !this.#membership.held) return
+    if (this.#ending.signal.aborted) return
+    if (!this.#membership.held) return void this.#rejoin()
     this.#position ??= this.#findPosition()
     const { rank, members } = this.#position
     if (rank < 0) return
@@ -223,6 +226,24 @@ class OwnShards {
     }
     // Each member begins at a different place, so that two members seldom try to take the same shard.
     for (const shard of this.#free.take(missing, rank / members)) this.#take(shard)
+  }
+
+  /** Joins again if the group will not do that by itself. Never rejects. */
+  async #rejoin(): Promise<void> {
+    const { session, group, count } = this.#parts
+    if (this.#isJoining || !group.live || !isFinal(this.#membership)) return
+    this.#isJoining = true
+    try {
+      this.#membership = await group.join({ shards: count }, { signal: this.#ending.signal })
+      if (this.#ending.signal.aborted) await this.#membership.leave()
+      this.#position = undefined
+      this.#balanceSoon()
+    } catch (error) {
+      // After an expiry, the group's event `resume` leads to the next attempt.
+      const isExpired = codeOf(error) === 'SESSION_EXPIRED' || isLostWithSession(session, error)
+      if (!isExpired) this.#ending.abort(error)
+    }
+    this.#isJoining = false
   }
 
   #findPosition(): { rank: number; members: number } {

@@ -115,3 +115,25 @@ test('a process takes part again if its session expires while it creates the par
   await world.until(() => sizes([part]) === '10', { timeout: 60_000 })
   t.not(expiry, undefined)
 })
+
+test('a second call in a process does not put out one that has joined again after an expiry', async (t) => {
+  const { world, sessions } = await scene(t)
+  const session = await sessions[0].replica.openSession({ resume: true })
+  const first = takePart(session)
+  await world.until(() => sizes([first]) === '10')
+  await world.expire(session)
+  await world.until(() => sizes([first]) === '10' && first.taken === 20, { timeout: 60_000 })
+  const second = takePart(await session.replica.openSession())
+  await world.advance(1000)
+  t.is(sizes([first, second]), '5,5')
+})
+
+test('the processes take part again after an operator has deleted their znodes', async (t) => {
+  const { world, sessions } = await scene(t)
+  const parts = sessions.slice(0, 2).map((session) => takePart(session))
+  await world.until(() => sizes(parts) === '5,5')
+  await sessions[2].sync()
+  await sessions[2].deleteRecursive('/shards/orders')
+  await world.advance(1000)
+  t.is(sizes(parts), '5,5')
+})
