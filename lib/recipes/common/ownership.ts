@@ -56,7 +56,7 @@ export class Ownership implements LockHandle<Coordinator> {
   readonly #ending = new AbortController()
   readonly #onEnd: (() => void) | undefined
   readonly #stopLife: () => void
-  /** On a client it replaces the watch. The znode counts as existing until the mirror is loaded. */
+  /** A client's copy of the znode. The znode counts as existing until the copy is loaded. */
   readonly #mirror: Mirror
   /** On a client: whether the znode existed when the ownership ended. Its copy is gone from then on. */
   #wasThere: boolean | undefined

@@ -49,7 +49,7 @@ export function withParent<T>(
 ): Promise<T> {
   const create = (): Promise<unknown>[] => createParent(session, parent, options)
   const prepare = (): AwaitParents => {
-    // An empty lasting parent must not overtake a concurrent call that creates the same znode with data.
+    // A lasting parent is created only after the request has failed, because a concurrent call may create it with data.
     if (options.lifetime === 'lasting') return () => Promise.all(create())
     return prepareParents(session, create)
   }

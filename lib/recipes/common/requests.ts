@@ -70,6 +70,22 @@ export async function replaceData(
 }
 
 /**
+ * Rejects with `NO_AUTH` if the session may not write the znode, and writes nothing: the two checks contradict each
+ * other. While others keep writing, `replaceData` meets only conflicts and never reaches the check of the permission.
+ * Resolves early at an abort.
+ */
+export async function checkMayWrite(
+  session: Coordinator,
+  path: string,
+  signal: AbortSignal | undefined,
+): Promise<void> {
+  const ops = [op.setData(path, ''), op.check(path, 0), op.check(path, 1)]
+  await session.patient.multi(ops, { signal }).catch((error: unknown) => {
+    if (codeOf(error) === 'NO_AUTH') throw error
+  })
+}
+
+/**
  * Encodes a value as JSON for a znode.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if the value has no JSON text, such as `undefined`, a BigInt, a cycle, or

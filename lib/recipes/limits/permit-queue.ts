@@ -308,7 +308,14 @@ class PermitPriority {
   /** Since when calls have waited for a batch, by the monotonic clock. */
   #wantedSince: number | undefined
   /** The latest request for the ephemeral. It resolves with the czxid if it has succeeded. */
-  #own: { readonly session: Coordinator; readonly made: Promise<number | undefined> } | undefined
+  #own:
+    | {
+        readonly session: Coordinator
+        readonly made: Promise<number | undefined>
+        /** When to ask anew, because the others hold back only once for one ephemeral. The pauses double. */
+        readonly renewAt: number
+      }
+    | undefined
   #isAsking = false
   /** The czxid of another process's ephemeral, and when this process has first held back for it. */
   #yielding: { readonly czxid: number; readonly since: number } | undefined
@@ -320,7 +327,9 @@ class PermitPriority {
   /** Call it after each reading while calls wait. Asks for priority if they have waited too long, and nobody has it. */
   want(session: Coordinator, { log, first }: Stored): void {
     const now = session.clock.mono()
-    const isLate = now - (this.#wantedSince ??= now) >= this.#rate.intervalMs + PATIENCE_MS
+    const waitedMs = now - (this.#wantedSince ??= now)
+    if (now >= (this.#own?.renewAt ?? Infinity)) this.#withdraw()
+    const isLate = waitedMs >= this.#rate.intervalMs + PATIENCE_MS
     if (!isLate || log === undefined || first !== undefined || this.#isAsking) return
     this.#isAsking = true
     // Without the znode, this process only competes as before.
@@ -331,20 +340,23 @@ class PermitPriority {
         () => undefined,
       )
       .finally(() => (this.#isAsking = false))
-    this.#own = { session, made }
+    this.#own = { session, made, renewAt: now + waitedMs + YIELD_MS }
   }
 
   /** Call it when this process has got a batch, or no call waits any more. */
   end(): void {
-    if (this.#own !== undefined) {
-      const { session, made } = this.#own
-      const { first } = pathsOf(session, this.#rate)
-      made
-        .then((czxid) => (czxid === undefined ? undefined : leave(session.whole, first, czxid)))
-        .catch(() => undefined)
-    }
-    this.#own = undefined
+    this.#withdraw()
     this.#wantedSince = undefined
+  }
+
+  #withdraw(): void {
+    if (this.#own === undefined) return
+    const { session, made } = this.#own
+    const { first } = pathsOf(session, this.#rate)
+    made
+      .then((czxid) => (czxid === undefined ? undefined : leave(session.whole, first, czxid)))
+      .catch(() => undefined)
+    this.#own = undefined
   }
 
   /** True if this process must leave the free permits to another one. */

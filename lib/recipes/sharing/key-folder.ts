@@ -39,6 +39,8 @@ export class KeyFolder {
   readonly #mirror: Mirror
   /** The stat that the copy had when the ACL was asked for. */
   #asked: Stat | undefined
+  /** The session's identities at that time, if the server has hidden the ACL's passwords from them. */
+  #maskedFor: unknown
   /** The position of the last batch, while the server must confirm that the next one comes after it. */
   #doubt: { readonly position: number } | undefined
   #learning: Promise<void> | undefined
@@ -71,6 +73,7 @@ export class KeyFolder {
   get isKnown(): boolean {
     const { stat } = this
     if (stat === undefined || this.#doubt !== undefined) return false
+    if (this.#maskedFor !== undefined && this.#maskedFor !== this.#session.scope.auth) return false
     return stat.czxid === this.#asked?.czxid && stat.aversion === this.#asked.aversion
   }
 
@@ -129,11 +132,12 @@ export class KeyFolder {
   }
 
   async #ask(): Promise<void> {
-    const [asked, doubt] = [this.stat, this.#doubt]
+    const [asked, doubt, auth] = [this.stat, this.#doubt, this.#session.scope.auth]
     const found = await readAcl(this.#session, this.#path)
     if (found === undefined) return
     this.acl = found.acl
     this.#asked = asked
+    this.#maskedFor = this.aclError && auth
     if (doubt === undefined || doubt !== this.#doubt) return
     const next = nextNumberOf(found.stat)
     if (next <= doubt.position) this.nextPosition = next

@@ -15,7 +15,7 @@ import type { AnySession, DefaultSession } from '../../app/session/any-session.j
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData } from '../../core/protocol/stat.js'
 import { createIfAbsent } from '../common/parents.js'
-import { replaceData, toJson } from '../common/requests.js'
+import { checkMayWrite, replaceData, toJson } from '../common/requests.js'
 import { awaitState } from '../common/wait-for.js'
 import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/reads.js'
@@ -24,6 +24,9 @@ import { isLostWithSession } from '../common/session-life.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { LiveObject, LiveWatch } from './live-object.js'
+
+/** After this many conflicts, an update checks whether it may write at all. */
+const ATTEMPTS_BEFORE_CHECK = 4
 
 /** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
 export type Validate<T> = (value: unknown) => T
@@ -262,9 +265,11 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     const first = await this.#tryUpdate(observed, signal)
     if (first !== undefined) return first.value
     const repeat = async (): Promise<T> => {
-      for (;;) {
+      for (let attempts = 2; ; attempts++) {
         const updated = await this.#tryUpdate(change, signal)
         if (updated !== undefined) return updated.value
+        if (attempts === ATTEMPTS_BEFORE_CHECK)
+          await checkMayWrite(this.#session, this.path, signal)
       }
     }
     // Calls that have met a conflict take turns, so that they do not make each other fail again and again. An

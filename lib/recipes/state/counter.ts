@@ -4,7 +4,6 @@
  *
  * @see org.apache.curator.framework.recipes.atomic.DistributedAtomicLong, …shared.SharedCount
  */
-import { op } from '../../app/api/op.js'
 import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkRequestOptions, describe } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -15,7 +14,7 @@ import type { Acl } from '../../core/protocol/acl.js'
 import { createIfAbsent } from '../common/parents.js'
 import { fetchTexts, mirrored, notReady, textOf, unlessGone } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
-import { replaceData } from '../common/requests.js'
+import { checkMayWrite, replaceData } from '../common/requests.js'
 import { checkPlace, quiet } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { maskError } from '../sharing/inherited-acl.js'
@@ -51,7 +50,7 @@ export class Counter {
   /** On a client: the stat at the latest read. It names the queue of additions. */
   #seen: Stat | undefined
   /** On a client: the latest answer about the znode's ACL. */
-  #asked: { readonly acl: readonly Acl[]; readonly stat: Stat } | undefined
+  #asked: { readonly acl: readonly Acl[]; readonly stat: Stat; readonly auth: unknown } | undefined
 
   /** @throws TypeError (`BAD_ARGUMENTS`) for an invalid path. */
   constructor(session: Coordinator, path: string) {
@@ -155,12 +154,12 @@ export class Counter {
     first: AbortSignal | undefined,
   ): Promise<Attempt> {
     const session = this.#session
-    // A replica must not await before its write, or later requests of the session would overtake that.
+    // A replica reads without an await, so that its first attempt leaves before later requests of the session.
     const fetched = session.hasWholeTree ? undefined : await this.#fetch(first)
     const count = fetched ?? this.#read()
     const { stat } = count
     if (stat === null) return this.#addAlone(count, choose)
-    if (last === 'unqueued') return this.#addBesideQueue(count, choose)
+    if (last === 'unqueued') return this.#addBesideQueue(count, choose, first)
     const isWanted = last === 'overtaken' || (fetched?.isShared ?? isShared(session, stat))
     if (!isWanted) return this.#addAlone(count, choose)
     const acl = await this.#aclOf(stat, first)
@@ -168,7 +167,7 @@ export class Counter {
     const writers = writersOf(acl)
     // A client without the permission ADMIN cannot copy an ACL with passwords.
     if (writers !== undefined && (writers.length === 0 || maskError(this.path, writers)))
-      return this.#addBesideQueue(count, choose)
+      return this.#addBesideQueue(count, choose, first)
     const { amount, signal } = checked(count.value, choose)
     const counter = {
       session,
@@ -190,18 +189,13 @@ export class Counter {
     return written === undefined ? 'overtaken' : sum
   }
 
-  /**
-   * Like `addAlone`. While others add, its check of the version can fail again and again before the permission is checked.
-   * So after a conflict it asks for the permission, by a multi whose checks contradict each other.
-   */
-  async #addBesideQueue(count: Count, choose: (value: number) => Addition): Promise<Attempt> {
+  async #addBesideQueue(
+    count: Count,
+    choose: (value: number) => Addition,
+    signal: AbortSignal | undefined,
+  ): Promise<Attempt> {
     const attempt = await this.#addAlone(count, choose)
-    if (attempt !== 'overtaken') return attempt
-    const { path } = this
-    const ops = [op.setData(path, ''), op.check(path, 0), op.check(path, 1)]
-    await this.#session.patient.multi(ops).catch((error: unknown) => {
-      if (codeOf(error) === 'NO_AUTH') throw error
-    })
+    if (attempt === 'overtaken') await checkMayWrite(this.#session, this.path, signal)
     return attempt
   }
 
@@ -210,8 +204,12 @@ export class Counter {
     const { scope, patient } = this.#session
     const known = scope.peek(this.path)
     if (known !== undefined && hasSameAcl(known.stat, stat)) return known.acl
-    if (!hasSameAcl(this.#asked?.stat, stat))
-      this.#asked = await patient.getACL(this.path, { signal }).catch(unlessGone)
+    const { auth } = scope
+    // A new identity may see passwords that the server has hidden before.
+    if (!hasSameAcl(this.#asked?.stat, stat) || this.#asked?.auth !== auth) {
+      const found = await patient.getACL(this.path, { signal }).catch(unlessGone)
+      this.#asked = found && { ...found, auth }
+    }
     signal?.throwIfAborted()
     return hasSameAcl(this.#asked?.stat, stat) ? this.#asked?.acl : undefined
   }

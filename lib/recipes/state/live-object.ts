@@ -19,7 +19,7 @@ export abstract class LiveObject<Events extends Record<keyof Events, Listener>> 
   readonly path: string
   readonly #watch: LiveWatch<Events>
 
-  /** Internal. A subclass needs its own field for the watch, because a protected one could collide with an application's. */
+  /** Internal. The watch is private, because an application's subclass may have a field of any public or protected name. */
   protected constructor(watch: LiveWatch<Events>) {
     this.path = watch.path
     this.#watch = watch

@@ -21,6 +21,7 @@ import {
 import { insideOf } from '../../../lib/testing/ensemble.js'
 import { ClientMachine } from '../../simulation/clients/client-machine.js'
 import { backupOf, restore } from '../../simulation/clients/restore.js'
+import { pathsOf } from '../../../lib/recipes/limits/permit-znodes.js'
 import { linkOf, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import type { Scene } from '../client/simulated.js'
 import { codeOf, namesIn, scene } from './support.js'
@@ -418,6 +419,27 @@ test('a distant client gets permits beside processes that want all of them', asy
   await Promise.all(near)
 })
 
+test('a distant client that has missed its priority gets it again', async (t) => {
+  const { world, machine, client, other } = await simulated(t, { sessionTimeout: 20_000 })
+  const rate = { limit: 20, interval: 500 }
+  let isServed = false
+  const near = [other, await world.join(2)].map(async (session) => {
+    const limiter = new RateLimiter(session, '/rate', rate)
+    for (const end = world.now + 30_000; !isServed && world.now < end;) await limiter.acquire()
+    return isServed
+  })
+  machine.distanceMs = 80
+  await world.advance(1000)
+  const asking = new RateLimiter(client, '/rate', rate).acquire().then(() => (isServed = true))
+  const { first } = pathsOf(other, { path: '/rate', limit: 20, intervalMs: 500 })
+  await world.until(() => other.existsSync(first)?.ephemeralOwner === client.id)
+  machine.pause()
+  await world.advance(3000)
+  machine.resume()
+  await asking
+  t.deepEqual(await Promise.all(near), [true, true])
+})
+
 test('a limiter that has asked for priority can still replace its log', async (t) => {
   const { world, sessions } = await scene(t)
   const end = world.now + 10_000
@@ -565,4 +587,56 @@ test('a distant client that may not add gets its refusal while another keeps add
   await t.throwsAsync(new Counter(client, '/count').add(1), { code: 'NO_AUTH' })
   isRefused = true
   t.true(await adding)
+})
+
+test('a distant client that may not update a config gets its refusal while another keeps writing', async (t) => {
+  const { machine, client, other } = await simulated(t)
+  await other.addAuth('digest', 'billing:example')
+  await other.create('/limit', '0', { acl: [...acl.creatorAll, ...acl.readOnly] })
+  machine.delayMs = { up: 20, down: 20 }
+  let isRefused = false
+  const writing = (async () => {
+    for (let n = 0; n < 2000 && !isRefused; n++) await other.setData('/limit', String(n))
+    return isRefused
+  })()
+  await using config = new Config(client, '/limit', { validate: Number })
+  await t.throwsAsync(
+    config.update((n) => n + 1),
+    { code: 'NO_AUTH' },
+  )
+  isRefused = true
+  t.true(await writing)
+})
+
+test('an abort ends an addition at once while it asks for its permission', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  for (const session of [client, other]) await session.addAuth('digest', 'billing:example')
+  // Without ADMIN, the client cannot use the queue of additions.
+  const writers = acl.digest('billing', 'example').map((entry) => ({ ...entry, perms: 3 }))
+  await other.create('/count', '0', { acl: [...writers, ...acl.readOnly] })
+  machine.delayMs = { up: 20, down: 20 }
+  let writes = 0
+  machine.beforeWrite = (bytes) => {
+    const frame = Buffer.from(bytes)
+    const isMulti = frame.length > 12 && frame.readInt32BE(8) === 14
+    if (isMulti && frame.includes('/count') && ++writes === 3)
+      machine.delayMs = { up: 1e6, down: 1e6 }
+  }
+  const stop = new AbortController()
+  const adding = new Counter(client, '/count').add(1, { signal: stop.signal })
+  while (writes < 3) await other.setData('/count', '1')
+  stop.abort()
+  const abortedAt = world.now
+  await t.throwsAsync(adding, { name: 'AbortError', any: true })
+  t.is(world.now, abortedAt)
+})
+
+test('a client can write to a store that has refused it, once it has added the password', async (t) => {
+  const { client, other } = await simulated(t)
+  await other.addAuth('digest', 'billing:example')
+  await other.create('/store', '', { acl: [...acl.creatorAll, ...acl.readOnly] })
+  await using store = new Store(client, '/store')
+  await t.throwsAsync(store.set('key', 1), { code: 'NO_AUTH' })
+  await client.addAuth('digest', 'billing:example')
+  t.true(await store.set('key', 2))
 })
