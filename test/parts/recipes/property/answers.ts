@@ -334,7 +334,14 @@ function startAccess(trial: Trial): Subject {
         for (const each of [store, config, set]) each.close()
       })
     },
-    finish: (_, advance) => advance(REST_MS),
+    finish: async ([first], advance) => {
+      // Only an owner can remove the expired keys.
+      if (first === undefined) return
+      await first.addAuth('digest', 'owner:password')
+      const store = await new Store(first, '/store').ready()
+      store.close()
+      await advance(REST_MS)
+    },
     leftover: (session) => {
       const { value } = new Counter(session, '/counter')
       return value < FORBIDDEN ? undefined : `the counter stands at ${value}`

@@ -77,7 +77,7 @@ const cache: Property<Coordinator> = {
     }
     return {
       use: async (user) => {
-        const shown = new Cache(user.session, '/tree', { encoding: 'utf8' })
+        await using shown = new Cache(user.session, '/tree', { encoding: 'utf8' })
         await load(user, shown)
         const look = (): void => {
           const wrong = check(user, shown)
@@ -133,6 +133,7 @@ async function changeTree(user: User<Coordinator>): Promise<void> {
   const session = user.isClient ? user.session.patient : user.session
   const path = `/tree/${1 + dice.integer(3)}`
   const below = `${path}/${dice.integer(3)}`
+  const patience = new AbortController()
   const change = async (): Promise<unknown> => {
     switch (dice.integer(7)) {
       case 0:
@@ -142,7 +143,15 @@ async function changeTree(user: User<Coordinator>): Promise<void> {
       case 2:
         return session.setData(below, String(dice.integer(100)))
       case 3:
-        return session.deleteRecursive(dice.integer(8) === 0 ? '/tree' : path)
+        // A distant client cannot empty a subtree in which nearer ones keep creating znodes.
+        if (user.isClient)
+          user.sleep(5000).then(
+            () => patience.abort('patience'),
+            () => undefined,
+          )
+        return session.deleteRecursive(dice.integer(8) === 0 ? '/tree' : path, {
+          signal: patience.signal,
+        })
       case 4:
         return session.transaction().delete(below).create(below, 'again').commit()
       case 5:
@@ -155,7 +164,9 @@ async function changeTree(user: User<Coordinator>): Promise<void> {
     await change()
   } catch (error) {
     const legal = ['NO_NODE', 'NODE_EXISTS', 'NOT_EMPTY', 'NO_CHILDREN_FOR_EPHEMERALS']
-    if (!legal.includes(codeOf(error) ?? '')) throw error
+    const isAborted =
+      patience.signal.aborted && (error === 'patience' || codeOf(error) === 'OUTCOME_UNKNOWN')
+    if (!isAborted && !legal.includes(codeOf(error) ?? '')) throw error
   }
   user.achieved += 1
   await user.sleep(dice.integer(60))
@@ -270,7 +281,9 @@ async function beMember(
   await user.sleep(dice.integer(300))
   await membership.leave()
   const left = group.members.get(membership.name)
-  if (left?.token === membership.token && session.alive) trial.fail('a member that left is shown')
+  // After an expiry, a client shows its old copy until it has read the group again.
+  const isCurrent = (user.isClient ? membership.session : session).alive
+  if (left?.token === membership.token && isCurrent) trial.fail('a member that left is shown')
 }
 
 /** Returns no values while a client is loading them. */
@@ -308,9 +321,9 @@ function configProperty(name: string, ready: boolean): Property<Coordinator> {
             if (half !== undefined) trial.fail(half)
           }
           set.on('change', wrong)
-          await user.session.addWatch('/config/b', 'persistent', wrong)
           sets.add(set)
           try {
+            await user.session.addWatch('/config/b', 'persistent', wrong)
             while (user.goesOn()) {
               newest += 1
               await changeSet(user, set, ready, newest)
