@@ -9,7 +9,6 @@ import type { AttachPort } from '../../shell/thread/attach-port.js'
 import { AttachedThread } from '../../shell/thread/attached-thread.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import { heapRoomBytes } from '../../shell/memory/heap-room.js'
-import { YoungCollection } from '../../shell/thread/idle-collection.js'
 import { PulseWatch } from '../../shell/thread/pulse.js'
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
@@ -198,14 +197,12 @@ export class OpenReplica implements ReplicaHandle {
 /** Converts the messages between the View and the thread to bytes and back. */
 function viewPortOf(thread: ViewChannel, port: ThreadPort, onHandled: () => void): ViewPort {
   let isClosed = false
-  const young = new YoungCollection()
   return {
     send: (outputs) => {
       if (!isClosed) thread.send(encodeViewOutputs(outputs))
     },
     receive: (handler) => {
       port.receive((batch) => {
-        young.received(batch.byteLength)
         let inputs: readonly ViewInput[]
         try {
           inputs = decodeViewInputs(batch)
@@ -220,7 +217,6 @@ function viewPortOf(thread: ViewChannel, port: ThreadPort, onHandled: () => void
     },
     close: () => {
       isClosed = true
-      young.close()
       port.close()
     },
   }

@@ -10,7 +10,7 @@ import type { LoadedReplica } from '../../core/replica/loaded-replica.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 import type { StateLimit, StateSize } from '../../core/tree/size.js'
 import { mono } from './clock.js'
-import { heapRoomBytes } from '../memory/heap-room.js'
+import { heapRoomBytes, memoryBytes } from '../memory/heap-room.js'
 import { isRunningHere } from '../directory/process-identity.js'
 import { FIRST_BACKUP_VIEW } from './view-batches.js'
 
@@ -71,8 +71,7 @@ export class MemoryLimit {
     readonly heapBytes?: number | undefined
   }) {
     this.#maxBytes = maxStateBytes
-    // Without a limit, Node.js reports 0, `undefined` or a huge number.
-    const totalBytes = Math.min(process.constrainedMemory() || Infinity, totalmem())
+    const totalBytes = memoryBytes()
     this.#groups = totalBytes < totalmem() ? groupsOf(process.pid) : undefined
     const smallestHeap = Math.min(heapBytes ?? Infinity, heapRoomBytes())
     this.#memory = { totalBytes, heapBytes: smallestHeap, processes: 1, copies: 2 }

@@ -2,13 +2,11 @@
  * Gives memory back to the system when a load is over. V8 collects garbage while a thread allocates. So an idle thread
  * keeps its garbage, and the young generation that the load has grown, for minutes or for ever.
  *
- * Nothing here changes a flag of V8. The hints to V8 do no harm if it ignores them. docs/internals/performance.md says
- * what each version of Node.js does with them.
+ * Nothing here changes a flag of V8.
  */
 import { performance } from 'node:perf_hooks'
-import { getHeapSpaceStatistics, getHeapStatistics } from 'node:v8'
-import { clearInterval, setInterval } from '../time/real-time.js'
-import type { Timer } from '../time/real-time.js'
+import { getHeapStatistics } from 'node:v8'
+import { setInterval } from '../time/real-time.js'
 import { askForCollection } from '../memory/collection-hint.js'
 import { everMappedBytes } from '../wire/log-slabs.js'
 import { collectLogWith } from '../wire/txn.js'
@@ -19,8 +17,6 @@ const CHECK_MS = 2000
 const IDLE_SHARE = 0.02
 /** The replica's thread waits for this many idle checks in a row. Meanwhile it has trimmed the log of the burst. */
 const IDLE_CHECKS_MIN = 3
-/** V8 shrinks the young generation at a collection only if the thread has allocated little for 5 s. */
-const ROUNDS_MAX = 5
 /** Less growth is not worth a collection. */
 const GROWTH_BYTES_MIN = 8 * MIB
 const GROWTH_SHARE_MIN = 0.1
@@ -38,31 +34,22 @@ export interface Heap {
   heldBytes(): number
   /** The size of the heap's objects, with garbage. */
   usedBytes(): number
-  /** Begins a collection that runs in small steps, beside the thread's work. */
-  collectInSteps(): void
   /** Stops the thread for a collection that gives all free memory back. Rejects if the runtime cannot do that. */
-  collectAtOnce(): Promise<void>
+  collect(): Promise<void>
 }
 
-/** Decides when and how the replica's thread collects its garbage. */
+/** Decides when the replica's thread collects its garbage. */
 export class ReplicaCollection {
   readonly #heap: Heap
   readonly #now: () => number
   /** The least memory that the heap has taken since the last collection. */
   #leastBytes: number
-  #rounds = 0
   #restsUntil = 0
-  #canStop = true
 
   constructor(heap: Heap, now: () => number) {
     this.#heap = heap
     this.#now = now
     this.#leastBytes = heap.heldBytes()
-  }
-
-  /** True between two collections in steps. These make the thread look busy. */
-  get isUnfinished(): boolean {
-    return this.#rounds > 0
   }
 
   /** Call it at intervals while the thread is idle. */
@@ -72,21 +59,17 @@ export class ReplicaCollection {
     const leastBytes = (this.#leastBytes = Math.min(this.#leastBytes, heldBytes))
     const hasGrown =
       heldBytes - leastBytes > Math.max(GROWTH_BYTES_MIN, leastBytes * GROWTH_SHARE_MIN)
-    if ((!hasGrown && this.#rounds === 0) || this.#now() < this.#restsUntil) return
-    if (this.#canStop && heap.usedBytes() <= STOPPED_HEAP_BYTES_MAX) await this.#stop()
-    else {
-      heap.collectInSteps()
-      this.#rounds = (this.#rounds + 1) % ROUNDS_MAX
-    }
-    this.#leastBytes = heap.heldBytes()
-  }
-
-  async #stop(): Promise<void> {
     const begun = this.#now()
+    if (!hasGrown || begun < this.#restsUntil || heap.usedBytes() > STOPPED_HEAP_BYTES_MAX) return
     this.#restsUntil = Infinity
-    await this.#heap.collectAtOnce().catch(() => (this.#canStop = false))
-    this.#rounds = this.#canStop ? 0 : 1
+    try {
+      await heap.collect()
+    } catch {
+      // The runtime has no inspector, so the thread rests for ever.
+      return
+    }
     this.#restsUntil = this.#now() + (this.#now() - begun) * REST_FACTOR
+    this.#leastBytes = heap.heldBytes()
   }
 }
 
@@ -99,11 +82,7 @@ export const OWN_HEAP: Heap = {
     return heapBytes + bufferBytes + everMappedBytes() - mappedBeforeBytes
   },
   usedBytes: () => getHeapStatistics().used_heap_size,
-  collectInSteps() {
-    mappedBeforeBytes = everMappedBytes()
-    askForCollection('full')
-  },
-  async collectAtOnce() {
+  async collect() {
     mappedBeforeBytes = everMappedBytes()
     // This session is within the thread. It opens no port.
     const { Session } = process.getBuiltinModule('node:inspector')
@@ -120,54 +99,14 @@ export const OWN_HEAP: Heap = {
 /** Starts the collections in the replica's thread. They end with that thread. */
 export function collectWhenIdle(): void {
   if (!IS_NODE) return
-  collectLogWith(() => askForCollection('full'))
+  collectLogWith(askForCollection)
   const collection = new ReplicaCollection(OWN_HEAP, () => performance.now())
-  whileIdle((checks) => {
-    if (checks >= IDLE_CHECKS_MIN || collection.isUnfinished) void collection.onIdle()
-  })
-}
-
-/**
- * Shrinks the young generation of an application's thread after a burst of txns. It asks only for collections of that
- * generation. These are short in a heap of any size, and the thread has several a second while it works.
- */
-export class YoungCollection {
-  #receivedBytes = 0
-  #rounds = 0
-  #timer: Timer | undefined
-
-  /** The View has received a batch of this size. */
-  received(bytes: number): void {
-    this.#receivedBytes += bytes
-    if (this.#receivedBytes < GROWTH_BYTES_MIN || !IS_NODE) return
-    this.#receivedBytes = 0
-    this.#rounds = 0
-    this.#timer ??= whileIdle(() => this.#onIdle())
-  }
-
-  close(): void {
-    if (this.#timer !== undefined) clearInterval(this.#timer)
-    this.#timer = undefined
-  }
-
-  #onIdle(): void {
-    const young = getHeapSpaceStatistics().find(({ space_name: name }) => name === 'new_space')
-    const isSmall = (young?.physical_space_size ?? 0) < GROWTH_BYTES_MIN
-    if (isSmall || ++this.#rounds > ROUNDS_MAX) this.close()
-    else askForCollection('young')
-  }
-}
-
-/** Calls `onIdle` after each interval in which this thread was idle, with the number of such intervals in a row. */
-function whileIdle(onIdle: (checks: number) => void): Timer {
   let checks = 0
   let before = performance.eventLoopUtilization()
-  const timer = setInterval(() => {
+  setInterval(() => {
     const { utilization } = performance.eventLoopUtilization(before)
     checks = utilization < IDLE_SHARE ? checks + 1 : 0
-    if (checks > 0) onIdle(checks)
+    if (checks >= IDLE_CHECKS_MIN) void collection.onIdle()
     before = performance.eventLoopUtilization()
-  }, CHECK_MS)
-  timer.unref()
-  return timer
+  }, CHECK_MS).unref()
 }

@@ -26,14 +26,9 @@ class FakeHeap implements Heap {
     return this.heldBytes()
   }
 
-  collectInSteps(): void {
-    this.#calls.push('steps')
-    this.garbageBytes = 0
-  }
-
-  collectAtOnce(): Promise<void> {
-    if (!this.canStop) return Promise.reject(new Error('no inspector'))
+  collect(): Promise<void> {
     this.#calls.push('stop')
+    if (!this.canStop) return Promise.reject(new Error('no inspector'))
     this.garbageBytes = 0
     this.nowMs += this.stopMs
     return Promise.resolve()
@@ -58,18 +53,10 @@ test('a thread collects once after a load, and not while its heap stays as it is
   t.deepEqual(await heap.idle(100), ['stop'])
 })
 
-test('a large heap is collected in steps, a few times', async (t) => {
+test('a thread with a large heap is not stopped', async (t) => {
   const heap = new FakeHeap()
   heap.liveBytes = STOPPED_HEAP_BYTES_MAX + 1
-  const calls = await heap.idle(100)
-  t.deepEqual(new Set(calls), new Set(['steps']))
-  t.true(calls.length < 10)
-})
-
-test('a heap that is large only by its garbage is collected in steps first', async (t) => {
-  const heap = new FakeHeap()
-  heap.garbageBytes = STOPPED_HEAP_BYTES_MAX
-  t.deepEqual(await heap.idle(100), ['steps', 'stop'])
+  t.deepEqual(await heap.idle(100), [])
 })
 
 test('a slow collection delays the next one', async (t) => {
@@ -82,17 +69,17 @@ test('a slow collection delays the next one', async (t) => {
   t.deepEqual(await heap.idle(100), ['stop'])
 })
 
-test('a thread without an inspector collects in steps', async (t) => {
+test('a thread without an inspector tries once', async (t) => {
   const heap = new FakeHeap()
   heap.canStop = false
   heap.garbageBytes = 30 * MIB
-  t.deepEqual(new Set(await heap.idle(100)), new Set(['steps']))
+  t.deepEqual(await heap.idle(100), ['stop'])
 })
 
-test('a collection at once gives back the memory of garbage', async (t) => {
+test('a collection gives back the memory of garbage', async (t) => {
   const objects = Array.from({ length: 300_000 }, (_, index) => [index, index])
   const before = OWN_HEAP.heldBytes()
   objects.length = 0
-  await OWN_HEAP.collectAtOnce()
+  await OWN_HEAP.collect()
   t.true(OWN_HEAP.heldBytes() < before - 10 * MIB)
 })

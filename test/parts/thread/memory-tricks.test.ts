@@ -1,0 +1,98 @@
+// The library relies on behaviour of V8 and Node.js that they do not document. These tests fail when it changes.
+import test from 'ava'
+import { execFile } from 'node:child_process'
+import { promisify } from 'node:util'
+
+const MIB = 1024 * 1024
+
+/** Runs a program that has the exports of a file of `lib/shell` as `lib`. Resolves with the number that it prints. */
+async function printedBy(
+  file: string,
+  program: string,
+  { flags = [] as string[], env = {}, shell = '' } = {},
+) {
+  const url = new URL(`../../../lib/shell/${file}.js`, import.meta.url)
+  const code = `import * as lib from ${JSON.stringify(url.href)}\n${program}`
+  const node = [process.execPath, ...flags, '--input-type=module', '-e', code]
+  const { stdout } = await promisify(execFile)('sh', ['-c', `${shell}\nexec "$@"`, 'sh', ...node], {
+    env: { ...process.env, ...env },
+  })
+  return Number(stdout)
+}
+
+const HEAP = '--max-old-space-size=256'
+
+for (const [situation, how] of Object.entries({
+  'by default': { flags: [HEAP] },
+  'with larger semi-spaces': { flags: [HEAP, '--max-semi-space-size=100'] },
+  'with semi-spaces from NODE_OPTIONS': {
+    env: { NODE_OPTIONS: `--max_semi_space_size=128 ${HEAP}` },
+  },
+  // Newer versions of Node.js take this limit for that of a container.
+  'in a memory of 2 GB': { flags: [HEAP], shell: 'ulimit -d 2000000' },
+})) {
+  test(`the room for the state is four fifths of the old generation, ${situation}`, async (t) => {
+    const roomMib =
+      (await printedBy('memory/heap-room', 'console.log(lib.heapRoomBytes())', how)) / MIB
+    // A machine with little memory has a smaller young generation than the library assumes.
+    t.true(roomMib <= 0.8 * 256 && roomMib >= 0.6 * 256, `${roomMib} MiB`)
+  })
+}
+
+test('a freed buffer gives its memory back without a garbage collection', async (t) => {
+  const program = `
+    const buffer = new Uint8Array(${64 * MIB}).fill(1).buffer
+    const before = process.memoryUsage.rss()
+    lib.free(buffer)
+    console.log(before - process.memoryUsage.rss())`
+  t.true((await printedBy('memory/free', program)) > 32 * MIB)
+})
+
+test('the hint makes V8 collect the whole heap', async (t) => {
+  // Only a full collection ends an object of a registry. Node 24 ignores the hint until its first one.
+  const program = `
+    let collections = 0
+    const registry = new FinalizationRegistry(() => collections++)
+    gc()
+    await new Promise((resolve) => setTimeout(resolve, 100))
+    registry.register({}, undefined)
+    for (let n = 0; n < 100 && collections === 0; n++) {
+      lib.askForCollection()
+      await new Promise((resolve) => setTimeout(resolve, 50))
+    }
+    console.log(collections)
+    registry.unregister(registry)`
+  t.is(await printedBy('memory/collection-hint', program, { flags: ['--expose-gc'] }), 1)
+})
+
+for (const [name, file, copier] of [
+  [
+    'copies for sockets',
+    'memory/mapped',
+    'const to = new lib.MappedCopies(), copy = (bytes) => to.copy(bytes)',
+  ],
+  [
+    'slabs of the log',
+    'wire/log-slabs',
+    `const to = Object.assign(new lib.LogSlabs(), { treeDataBytes: 0 })
+    const copy = (bytes) => to.copy(bytes, 0, bytes.length, (slab) => slab)`,
+  ],
+] as const) {
+  test(`the system gets the memory of mapped ${name} back, which malloc would keep`, async (t) => {
+    // After a large buffer was freed, malloc takes smaller ones from its own heap. The small survivors pin that heap.
+    const program = `
+      const collect = async () => {
+        for (let n = 0; n < 3; n++) await new Promise((resolve) => setTimeout(resolve, 50, gc()))
+      }
+      ${copier}
+      new Uint8Array(${16 * MIB}).fill(1)
+      await collect()
+      const [copies, survivors, bytes] = [[], [], new Uint8Array(16_384).fill(1)]
+      for (let n = 0; n < 3000; n++) copies.push(copy(bytes)), survivors.push(new ArrayBuffer(512))
+      const before = process.memoryUsage.rss()
+      copies.length = 0
+      await collect()
+      console.log(survivors.length && before - process.memoryUsage.rss())`
+    t.true((await printedBy(file, program, { flags: ['--expose-gc'] })) > 24 * MIB)
+  })
+}
