@@ -99,19 +99,20 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
   /**
    * Starts to watch.
    *
+   * @param kind The recipe that owns this group. After an expiry, only a group of the same kind can replace it.
    * @throws TypeError (`BAD_ARGUMENTS`) if the path is invalid.
    * @throws The error that ended the session, if it has ended.
    */
-  constructor(session: S, path: string, options?: GroupOptions) {
+  constructor(session: S, path: string, options?: GroupOptions, kind = 'group') {
     checkPlace(session, path)
     checkOptions(options, ['temporary'])
     checkBoolean('temporary', options?.temporary)
     this.#isTemporary = options?.temporary ?? session.resumes
     this.path = path
     this.#first = session
-    this.#place = identityOf(session, 'member', path)
+    this.#place = identityOf(session, `member of ${kind}`, path)
     this.#session = session
-    this.#cache = new Cache(session, path, { encoding: 'json' }, 'group')
+    this.#cache = new Cache(session, path, { encoding: 'json' }, kind)
     this.#cache.on('change', (change) => this.#onChange(change))
     this.#cache.on('resume', (next) => {
       if (!session.resumes) this.#session = next
@@ -160,7 +161,7 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     if (name !== undefined) checkName("option 'name'", name)
     const data = toJson(metadata)
     signal?.throwIfAborted()
-    const kind = name === undefined ? 'member' : `member ${name}`
+    const kind = name === undefined ? this.#place.kind : `${this.#place.kind}/${name}`
     const place = { ...this.#place, kind, text: name ?? data }
     return inSessions(this.#session, { signal }, async (session) => {
       const undo = ({ path, czxid }: OwnZnode): void =>

@@ -26,6 +26,9 @@ import type { SingletonRun } from './singleton.js'
 
 const SHARDS_MAX = 10_000
 
+/** The number of calls so far. Each call has a kind of its own, so that no later one replaces its objects after an expiry. */
+let calls = 0
+
 export interface ShardsOptions {
   /** Ends the membership of this process. `shards` rejects with `signal.reason` when all its jobs have ended. */
   readonly signal?: AbortSignal | undefined
@@ -101,15 +104,16 @@ async function start(
   }
   signal.throwIfAborted()
   const path = `/shards/${name}`
+  const kind = `shards ${(calls += 1)}`
   const own = await inSessions(given, { signal, resume: true }, async (current) => {
     const session = given.resumes ? given : current
-    const group = new GroupMembership(session, `${path}/members`, { temporary: true })
+    const group = new GroupMembership(session, `${path}/members`, { temporary: true }, kind)
     try {
       const owners = `${path}/owners`
       // A client reads the owners while it joins.
       return await mirrored(session, owners, 'subtree', async () => {
         const membership = await group.join({ shards: count }, { signal })
-        return new OwnShards({ session, group, membership, owners, count, job })
+        return new OwnShards({ session, group, membership, owners, count, job }, kind)
       })
     } catch (error) {
       group.close()
@@ -147,10 +151,10 @@ class OwnShards {
   #isBalanceScheduled = false
   #isJoining = false
 
-  constructor(parts: Parts) {
+  constructor(parts: Parts, kind: string) {
     this.#parts = parts
     this.#membership = parts.membership
-    this.#owners = new Cache(parts.session, parts.owners)
+    this.#owners = new Cache(parts.session, parts.owners, undefined, kind)
   }
 
   async run(signal: AbortSignal): Promise<never> {
@@ -228,7 +232,7 @@ class OwnShards {
     for (const shard of this.#free.take(missing, rank / members)) this.#take(shard)
   }
 
-  /** Joins again if the group will not do that by itself. Never rejects. */
+  /** Joins again if the member's znode was deleted by hand. After other losses the group does that. Never rejects. */
   async #rejoin(): Promise<void> {
     const { session, group, count } = this.#parts
     if (this.#isJoining || !group.live || !isFinal(this.#membership)) return

@@ -312,7 +312,7 @@ class PermitPriority {
     | {
         readonly session: Coordinator
         readonly made: Promise<number | undefined>
-        /** When to ask anew, because the others hold back only once for one ephemeral. The pauses double. */
+        /** When to replace it, because the others hold back only once for each. That time grows with the wait so far. */
         readonly renewAt: number
       }
     | undefined

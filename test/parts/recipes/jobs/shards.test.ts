@@ -116,17 +116,25 @@ test('a process takes part again if its session expires while it creates the par
   t.not(expiry, undefined)
 })
 
-test('a second call in a process does not put out one that has joined again after an expiry', async (t) => {
-  const { world, sessions } = await scene(t)
-  const session = await sessions[0].replica.openSession({ resume: true })
-  const first = takePart(session)
-  await world.until(() => sizes([first]) === '10')
-  await world.expire(session)
-  await world.until(() => sizes([first]) === '10' && first.taken === 20, { timeout: 60_000 })
-  const second = takePart(await session.replica.openSession())
-  await world.advance(1000)
-  t.is(sizes([first, second]), '5,5')
-})
+for (const resume of [false, true]) {
+  for (const laterMs of [0, 20_000]) {
+    test(`a second call in a process, ${laterMs} ms after an expiry, does not end the first (resume: ${resume})`, async (t) => {
+      const { world, sessions } = await scene(t)
+      const session = await sessions[0].replica.openSession({ resume })
+      const first = takePart(session)
+      await world.until(() => sizes([first]) === '10')
+      await world.expire(session)
+      await world.advance(laterMs)
+      const abort = new AbortController()
+      const second = takePart(await sessions[0].replica.openSession(), abort.signal)
+      await world.advance(10_000)
+      t.is(sizes([first, second]), '5,5')
+      abort.abort()
+      await world.advance(1000)
+      t.is(sizes([first, second]), '10,0')
+    })
+  }
+}
 
 test('the processes take part again after an operator has deleted their znodes', async (t) => {
   const { world, sessions } = await scene(t)
