@@ -27,8 +27,10 @@ export class Hits {
   readonly #backend: Backend<number>
   /** The number of running calls that lower a count, by key; `undefined` stands for all keys. Memory does not show them yet. */
   readonly #lowering = new Map<string | undefined, number>()
-  /** The number of running hits that a barrier has delayed, by key. A sync that began before they left does not show them. */
+  /** The number of running hits that a barrier has delayed, by key. A sync that began before they were sent does not show them. */
   readonly #delayed = new Map<string, number>()
+  /** The window of the latest of those hits. */
+  #delayedWindowMs = 0
   /** The sync that the latest `subtract` of a key waits for. Later calls for that key wait too, and so keep their order. */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
 
@@ -43,7 +45,10 @@ export class Hits {
     return this.#backend.run(({ store }) => {
       const own = storedKeyOf(key)
       const add = (): Promise<Window> => this.#add(store, own, windowMs, ceiling)
-      return this.#barrierOf(own)?.then(() => counted(this.#delayed, own, add)) ?? add()
+      const barrier = this.#barrierOf(own)
+      if (barrier === undefined) return add()
+      this.#delayedWindowMs = windowMs
+      return barrier.then(() => counted(this.#delayed, own, add))
     })
   }
 
@@ -73,7 +78,7 @@ export class Hits {
       const known = windowOf(store, own)
       if (!known?.count && !this.#delayed.has(own)) return known
       // A compare-and-set would keep losing against the hits of a busy key.
-      const options = { ttl: storeTtlOf(known?.leftMs ?? 0) }
+      const options = { ttl: storeTtlOf(known?.leftMs ?? this.#delayedWindowMs) }
       if ((await store.add(own, -1, options)) < 0) await store.add(own, 1, options)
       return windowOf(store, own)
     })

@@ -93,3 +93,19 @@ test('many decrements of a key without hits delay its next hit by one sync', asy
   t.true(world.now - begun < 10 * 40, `${world.now - begun} ms`)
   await Promise.all(decrements)
 })
+
+test('a decrement that follows a reset loses no later hit', async (t) => {
+  const { world, sessions } = await scene(t)
+  const store = new RateLimitStore(sessions[0], '/limits')
+  const calls = [
+    'decrement',
+    'increment',
+    'resetKey',
+    'decrement',
+    'increment',
+    'increment',
+  ] as const
+  await Promise.all(calls.map((method) => store[method]('key')))
+  await world.advance(50)
+  t.like(await store.get('key'), { totalHits: 2 })
+})
