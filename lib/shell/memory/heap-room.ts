@@ -10,10 +10,14 @@ const USABLE_SHARE = 0.8
 const EMPTY_BYTES = 8 * MIB
 /** The young generation consists of this many semi-spaces. */
 const SEMI_SPACES = 3
+/** The young generation takes at most this share of `--max-heap-size`. */
+const YOUNG_SHARE_MAX = 0.25
+const FLAGS_VARIABLE = 'VIVARIUM_NODE_FLAGS'
 
 /** The bytes of this thread's heap that the state and the watches can take. */
 export function heapRoomBytes(): number {
-  const oldBytes = getHeapStatistics().heap_size_limit - youngMib() * MIB
+  const limitMib = getHeapStatistics().heap_size_limit / MIB
+  const oldBytes = (limitMib - youngMib(limitMib)) * MIB
   return Math.max(0, oldBytes * USABLE_SHARE - EMPTY_BYTES)
 }
 
@@ -23,13 +27,28 @@ export function memoryBytes(): number {
   return Math.min(process.constrainedMemory() || Infinity, totalmem())
 }
 
-/** The heap's limit includes the young generation. Node.js reports its size only in a worker thread, and without the flag. */
-function youngMib(): number {
-  const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ')
-  const given = [...flags.matchAll(/--max[-_]semi[-_]space[-_]size="?(\d+)/g)].at(-1)
-  const givenMib = Number(given?.[1] ?? 0)
-  if (givenMib > 0) return SEMI_SPACES * nextPowerOfTwo(givenMib)
+/** The environment for a thread that gets neither this one's `execArgv` nor `NODE_OPTIONS`. The flags of V8 still apply to it. */
+export function heapFlagsEnv(): Record<string, string> {
+  return { [FLAGS_VARIABLE]: nodeFlags() }
+}
+
+function nodeFlags(): string {
+  return [process.env[FLAGS_VARIABLE], process.env['NODE_OPTIONS'], ...process.execArgv].join(' ')
+}
+
+/** The heap's limit includes the young generation. Only a worker thread is told its size, and that ignores V8's flags. */
+function youngMib(limitMib: number): number {
+  const semiMib = flagMib('max-semi-space-size')
+  if (semiMib > 0) return SEMI_SPACES * nextPowerOfTwo(semiMib)
+  if (flagMib('max-heap-size') > 0)
+    return limitMib - (flagMib('max-old-space-size') || limitMib * (1 - YOUNG_SHARE_MAX))
   return resourceLimits.maxYoungGenerationSizeMb ?? SEMI_SPACES * defaultSemiSpaceMib()
+}
+
+/** Returns 0 if the flag is not given. */
+function flagMib(name: string): number {
+  const pattern = new RegExp(`--${name}="?(\\d+)`, 'g')
+  return Number([...nodeFlags().replaceAll('_', '-').matchAll(pattern)].at(-1)?.[1] ?? 0)
 }
 
 /** An upper bound. From Node.js 24 on, a semi-space grows with the memory. */

@@ -9,6 +9,7 @@ import { Worker } from 'node:worker_threads'
 import type { WorkerOptions } from 'node:worker_threads'
 import zlib from 'node:zlib'
 import { codeOf } from '../../core/base/kind.js'
+import { heapFlagsEnv } from '../memory/heap-room.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { performance } from '../time/real-time.js'
@@ -69,7 +70,7 @@ export class ReplicaThread extends ViewChannel {
       // An empty list, so that flags of the application, such as a loader or a debugger, do not apply to this thread. A
       // heap limit still applies.
       execArgv: [],
-      env,
+      env: { ...env, ...heapFlagsEnv() },
     })
     this.port.on('message', (message: FromThread) => this.#onMessage(message))
     this.port.on('error', (error) => {

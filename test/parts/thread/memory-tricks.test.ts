@@ -12,12 +12,12 @@ async function printedBy(
   { flags = [] as string[], env = {}, shell = '' } = {},
 ) {
   const url = new URL(`../../../lib/shell/${file}.js`, import.meta.url)
-  const code = `import * as lib from ${JSON.stringify(url.href)}\n${program}`
+  const code = `import * as lib from '${url.href}'\nconst url = '${url.href}'\n${program}`
   const node = [process.execPath, ...flags, '--input-type=module', '-e', code]
   const { stdout } = await promisify(execFile)('sh', ['-c', `${shell}\nexec "$@"`, 'sh', ...node], {
     env: { ...process.env, ...env },
   })
-  return Number(stdout)
+  return Number.parseFloat(stdout)
 }
 
 const HEAP = '--max-old-space-size=256'
@@ -38,6 +38,22 @@ for (const [situation, how] of Object.entries({
     t.true(roomMib <= 0.8 * 256 && roomMib >= 0.6 * 256, `${roomMib} MiB`)
   })
 }
+
+test('with --max-heap-size, the room is most of that size', async (t) => {
+  const flags = ['--max-heap-size=200']
+  const roomMib =
+    (await printedBy('memory/heap-room', 'console.log(lib.heapRoomBytes())', { flags })) / MIB
+  t.true(roomMib > 100 && roomMib < 160, `${roomMib} MiB`)
+})
+
+test('a thread that is started without flags has the room of the main thread', async (t) => {
+  const program = `
+    import { Worker } from 'node:worker_threads'
+    const code = \`import(\${JSON.stringify(url)}).then((lib) => console.log(lib.heapRoomBytes() - \${lib.heapRoomBytes()}))\`
+    new Worker(code, { eval: true, execArgv: [], env: lib.heapFlagsEnv() })`
+  const flags = [HEAP, '--max-semi-space-size=4']
+  t.is(await printedBy('memory/heap-room', program, { flags }), 0)
+})
 
 test('a freed buffer gives its memory back without a garbage collection', async (t) => {
   const program = `
