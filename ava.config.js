@@ -5,7 +5,7 @@
  * A file of such a folder has no hooks and no top-level `await`, its titles are unique in the folder, and a test that listens to events
  * of the process is serial.
  */
-import { readdirSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 
 const PARTS = [
   'base',
@@ -27,30 +27,39 @@ const TOGETHER = [
   'simulation/sim/checkers',
 ]
 
-/** Long runs of real processes. Only the thorough run and CI have them, unless the command line names them. */
-const LONG = [
-  'soak/soak',
-  'faults/rounds',
-  'load/torture',
-  'load/large',
-  'releases/upgrade',
-  'interop/copied-recipes',
-  'interop/connect',
-  'interop/failover',
-  'interop/cut-off',
-  'interop/shared-paths',
-  'interop/differential/differential',
-  'interop/zk-cli',
-  'disk/rot',
-  'disk/interrupted-restore',
-  'ensemble/members',
-  'ensemble/catch-up',
-  'ensemble/resize',
-  'ensemble/strangers',
-  'process/beside',
-  'examples/recipes',
-  'examples/tutorial',
-].map((name) => `!dist/test/system/${name}.test.js`)
+/**
+ * The long files of each folder; `*` stands for all. `npm test` runs only their samples (test/sample.ts). The thorough run and CI have
+ * all their tests, and so has a run that names the file.
+ */
+const LONG = {
+  'parts/adapters': 'keyv socket.io socket-differential socket-releases differential/stores',
+  'parts/admin': 'backup browser metrics recipes',
+  'parts/cli':
+    'directory directory-writes import inspect lock moving parsers-fuzz serve tls waiting',
+  'parts/client': 'faulty-servers lost-answers',
+  'parts/cluster': 'loading serving start-workers starters',
+  'parts/convert': 'apache fuzz',
+  'parts/gateway': 'bounds cut fuzz/fuzz move reconfig requests',
+  'parts/directory': 'slot-death',
+  'parts/host': 'failing-disk introspection late-timers',
+  'parts/jute': 'jute-zookeeper',
+  'parts/storage':
+    'backup-input crash-points failing-disk lost-wal out-of-memory process rot single-voter',
+  'parts/testing': 'guide leftovers real-time time types',
+  'parts/transport': 'bad-input guests lines/slow-lines pairing send-queue tls',
+  'simulation/explore': '*',
+  'simulation/sim': 'twice',
+  'system/disk': '*',
+  'system/ensemble': '*',
+  'system/examples': 'broker examples production readme recipes tutorial',
+  'system/faults': '*',
+  'system/install': '*',
+  'system/interop': '*',
+  'system/load': '*',
+  'system/process': '*',
+  'system/releases': '*',
+  'system/soak': '*',
+}
 
 // The pattern of `--match` looks like one of files.
 const areFilesNamed = process.argv.some(
@@ -61,14 +70,25 @@ const areFilesNamed = process.argv.some(
     !['--match', '-m'].includes(all[index - 1]),
 )
 
+/** The build keeps the output of a file that was renamed, so the sources decide. */
+function testsIn(folder) {
+  const sources = readdirSync(`test/${folder}`, { recursive: true })
+  return sources.flatMap((name) => /^(.*)\.test\.ts$/.exec(name)?.[1] ?? [])
+}
+
+/** @returns Patterns that leave out the long files without a sample. */
+function withoutLong([folder, names]) {
+  return (names === '*' ? testsIn(folder) : names.split(' '))
+    .filter(
+      (name) => !readFileSync(`test/${folder}/${name}.test.ts`, 'utf8').includes("/sample.js'"),
+    )
+    .map((name) => `!dist/test/${folder}/${name}.test.js`)
+}
+
 /** Writes a test file that imports all others of the folder and its subfolders. @returns Patterns that select it instead of them. */
 function together(folder) {
   const path = `dist/test/${folder}`
-  // The build keeps the output of a file that was renamed, so the sources decide.
-  const sources = readdirSync(`test/${folder}`, { recursive: true })
-  const names = sources
-    .filter((name) => name.endsWith('.test.ts'))
-    .map((name) => name.replace(/ts$/, 'js'))
+  const names = testsIn(folder).map((name) => `${name}.test.js`)
   writeFileSync(`${path}/together.js`, names.map((name) => `import './${name}'\n`).join(''))
   return [`!${path}/**/*.test.js`, `${path}/together.js`]
 }
@@ -86,14 +106,19 @@ const bundled = process.env.VIVARIUM_COVERAGE === '1' ? ['!dist/test/system/inst
 const isShort =
   !areFilesNamed && process.env.VIVARIUM_THOROUGH !== '1' && process.env.VIVARIUM_COVERAGE !== '1'
 
+const rankOf = (file) => (/(recipes|replica)\/together|sim\/sim\./.test(file) ? 0 : 1)
+
 export default {
   files: [
     isQuick ? 'dist/test/simulation/golden/*.test.js' : 'dist/test/**/*.test.js',
     ...(areFilesNamed ? [] : TOGETHER.flatMap(together)),
     ...bundled,
-    ...(isShort ? LONG : []),
+    ...(isShort ? Object.entries(LONG).flatMap(withoutLong) : []),
   ],
   require: ['./dist/test/guard.js'],
+  environmentVariables: isShort ? { VIVARIUM_SHORT: '1' } : {},
+  // The longest files start first, so that no core is idle at the end.
+  sortTestFiles: (left, right) => rankOf(left) - rankOf(right) || left.localeCompare(right),
   workerThreads: false,
   concurrency: 4,
   timeout: '120s',

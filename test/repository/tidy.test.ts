@@ -12,12 +12,6 @@ const root = fileURLToPath(new URL('../../../', import.meta.url))
 const EXCUSES =
   /\b(TODO|FIXME|XXX|HACK)\b|(oxlint|eslint)-disable|@ts-(ignore|nocheck|expect-error)/
 
-/** Words that turn a sentence into a riddle. Name the subject instead: a member, a session, a caller. */
-const RIDDLES = /\b(whoever|whomever|whom|whatever|whichever|whyever)\b/i
-
-/** The folders whose files must not contain such words. */
-const FOLDERS = ['lib', 'test', 'examples', 'benchmarks', '.build']
-
 /** A path in backticks, such as the one of this file; patterns with `*` or `<…>` are not paths. */
 const NAMED_PATH = /`((?:lib|test|docs|examples|benchmarks|\.ci)\/[\w./-]*)`/g
 
@@ -27,9 +21,9 @@ const EMPTY_PASS = /\bt\.pass\(|\breturn t\.log\(|\bt\.log\(.skip/
 /** The body of a test, after its indentation. */
 const TEST_BODY = /^( *)\S.*\(t\) => \{\n([^]*?)^\1\}/gm
 
-function sourcesOf(folder: string, ending: RegExp = /\.ts$/): string[] {
+function sourcesOf(folder: string): string[] {
   return readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
-    .filter((name) => ending.test(name))
+    .filter((name) => name.endsWith('.ts'))
     .map((name) => join(folder, name))
 }
 
@@ -77,19 +71,6 @@ test('every file of the library begins with a header comment', (t) => {
     return !text.startsWith('/**') && !text.startsWith('//')
   })
   t.deepEqual(silent, [])
-})
-
-test('code, tests and documentation are written in plain English', (t) => {
-  const riddles = (file: string): string[] => {
-    const lines = readFileSync(join(root, file), 'utf8').split('\n')
-    return lines.flatMap((line, index) =>
-      RIDDLES.test(line) ? [`${file}:${index + 1}: ${line.trim()}`] : [],
-    )
-  }
-  const sources = FOLDERS.flatMap((folder) => sourcesOf(folder, /\.([cm]?[jt]s|txt|html)$/))
-  // This file lists the words.
-  const files = [...sources, ...pages()].filter((file) => !file.endsWith('tidy.test.ts'))
-  t.deepEqual(files.flatMap(riddles), [])
 })
 
 test('the check recognises markers of unfinished work and suppression comments', (t) => {

@@ -18,6 +18,7 @@ import { backup, checkBackup, restore } from '../../../lib/admin/index.js'
 import { acl, join, op } from '../../../lib/index.js'
 import type { JoinOptions, Session } from '../../../lib/index.js'
 import { ensemble } from '../../../lib/testing/index.js'
+import { sample } from '../../sample.js'
 
 function directory(t: ExecutionContext): string {
   const dir = mkdtempSync(path(tmpdir(), 'vivarium-backup-'))
@@ -33,7 +34,9 @@ async function open(t: ExecutionContext, options: JoinOptions): Promise<Session>
 }
 
 /** Returns a small backup, which is made only once. */
-async function sample(t: ExecutionContext): Promise<{ dir: string; file: string; bytes: Buffer }> {
+async function smallBackup(
+  t: ExecutionContext,
+): Promise<{ dir: string; file: string; bytes: Buffer }> {
   const dir = directory(t)
   const zk = await join({ dir: path(dir, 'old') })
   await zk.create('/a', 'x')
@@ -72,43 +75,46 @@ test('a backup during writes contains the exact state at one zxid, with all writ
   t.is((await checkBackup(file)).znodes, znodes)
 })
 
-test('a restored ensemble has every persistent znode unchanged, and no sessions or ephemerals', async (t) => {
-  const dir = directory(t)
-  const zk = await open(t, { dir: path(dir, 'old') })
-  await zk.addAuth('digest', 'ann:secret')
-  await zk.create('/a', 'one', { acl: [...acl.creatorAll, ...acl.readOnly] })
-  await zk.create('/open', 'two')
-  await zk.setData('/open', 'three')
-  await zk.create('/open/gone', '', { ephemeral: true })
-  await zk.create('/open/n-', '', { sequential: true })
-  await zk.create('/container', '', { container: true })
-  await zk.create('/short', '', { ttl: 3_600_000 })
-  await zk.setQuota('/open', { hardCount: 3 })
-  await backup(zk, path(dir, 'file'))
-  const paths = ['/a', '/open', '/open/n-0000000001', '/container', '/short']
-  const before = paths.map((each) => zk.getDataSync(each))
-  const { lastZxid } = zk.replica.status()
+sample(
+  'a restored ensemble has every persistent znode unchanged, and no sessions or ephemerals',
+  async (t) => {
+    const dir = directory(t)
+    const zk = await open(t, { dir: path(dir, 'old') })
+    await zk.addAuth('digest', 'ann:secret')
+    await zk.create('/a', 'one', { acl: [...acl.creatorAll, ...acl.readOnly] })
+    await zk.create('/open', 'two')
+    await zk.setData('/open', 'three')
+    await zk.create('/open/gone', '', { ephemeral: true })
+    await zk.create('/open/n-', '', { sequential: true })
+    await zk.create('/container', '', { container: true })
+    await zk.create('/short', '', { ttl: 3_600_000 })
+    await zk.setQuota('/open', { hardCount: 3 })
+    await backup(zk, path(dir, 'file'))
+    const paths = ['/a', '/open', '/open/n-0000000001', '/container', '/short']
+    const before = paths.map((each) => zk.getDataSync(each))
+    const { lastZxid } = zk.replica.status()
 
-  await restore(path(dir, 'file'), path(dir, 'new'))
-  const copy = await open(t, { dir: path(dir, 'new') })
-  for (const [index, each] of paths.entries()) {
-    const { data, stat } = copy.getDataSync(each)
-    t.deepEqual(data, before[index]!.data)
-    const parentOfGone = each === '/open'
-    const { cversion, pzxid, numChildren, ...kept } = before[index]!.stat
-    t.like(stat, kept)
-    if (!parentOfGone) t.like(stat, { cversion, pzxid, numChildren })
-  }
-  t.is(copy.existsSync('/open/gone'), null)
-  t.is(copy.replica.status().sessions, 1)
-  t.is(await copy.create('/open/n-', '', { sequential: true }), '/open/n-0000000002')
-  // New fencing tokens are greater than all old ones.
-  t.true(copy.existsSync('/open/n-0000000002')!.czxid > lastZxid)
-  await t.throwsAsync(copy.create('/open/more'), { code: 'QUOTA_EXCEEDED' })
-  await t.throwsAsync(copy.setData('/a', 'no'), { code: 'NO_AUTH' })
-  await copy.addAuth('digest', 'ann:secret')
-  await copy.setData('/a', 'yes')
-})
+    await restore(path(dir, 'file'), path(dir, 'new'))
+    const copy = await open(t, { dir: path(dir, 'new') })
+    for (const [index, each] of paths.entries()) {
+      const { data, stat } = copy.getDataSync(each)
+      t.deepEqual(data, before[index]!.data)
+      const parentOfGone = each === '/open'
+      const { cversion, pzxid, numChildren, ...kept } = before[index]!.stat
+      t.like(stat, kept)
+      if (!parentOfGone) t.like(stat, { cversion, pzxid, numChildren })
+    }
+    t.is(copy.existsSync('/open/gone'), null)
+    t.is(copy.replica.status().sessions, 1)
+    t.is(await copy.create('/open/n-', '', { sequential: true }), '/open/n-0000000002')
+    // New fencing tokens are greater than all old ones.
+    t.true(copy.existsSync('/open/n-0000000002')!.czxid > lastZxid)
+    await t.throwsAsync(copy.create('/open/more'), { code: 'QUOTA_EXCEEDED' })
+    await t.throwsAsync(copy.setData('/a', 'no'), { code: 'NO_AUTH' })
+    await copy.addAuth('digest', 'ann:secret')
+    await copy.setData('/a', 'yes')
+  },
+)
 
 test('members of the old ensemble refuse a restored one', async (t) => {
   const dir = directory(t)
@@ -138,7 +144,7 @@ test('members of the old ensemble refuse a restored one', async (t) => {
 })
 
 test('a backup with a changed or missing byte is refused with its file name', async (t) => {
-  const { dir, bytes } = await sample(t)
+  const { dir, bytes } = await smallBackup(t)
   const file = path(dir, 'bad')
   const refused = async (bad: Uint8Array): Promise<void> => {
     writeFileSync(file, bad)
@@ -158,7 +164,7 @@ test('a backup with a changed or missing byte is refused with its file name', as
 })
 
 test('a restore into a directory with an ensemble is refused', async (t) => {
-  const { dir, file } = await sample(t)
+  const { dir, file } = await smallBackup(t)
   const before = readdirSync(path(dir, 'old'))
   const error = await t.throwsAsync(restore(file, path(dir, 'old')), { code: 'NOT_EMPTY' })
   t.regex(error?.message ?? '', /old contains an ensemble already: 1\.db exists/)
@@ -166,7 +172,7 @@ test('a restore into a directory with an ensemble is refused', async (t) => {
 })
 
 test('a restored ensemble may have another size than a former ensemble in the same directory', async (t) => {
-  const { dir, file } = await sample(t)
+  const { dir, file } = await smallBackup(t)
   const place = path(dir, 'old')
   for (const name of readdirSync(place)) if (name.startsWith('1.')) rmSync(path(place, name))
   await restore(file, place, { voterIds: [1, 2, 3] })
@@ -175,7 +181,7 @@ test('a restored ensemble may have another size than a former ensemble in the sa
 })
 
 test('a restore is refused while a process still uses the directory, even if its database was removed', async (t) => {
-  const { dir, file } = await sample(t)
+  const { dir, file } = await smallBackup(t)
   const place = path(dir, 'old')
   const library = new URL('../../../lib/index.js', import.meta.url).href
   const program = `const { join } = await import('${library}')
@@ -199,7 +205,7 @@ test('a restore is refused while a process still uses the directory, even if its
 })
 
 test('the files of a stopped replica can be backed up, and give the same state', async (t) => {
-  const { dir } = await sample(t)
+  const { dir } = await smallBackup(t)
   const made = await backup(path(dir, 'old'), path(dir, 'second'))
   t.true(made.isStopped)
   await restore(path(dir, 'second'), path(dir, 'new'), { voterIds: [1] })
@@ -208,7 +214,7 @@ test('the files of a stopped replica can be backed up, and give the same state',
 })
 
 test('an interrupted backup leaves only the older file', async (t) => {
-  const { dir, file, bytes } = await sample(t)
+  const { dir, file, bytes } = await smallBackup(t)
   const zk = await open(t, { dir: path(dir, 'old') })
   const aborting = new AbortController()
   // The first call may already report all bytes.
@@ -223,7 +229,7 @@ test('an interrupted backup leaves only the older file', async (t) => {
 })
 
 test('a backup does not replace a file of another kind', async (t) => {
-  const { dir, file, bytes } = await sample(t)
+  const { dir, file, bytes } = await smallBackup(t)
   const database = path(dir, 'old', '1.db')
   const before = readFileSync(database)
   const running = await open(t, { dir: path(dir, 'running') })

@@ -18,6 +18,7 @@ import { joinWith } from '../../../lib/app/join/join.js'
 import type { Session } from '../../../lib/app/session/session.js'
 import { temporaryDirectory } from '../../support.js'
 import { jsonOf, serve, serving, startServer, vivarium } from './support.js'
+import { sample } from '../../sample.js'
 
 const NEEDLE = 'a needle in the log'
 
@@ -74,7 +75,7 @@ function problemsOf({ checks = [] }: DatabaseInspection): string[] {
   )
 }
 
-test('`inspect` shows that a database was closed in good order and is not damaged', async (t) => {
+sample('`inspect` shows that a database was closed in good order and is not damaged', async (t) => {
   const dir = await left(t)
   const { code, found } = await inspect(dir, '--deep')
   t.is(code, 0)

@@ -17,6 +17,7 @@ import {
   temporaryDirectory,
 } from '../../support.js'
 import { isRunning, request, writeProgram } from './support.js'
+import { serialSample } from '../../sample.js'
 
 /** A limit only for tests that hang. The machine may be busy with other tests. */
 const HANG_MS = 240_000
@@ -135,7 +136,7 @@ withFullDisk(
   },
 )
 
-test.serial('a program may close its session without being restarted', async (t) => {
+serialSample('a program may close its session without being restarted', async (t) => {
   const workers = await start(t, `process.once('message', () => void zk.close()); ${IDLE}`, {
     size: 1,
   })

@@ -5,8 +5,9 @@ import { decodeMessages, encodeMessages } from '../../../lib/shell/wire/message.
 import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { message } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
+import { IS_THOROUGH } from '../../thorough.js'
 
-const ROUNDS = 30_000
+const ROUNDS = IS_THOROUGH ? 30_000 : 3000
 /** First bytes of unusual MessagePack values. With these a decoder is misled most easily. */
 const TOKENS = [
   0x90, 0x9f, 0xc0, 0xc1, 0xc4, 0xc6, 0xc7, 0xcb, 0xcf, 0xd4, 0xd9, 0xdb, 0xdc, 0xdd, 0xde,

@@ -15,11 +15,12 @@ import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { MESSAGES, message } from './arbitrary-message.js'
 import { times } from './arbitrary.js'
 import { plain } from './plain.js'
+import { IS_THOROUGH } from '../../thorough.js'
 
 for (const [kind, make] of Object.entries(MESSAGES)) {
   test(`a ${kind} message arrives as it was sent`, (t) => {
     const random = new Random(1)
-    for (let round = 0; round < 60; round++) {
+    for (let round = 0; round < (IS_THOROUGH ? 60 : 10); round++) {
       const sent = [make(random), make(random)]
       t.deepEqual(plain(decodeMessages(encodeMessages(sent))), sent)
     }

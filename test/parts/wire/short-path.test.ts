@@ -16,6 +16,7 @@ import { WireError } from '../../../lib/shell/wire/wire-error.js'
 import { Writer } from '../../../lib/shell/wire/writer.js'
 import { request, times, txn } from './arbitrary.js'
 import { plain } from './plain.js'
+import { IS_THOROUGH } from '../../thorough.js'
 
 const REQUESTS = list(REQUEST)
 
@@ -97,7 +98,8 @@ test('txns and requests have the bytes of msgpackr', (t) => {
 test('both decoders refuse a damaged txn or request, or both give the same value', (t) => {
   const random = new Random(2)
   let refused = 0
-  for (let round = 0; round < 5000; round++) {
+  const rounds = IS_THOROUGH ? 5000 : 500
+  for (let round = 0; round < rounds; round++) {
     const one = damaged(random, encodeTxn(txn(random)))
     // The bytes after a txn belong to the next one, and must not complete it.
     const run = Uint8Array.from([...one, ...times(20, () => 1)])
@@ -108,5 +110,5 @@ test('both decoders refuse a damaged txn or request, or both give the same value
     if (!isDeepStrictEqual(found, expected)) t.deepEqual(found, expected)
     if (expected[0] === 'refused') refused += 1
   }
-  t.true(refused > 1000 && refused < 4500, `${refused} refused`)
+  t.true(refused > 0.2 * rounds && refused < 0.9 * rounds, `${refused} refused`)
 })

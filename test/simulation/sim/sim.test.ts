@@ -11,7 +11,7 @@ import type { Task } from './report.js'
 import { Totals } from './totals.js'
 
 /** Seeds per test, so that a failure is seen before all have run. */
-const AT_ONCE = 20
+const AT_ONCE = IS_THOROUGH ? 20 : 1
 /** One in this many seeds is run twice. Both runs must be equal. */
 const TWICE_EVERY = 60
 const SEEDS = IS_THOROUGH ? SEEDS_FOR_MARKS : AT_ONCE

@@ -6,6 +6,7 @@ import type { ExecutionContext } from 'ava'
 import { Remote, agreed, ensemble } from '../remote.js'
 import { survival } from '../load/survival-run.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
+import { serialSample } from '../../sample.js'
 
 /** Joins the processes one after the other, so that the first ones become the voters. */
 async function joinProcesses(
@@ -41,7 +42,7 @@ test.serial(
   },
 )
 
-test.serial(
+serialSample(
   'all three voters die at once: the others host them, and no resolved write is lost',
   async (t) => {
     const dir = temporaryDirectory(t)

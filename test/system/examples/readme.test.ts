@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import * as vivarium from '../../../lib/index.js'
 import { Child, eventually, rootPath, temporaryDirectory } from '../../support.js'
+import { sample } from '../../sample.js'
 
 const run = promisify(execFile)
 
@@ -41,20 +42,23 @@ test('the programs of the README compile in strict TypeScript', async (t) => {
   t.is(stdout, '')
 })
 
-test('the job of the README runs in one process, and in the other one when that is killed', async (t) => {
-  t.timeout(120_000)
-  const dir = application(t)
-  const start = (): Child => Child.start(t, join(dir, '0.js'), [], { cwd: dir })
-  const runs = (child: Child): boolean =>
-    child.lines.includes(`process ${child.process.pid} runs the job`)
-  const first = start()
-  await eventually('the first process runs the job', () => runs(first))
-  const second = start()
-  await eventually('the second process has a database', () => existsSync(join(dir, 'data/2.db')))
-  t.false(runs(second))
-  await first.kill()
-  await eventually('the second process runs the job', () => runs(second))
-})
+sample(
+  'the job of the README runs in one process, and in the other one when that is killed',
+  async (t) => {
+    t.timeout(120_000)
+    const dir = application(t)
+    const start = (): Child => Child.start(t, join(dir, '0.js'), [], { cwd: dir })
+    const runs = (child: Child): boolean =>
+      child.lines.includes(`process ${child.process.pid} runs the job`)
+    const first = start()
+    await eventually('the first process runs the job', () => runs(first))
+    const second = start()
+    await eventually('the second process has a database', () => existsSync(join(dir, 'data/2.db')))
+    t.false(runs(second))
+    await first.kill()
+    await eventually('the second process runs the job', () => runs(second))
+  },
+)
 
 test('the other programs of the README run, end by themselves, and run again', async (t) => {
   t.timeout(120_000)
@@ -68,7 +72,7 @@ test('the other programs of the README run, end by themselves, and run again', a
   }
 })
 
-test('docs/api.md names every value that the package exports', (t) => {
+sample('docs/api.md names every value that the package exports', (t) => {
   const text = readFileSync(rootPath('docs/api.md'), 'utf8')
   for (const name of Object.keys(vivarium)) t.regex(text, new RegExp(`\`${name}\\b`), name)
 })

@@ -23,6 +23,7 @@ import { COMPILER_OPTIONS, EXTREMES, NEW_SETTINGS, SETTINGS } from './programs.j
 import { MISUSED, TYPED, WHOLE_API } from './programs.js'
 import { RELEASED_TYPES } from './released-types.js'
 import { SQLITE_PACKAGE } from './sqlite-package.js'
+import { sample } from '../../sample.js'
 
 const run = promisify(execFile)
 
@@ -104,7 +105,7 @@ test('the package bundles node-ipc and its dependencies in locked versions, with
   t.true(tarballBytes < 2_500_000, `${tarballBytes} bytes`)
 })
 
-test('an ES module imports it and joins', async (t) => {
+sample('an ES module imports it and joins', async (t) => {
   t.is(await said('module.mjs'), 'joined')
 })
 

@@ -7,6 +7,7 @@ import { IS_THOROUGH } from '../../thorough.js'
 import { Remote, agreed, ensemble, sorted } from '../remote.js'
 import { Child, eventually, programPath, temporaryDirectory } from '../../support.js'
 import type { Ended, StartOptions } from '../../support.js'
+import { serialSample } from '../../sample.js'
 
 const ROUNDS = Number(process.env['VIVARIUM_EXIT_ROUNDS'] ?? (IS_THOROUGH ? 6 : 3))
 
@@ -97,7 +98,7 @@ test.serial(
   },
 )
 
-test.serial('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
+serialSample('a process that closes its replica on SIGTERM ends by itself, with 0', async (t) => {
   const child = start(t, 'stay-graceful')
   await child.said('open')
   child.process.kill('SIGTERM')

@@ -11,6 +11,7 @@ import { Lock, singleton } from '../../../lib/recipes/index.js'
 import { viewOf } from '../../../lib/app/view/gateway-sessions.js'
 import { isLocked } from '../../../lib/shell/storage/slot-lock.js'
 import { eventually, temporaryDirectory } from '../../support.js'
+import { sample } from '../../sample.js'
 
 /** One test counts the threads of the process. */
 const test = ava.serial
@@ -41,7 +42,7 @@ function runJob(zk: Session, name: string, running: Set<Session>): Promise<void>
   })
 }
 
-test('simultaneous joins share one replica, and each has a session of its own', async (t) => {
+sample('simultaneous joins share one replica, and each has a session of its own', async (t) => {
   const dir = temporaryDirectory(t)
   const all = await Promise.all([1, 2, 3].map(() => joined(t, { dir })))
   t.is(new Set(all.map(({ replica }) => replica)).size, 1)

@@ -1,0 +1,26 @@
+// Runs a few seeds of each property of the recipes. run.ts runs many.
+import test from 'ava'
+import { IS_THOROUGH } from '../../../thorough.js'
+import { PROPERTIES } from './all.js'
+import { runProperty } from './frame.js'
+import { LOCK_PROPERTIES } from './locks.js'
+
+const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
+/** `npm test` runs one property of each family. */
+const SHORT = ['locks', 'barrier', 'config', 'queue-options', 'consume', 'schedule']
+
+for (const property of PROPERTIES) {
+  if (!IS_THOROUGH && !SHORT.includes(property.name)) continue
+  const isLock = LOCK_PROPERTIES.some(({ name }) => name === property.name)
+  const seeds = IS_THOROUGH ? (isLock ? 6 : 3) : 1
+  for (const resume of [false, true]) {
+    const title = `${property.name} keeps its property under faults, ${resume ? 'with' : 'without'} resume`
+    test.serial(title, async (t) => {
+      for (let seed = 1; seed <= seeds; seed += 1) {
+        const { violation, achieved } = await runProperty(property, seed, { ...OPTIONS, resume })
+        t.is(violation, undefined)
+        t.true(achieved > 0)
+      }
+    })
+  }
+}
