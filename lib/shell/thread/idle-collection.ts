@@ -2,7 +2,8 @@
  * Gives memory back to the system when a load is over. V8 collects garbage while a thread allocates. So an idle thread
  * keeps its garbage, and the young generation that the load has grown, for minutes or for ever.
  *
- * Nothing here changes a flag of V8.
+ * Nothing here changes a flag of V8. The hints to V8 do no harm if it ignores them. docs/internals/performance.md says
+ * what each saves.
  */
 import { performance } from 'node:perf_hooks'
 import { getHeapStatistics } from 'node:v8'
@@ -17,6 +18,8 @@ const CHECK_MS = 2000
 const IDLE_SHARE = 0.02
 /** The replica's thread waits for this many idle checks in a row. Meanwhile it has trimmed the log of the burst. */
 const IDLE_CHECKS_MIN = 3
+/** V8 shrinks the young generation at a collection only if the thread has allocated little for 5 s. */
+const ROUNDS_MAX = 5
 /** Less growth is not worth a collection. */
 const GROWTH_BYTES_MIN = 8 * MIB
 const GROWTH_SHARE_MIN = 0.1
@@ -34,22 +37,31 @@ export interface Heap {
   heldBytes(): number
   /** The size of the heap's objects, with garbage. */
   usedBytes(): number
+  /** Begins a collection that runs in small steps, beside the thread's work. */
+  collectInSteps(): void
   /** Stops the thread for a collection that gives all free memory back. Rejects if the runtime cannot do that. */
-  collect(): Promise<void>
+  collectAtOnce(): Promise<void>
 }
 
-/** Decides when the replica's thread collects its garbage. */
+/** Decides when and how the replica's thread collects its garbage. */
 export class ReplicaCollection {
   readonly #heap: Heap
   readonly #now: () => number
   /** The least memory that the heap has taken since the last collection. */
   #leastBytes: number
+  #rounds = 0
   #restsUntil = 0
+  #canStop = true
 
   constructor(heap: Heap, now: () => number) {
     this.#heap = heap
     this.#now = now
     this.#leastBytes = heap.heldBytes()
+  }
+
+  /** True between two collections in steps. These make the thread look busy. */
+  get isUnfinished(): boolean {
+    return this.#rounds > 0
   }
 
   /** Call it at intervals while the thread is idle. */
@@ -59,17 +71,21 @@ export class ReplicaCollection {
     const leastBytes = (this.#leastBytes = Math.min(this.#leastBytes, heldBytes))
     const hasGrown =
       heldBytes - leastBytes > Math.max(GROWTH_BYTES_MIN, leastBytes * GROWTH_SHARE_MIN)
-    const begun = this.#now()
-    if (!hasGrown || begun < this.#restsUntil || heap.usedBytes() > STOPPED_HEAP_BYTES_MAX) return
-    this.#restsUntil = Infinity
-    try {
-      await heap.collect()
-    } catch {
-      // The runtime has no inspector, so the thread rests for ever.
-      return
+    if ((!hasGrown && this.#rounds === 0) || this.#now() < this.#restsUntil) return
+    if (this.#canStop && heap.usedBytes() <= STOPPED_HEAP_BYTES_MAX) await this.#stop()
+    else {
+      heap.collectInSteps()
+      this.#rounds = (this.#rounds + 1) % ROUNDS_MAX
     }
-    this.#restsUntil = this.#now() + (this.#now() - begun) * REST_FACTOR
     this.#leastBytes = heap.heldBytes()
+  }
+
+  async #stop(): Promise<void> {
+    const begun = this.#now()
+    this.#restsUntil = Infinity
+    await this.#heap.collectAtOnce().catch(() => (this.#canStop = false))
+    this.#rounds = this.#canStop ? 0 : 1
+    this.#restsUntil = this.#now() + (this.#now() - begun) * REST_FACTOR
   }
 }
 
@@ -82,7 +98,11 @@ export const OWN_HEAP: Heap = {
     return heapBytes + bufferBytes + everMappedBytes() - mappedBeforeBytes
   },
   usedBytes: () => getHeapStatistics().used_heap_size,
-  async collect() {
+  collectInSteps() {
+    mappedBeforeBytes = everMappedBytes()
+    askForCollection()
+  },
+  async collectAtOnce() {
     mappedBeforeBytes = everMappedBytes()
     // This session is within the thread. It opens no port.
     const { Session } = process.getBuiltinModule('node:inspector')
@@ -106,7 +126,7 @@ export function collectWhenIdle(): void {
   setInterval(() => {
     const { utilization } = performance.eventLoopUtilization(before)
     checks = utilization < IDLE_SHARE ? checks + 1 : 0
-    if (checks >= IDLE_CHECKS_MIN) void collection.onIdle()
+    if (checks >= (collection.isUnfinished ? 1 : IDLE_CHECKS_MIN)) void collection.onIdle()
     before = performance.eventLoopUtilization()
   }, CHECK_MS).unref()
 }

@@ -26,9 +26,14 @@ class FakeHeap implements Heap {
     return this.heldBytes()
   }
 
-  collect(): Promise<void> {
-    this.#calls.push('stop')
+  collectInSteps(): void {
+    this.#calls.push('steps')
+    this.garbageBytes = 0
+  }
+
+  collectAtOnce(): Promise<void> {
     if (!this.canStop) return Promise.reject(new Error('no inspector'))
+    this.#calls.push('stop')
     this.garbageBytes = 0
     this.nowMs += this.stopMs
     return Promise.resolve()
@@ -53,10 +58,18 @@ test('a thread collects once after a load, and not while its heap stays as it is
   t.deepEqual(await heap.idle(100), ['stop'])
 })
 
-test('a thread with a large heap is not stopped', async (t) => {
+test('a large heap is collected in steps, a few times', async (t) => {
   const heap = new FakeHeap()
   heap.liveBytes = STOPPED_HEAP_BYTES_MAX + 1
-  t.deepEqual(await heap.idle(100), [])
+  const calls = await heap.idle(100)
+  t.deepEqual(new Set(calls), new Set(['steps']))
+  t.true(calls.length < 10)
+})
+
+test('a heap that is large only by its garbage is collected in steps first', async (t) => {
+  const heap = new FakeHeap()
+  heap.garbageBytes = STOPPED_HEAP_BYTES_MAX
+  t.deepEqual(await heap.idle(100), ['steps', 'stop'])
 })
 
 test('a slow collection delays the next one', async (t) => {
@@ -69,17 +82,17 @@ test('a slow collection delays the next one', async (t) => {
   t.deepEqual(await heap.idle(100), ['stop'])
 })
 
-test('a thread without an inspector tries once', async (t) => {
+test('a thread without an inspector collects in steps', async (t) => {
   const heap = new FakeHeap()
   heap.canStop = false
   heap.garbageBytes = 30 * MIB
-  t.deepEqual(await heap.idle(100), ['stop'])
+  t.deepEqual(new Set(await heap.idle(100)), new Set(['steps']))
 })
 
-test('a collection gives back the memory of garbage', async (t) => {
+test('a collection at once gives back the memory of garbage', async (t) => {
   const objects = Array.from({ length: 300_000 }, (_, index) => [index, index])
   const before = OWN_HEAP.heldBytes()
   objects.length = 0
-  await OWN_HEAP.collect()
+  await OWN_HEAP.collectAtOnce()
   t.true(OWN_HEAP.heldBytes() < before - 10 * MIB)
 })

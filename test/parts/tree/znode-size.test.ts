@@ -11,7 +11,7 @@ const ZXID = 2 ** 32
 const TIME = 1_700_000_000_000
 
 async function heapBytes(): Promise<number> {
-  await OWN_HEAP.collect()
+  await OWN_HEAP.collectAtOnce()
   return OWN_HEAP.usedBytes()
 }
 

@@ -61,11 +61,11 @@ test('no slab is mapped beside a tree with much data', (t) => {
 test.serial('an idle thread sees mapped slabs as growth, until it has collected', async (t) => {
   const slabs = new LogSlabs()
   slabs.treeDataBytes = 0
-  await OWN_HEAP.collect()
+  await OWN_HEAP.collectAtOnce()
   const before = OWN_HEAP.heldBytes()
   for (let bytes = 0; bytes < UNCOUNTED_BYTES_MAX; bytes += LARGEST.length) copyIn(slabs)
   t.true(OWN_HEAP.heldBytes() - before > UNCOUNTED_BYTES_MAX / 2)
-  await OWN_HEAP.collect()
+  await OWN_HEAP.collectAtOnce()
   t.true(OWN_HEAP.heldBytes() - before < UNCOUNTED_BYTES_MAX / 2)
 })
 
