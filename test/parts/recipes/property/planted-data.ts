@@ -37,8 +37,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'state/config-set.js',
     edits: [
       [
-        'await session.patient.multi(ops, { signal });',
-        'for (const one of ops)\n await session.multi([one], { signal });',
+        'return await session.patient.multi(ops, { signal });',
+        'for (const one of ops)\n await session.multi([one], { signal });\n return [];',
       ],
     ],
   },

@@ -57,7 +57,8 @@ function hunt(
 ): { readonly seed: string | undefined; readonly violation: string } {
   const run = join(folder, 'dist/test/parts/recipes/property/run.js')
   const args = [run, '--recipe', recipe, '--seeds', String(SEEDS), '--until-red']
-  const { stdout } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  const { stdout, stderr } = spawnSync(process.execPath, args, { encoding: 'utf8' })
+  if (stdout === '') throw new Error(`the property of ${recipe} did not run: ${stderr}`)
   const [, seed, violation] = /: seed (\d+): (.*)$/m.exec(stdout) ?? []
   return { seed, violation: violation ?? 'NOBODY' }
 }
