@@ -102,43 +102,25 @@ export function schedule<S extends Coordinator = DefaultSession>(
   job: ScheduledJob<S>,
   options?: ScheduleOptions<S>,
 ): Promise<never> {
-  return endless(session, `the schedule ${describe(name)}`, options?.signal, (stop) =>
-    start(
-      session,
-      name,
-      expression,
-      job as ScheduledJob<Coordinator>,
-      options as ScheduleOptions<Coordinator> | undefined,
+  return endless(session, `the schedule ${describe(name)}`, options?.signal, async (stop) => {
+    checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
+    const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
+    checkJob("a schedule's name", name, job)
+    if (missed !== 'once' && missed !== 'skip') {
+      throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
+    }
+    if (typeof onError !== 'function') {
+      throw badArguments(`option 'onError' must be a function, not ${describe(onError)}`)
+    }
+    const cron = new Cron(expression, timeZone, session.clock.wall())
+    for (const warning of cron.warnings) warn(`the schedule ${describe(name)}: ${warning}`)
+    const path = `/schedules/${name}`
+    const plan = { path, cron, job, missed, onError, signal } as Plan
+    if (!session.hasWholeTree) await createState(session, path, stop)
+    return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
       stop,
-    ),
-  )
-}
-
-async function start(
-  session: Coordinator,
-  name: string,
-  expression: string,
-  job: ScheduledJob<Coordinator>,
-  options: ScheduleOptions<Coordinator> | undefined,
-  stop: AbortSignal,
-): Promise<never> {
-  checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
-  const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
-  checkJob("a schedule's name", name, job)
-  if (missed !== 'once' && missed !== 'skip') {
-    throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
-  }
-  if (typeof onError !== 'function') {
-    throw badArguments(`option 'onError' must be a function, not ${describe(onError)}`)
-  }
-  const cron = new Cron(expression, timeZone, session.clock.wall())
-  for (const warning of cron.warnings) warn(`the schedule ${describe(name)}: ${warning}`)
-  const path = `/schedules/${name}`
-  const plan = { path, cron, job, missed, onError, signal }
-  if (!session.hasWholeTree) await createState(session, path, stop)
-  return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
-    stop,
-    resume: true,
+      resume: true,
+    })
   })
 }
 

@@ -83,27 +83,25 @@ export function shards<S extends Coordinator = DefaultSession>(
   job: ShardJob<S>,
   options?: ShardsOptions,
 ): Promise<never> {
-  return endless(session, `the shards ${describe(name)}`, options?.signal, (stop) =>
-    start(session, name, count, job as ShardJob<Coordinator>, options, stop),
-  )
+  return endless(session, `the shards ${describe(name)}`, options?.signal, async (stop) => {
+    checkOptions(options, ['signal'])
+    checkJob('the name of shards', name, job)
+    if (!Number.isInteger(count) || count < 1 || count > SHARDS_MAX) {
+      const expected = `an integer from 1 to ${SHARDS_MAX}`
+      throw badArguments(`the number of shards must be ${expected}, not ${describe(count)}`)
+    }
+    return start(session, `/shards/${name}`, count, job as ShardJob<Coordinator>, stop)
+  })
 }
 
 async function start(
   given: Coordinator,
-  name: string,
+  path: string,
   count: number,
   job: ShardJob<Coordinator>,
-  options: ShardsOptions | undefined,
   signal: AbortSignal,
 ): Promise<never> {
-  checkOptions(options, ['signal'])
-  checkJob('the name of shards', name, job)
-  if (!Number.isInteger(count) || count < 1 || count > SHARDS_MAX) {
-    const expected = `an integer from 1 to ${SHARDS_MAX}`
-    throw badArguments(`the number of shards must be ${expected}, not ${describe(count)}`)
-  }
   signal.throwIfAborted()
-  const path = `/shards/${name}`
   const kind = `shards ${(calls += 1)}`
   const own = await inSessions(given, { signal, resume: true }, async (current) => {
     const session = given.resumes ? given : current

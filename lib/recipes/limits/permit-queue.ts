@@ -308,14 +308,9 @@ class PermitPriority {
   /** Since when calls have waited for a batch, by the monotonic clock. */
   #wantedSince: number | undefined
   /** The latest request for the ephemeral. It resolves with the czxid if it has succeeded. */
-  #own:
-    | {
-        readonly session: Coordinator
-        readonly made: Promise<number | undefined>
-        /** When to replace it, because the others hold back only once for each. That time grows with the wait so far. */
-        readonly renewAt: number
-      }
-    | undefined
+  #own: { readonly session: Coordinator; readonly made: Promise<number | undefined> } | undefined
+  /** When to replace the ephemeral, because the others hold back only once for each. That time grows with the wait so far. */
+  #renewAt = Infinity
   #isAsking = false
   /** The czxid of another process's ephemeral, and when this process has first held back for it. */
   #yielding: { readonly czxid: number; readonly since: number } | undefined
@@ -328,7 +323,7 @@ class PermitPriority {
   want(session: Coordinator, { log, first }: Stored): void {
     const now = session.clock.mono()
     const waitedMs = now - (this.#wantedSince ??= now)
-    if (now >= (this.#own?.renewAt ?? Infinity)) this.#withdraw()
+    if (now >= this.#renewAt) this.#withdraw()
     const isLate = waitedMs >= this.#rate.intervalMs + PATIENCE_MS
     if (!isLate || log === undefined || first !== undefined || this.#isAsking) return
     this.#isAsking = true
@@ -340,7 +335,8 @@ class PermitPriority {
         () => undefined,
       )
       .finally(() => (this.#isAsking = false))
-    this.#own = { session, made, renewAt: now + waitedMs + YIELD_MS }
+    this.#own = { session, made }
+    this.#renewAt = now + waitedMs + YIELD_MS
   }
 
   /** Call it when this process has got a batch, or no call waits any more. */

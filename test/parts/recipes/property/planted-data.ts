@@ -124,7 +124,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'one-sum-for-all',
     recipe: 'counter',
     bug: 'all additions that share a write get its total',
-    file: 'state/counter-calls.js',
+    file: 'state/counter.js',
     edits: [['this.#resolve(pending, value)', 'this.#resolve(pending, sum)']],
   },
   {
