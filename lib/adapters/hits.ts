@@ -31,6 +31,8 @@ export class Hits {
   readonly #delayed = new Map<string, number>()
   /** The window of the latest of those hits. */
   #delayedWindowMs = 0
+  /** The subtractions that were sent since the last reset of their key. One that ends below 0 is undone. */
+  readonly #subtractions = new Set<{ readonly key: string }>()
   /** The sync that the latest `subtract` of a key waits for. Later calls for that key wait too, and so keep their order. */
   readonly #barriers = new Map<string | undefined, Promise<unknown>>()
 
@@ -79,7 +81,14 @@ export class Hits {
       if (!known?.count && !this.#delayed.has(own)) return known
       // A compare-and-set would keep losing against the hits of a busy key.
       const options = { ttl: storeTtlOf(known?.leftMs ?? this.#delayedWindowMs) }
-      if ((await store.add(own, -1, options)) < 0) await store.add(own, 1, options)
+      const sent = { key: own }
+      this.#subtractions.add(sent)
+      try {
+        const count = await store.add(own, -1, options)
+        if (count < 0 && this.#subtractions.has(sent)) await store.add(own, 1, options)
+      } finally {
+        this.#subtractions.delete(sent)
+      }
       return windowOf(store, own)
     })
   }
@@ -99,6 +108,7 @@ export class Hits {
     await this.#lower(own, async (store) => {
       const barrier = this.#barrierOf(own)
       if (barrier !== undefined) await barrier
+      for (const sent of this.#subtractions) if (sent.key === own) this.#subtractions.delete(sent)
       await store.delete(own)
     })
   }
@@ -108,6 +118,7 @@ export class Hits {
       const barriers = [...this.#barriers.values()]
       this.#barriers.clear()
       if (barriers.length > 0) await this.#setBarrier(undefined, Promise.all(barriers))
+      this.#subtractions.clear()
       await store.clear()
     })
   }

@@ -109,3 +109,12 @@ test('a decrement that follows a reset loses no later hit', async (t) => {
   await world.advance(50)
   t.like(await store.get('key'), { totalHits: 2 })
 })
+
+for (const reset of ['resetKey', 'resetAll'] as const) {
+  test(`a decrement too many leaves no hit after ${reset}`, async (t) => {
+    const store = new RateLimitStore((await scene(t)).sessions[0], '/limits')
+    await store.increment('key')
+    await Promise.all([store.decrement('key'), store.decrement('key'), store[reset]('key')])
+    t.is((await store.get('key'))?.totalHits ?? 0, 0)
+  })
+}
