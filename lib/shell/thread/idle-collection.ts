@@ -72,20 +72,21 @@ export class ReplicaCollection {
     const hasGrown =
       heldBytes - leastBytes > Math.max(GROWTH_BYTES_MIN, leastBytes * GROWTH_SHARE_MIN)
     if ((!hasGrown && this.#rounds === 0) || this.#now() < this.#restsUntil) return
+    const begun = this.#now()
     if (this.#canStop && heap.usedBytes() <= STOPPED_HEAP_BYTES_MAX) await this.#stop()
     else {
+      // Near the heap's limit, V8 takes all steps at once.
       heap.collectInSteps()
       this.#rounds = (this.#rounds + 1) % ROUNDS_MAX
     }
+    this.#restsUntil = this.#now() + (this.#now() - begun) * REST_FACTOR
     this.#leastBytes = heap.heldBytes()
   }
 
   async #stop(): Promise<void> {
-    const begun = this.#now()
     this.#restsUntil = Infinity
     await this.#heap.collectAtOnce().catch(() => (this.#canStop = false))
     this.#rounds = this.#canStop ? 0 : 1
-    this.#restsUntil = this.#now() + (this.#now() - begun) * REST_FACTOR
   }
 }
 

@@ -28,6 +28,7 @@ class FakeHeap implements Heap {
 
   collectInSteps(): void {
     this.#calls.push('steps')
+    this.nowMs += this.stopMs
     this.garbageBytes = 0
   }
 
@@ -80,6 +81,13 @@ test('a slow collection delays the next one', async (t) => {
   heap.garbageBytes = 30 * MIB
   t.deepEqual(await heap.idle(30), [])
   t.deepEqual(await heap.idle(100), ['stop'])
+})
+
+test('steps that V8 takes at once delay the next collection too', async (t) => {
+  const heap = new FakeHeap()
+  heap.stopMs = 1000
+  heap.liveBytes = STOPPED_HEAP_BYTES_MAX + 1
+  t.deepEqual(await heap.idle(30), ['steps'])
 })
 
 test('a thread without an inspector collects in steps', async (t) => {
