@@ -2,7 +2,7 @@
  * AVA's configuration. AVA starts a process for each test file, which takes longer than most tests that need no other process. So the
  * tests of each folder in `TOGETHER` share one process, unless the command line names files: those run alone.
  *
- * A file of such a folder has no hooks and no top-level `await`, its titles are unique in the folder, and a test that listens to events
+ * A file of such a folder has no hooks, no samples and no top-level `await`, its titles are unique in the folder, and a test that listens to events
  * of the process is serial.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -103,8 +103,9 @@ const isQuick = process.env.VIVARIUM_QUICK === '1' && !areFilesNamed
 // These tests need the published files, which a run for coverage has replaced.
 const bundled = process.env.VIVARIUM_COVERAGE === '1' ? ['!dist/test/system/install/*'] : []
 
-const isShort =
-  !areFilesNamed && process.env.VIVARIUM_THOROUGH !== '1' && process.env.VIVARIUM_COVERAGE !== '1'
+const areTitlesNamed = process.argv.some((argument) => /^(-m$|--match)/.test(argument))
+const isWhole = process.env.VIVARIUM_THOROUGH === '1' || process.env.VIVARIUM_COVERAGE === '1'
+const isShort = !areFilesNamed && !areTitlesNamed && !isWhole
 
 const rankOf = (file) => (/(recipes|replica)\/together|sim\/sim\./.test(file) ? 0 : 1)
 

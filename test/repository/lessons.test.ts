@@ -1,4 +1,4 @@
-// The table of lessons names tests; a test that was renamed or removed must not stay in it.
+// The tables of lessons and of advice name tests; a test that was renamed or removed must not stay in them.
 import test from 'ava'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -49,4 +49,12 @@ test('the check reports a missing file, a missing title and a row without a test
   t.deepEqual(faults('`a.ts`'), ['no test of a.ts is named'])
   t.deepEqual(faults('`c.txt`, `d.ts` “x”'), ['c.txt does not exist', 'd.ts does not exist'])
   t.deepEqual(faults('none'), ['no test is named'])
+})
+
+test('every row of the advice names a test that exists, or a reason', (t) => {
+  const page = readFileSync(join(root, 'docs/internals/advice.md'), 'utf8')
+  const rows = page.split('\n').filter((line) => line.startsWith('| “'))
+  const tests = rows.map((row) => row.split('|').at(-2)?.trim() ?? '')
+  t.true(tests.length > 20)
+  for (const cell of tests) if (!cell.startsWith('none: ')) t.deepEqual(faultsOf(cell, textOf), [])
 })

@@ -309,7 +309,7 @@ class PermitPriority {
   #wantedSince: number | undefined
   /** The latest request for the ephemeral. It resolves with the czxid if it has succeeded. */
   #own: { readonly session: Coordinator; readonly made: Promise<number | undefined> } | undefined
-  /** When to replace the ephemeral, because the others hold back only once for each. That time grows with the wait so far. */
+  /** When to create the ephemeral anew, so that the others hold back again. A longer wait makes that rarer. */
   #renewAt = Infinity
   #isAsking = false
   /** The czxid of another process's ephemeral, and when this process has first held back for it. */

@@ -36,7 +36,7 @@ function nodeFlags(): string {
   return [process.env[FLAGS_VARIABLE], process.env['NODE_OPTIONS'], ...process.execArgv].join(' ')
 }
 
-/** The heap's limit includes the young generation. Only a worker thread is told its size, and that ignores V8's flags. */
+/** The heap's limit includes the young generation. `resourceLimits` has its size only in a worker thread, and is wrong if a flag sets it. */
 function youngMib(limitMib: number): number {
   const semiMib = flagMib('max-semi-space-size')
   if (semiMib > 0) return SEMI_SPACES * nextPowerOfTwo(semiMib)

@@ -10,7 +10,7 @@ import { Child, eventually, freePorts, temporaryDirectory } from '../../support.
 import { planFromZooCfg } from '../../../lib/cli/serve/serve-plan.js'
 import { COMMAND, PATIENT, ask, jsonOf, serve, serving, startServer, vivarium } from './support.js'
 import type { Server } from './support.js'
-import { sample } from '../../sample.js'
+import { serialSample } from '../../sample.js'
 
 /** The tests are serial, because one measures the time of a start. */
 const test = ava.serial
@@ -51,7 +51,7 @@ test('without --json that line is text with the address', async (t) => {
   t.is((await vivarium(['ls', '--connect', address])).code, 0)
 })
 
-sample('with --admin-port, health and metrics are served on that port', async (t) => {
+serialSample('with --admin-port, health and metrics are served on that port', async (t) => {
   const options = ['--dir', temporaryDirectory(t), '--client-port', '0', '--admin-port', '0']
   const child = Child.start(t, COMMAND, ['serve', ...options])
   await eventually('it says that it serves', () => child.lines.length > 0)

@@ -25,7 +25,7 @@ import { pathsOf } from '../../../lib/recipes/limits/permit-znodes.js'
 import { linkOf, simulated, TIMEOUT_MS } from '../client/simulated.js'
 import type { Scene } from '../client/simulated.js'
 import { codeOf, namesIn, scene } from './support.js'
-import { IS_THOROUGH } from '../../thorough.js'
+import { IS_SHORT } from '../../thorough.js'
 
 const OWNERS = [...acl.digest('owner', 'password'), ...acl.readOnly]
 
@@ -388,9 +388,9 @@ test('stores and topics divide their writes by `maxRequestBytes`', async (t) => 
   t.false(namesIn(other, '/users').some((name) => name.includes('-batch-')))
 })
 
-const thorough = IS_THOROUGH ? test : test.skip
+const long = IS_SHORT ? test.skip : test
 
-thorough(
+long(
   'a distant client gets its sums while compactions come faster than its round trips',
   async (t) => {
     const { world, machine, client, other } = await simulated(t)

@@ -2,11 +2,11 @@
 import test from 'ava'
 import { PROCESSES, Service } from './service.js'
 import type { Fact } from './service.js'
-import { IS_THOROUGH } from '../../thorough.js'
+import { IS_SHORT } from '../../thorough.js'
 
-const thorough = IS_THOROUGH ? test : test.skip
+const long = IS_SHORT ? test.skip : test
 
-thorough(
+long(
   'after a long pause, a process has its objects again, and never does a job at the same time as the new owner',
   async (t) => {
     t.timeout(180_000)

@@ -19,7 +19,7 @@ export interface Space {
   readonly budgets: readonly Partial<Budget>[]
   /** A budget for a run of a few seconds. */
   readonly small: Partial<Budget>
-  /** True if even the small budget takes so long that `npm test` skips this space. */
+  /** True if even the small budget takes so long that only the thorough run has this space. */
   readonly isSlow?: true
   /** True if liveness is checked from every state, not only from the final ones. */
   readonly isPatient?: true

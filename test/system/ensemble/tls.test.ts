@@ -9,11 +9,13 @@ import { releasedBuilds } from '../releases/builds.js'
 import { Remote } from '../remote.js'
 import { eventually, freePorts, temporaryDirectory } from '../../support.js'
 import { sample } from '../../sample.js'
+import { IS_SHORT } from '../../thorough.js'
 
 // Every address of 127.0.0.0/8 is this machine's on Linux only.
 const canRun = HAS_OPENSSL && process.platform === 'linux'
 const test = (canRun ? anyTest : anyTest.skip) as TestFn
-const { builds } = await releasedBuilds()
+const tlsSample = canRun ? sample : anyTest.skip
+const builds = IS_SHORT ? [] : (await releasedBuilds()).builds
 const withRelease = builds.length > 0 ? test : anyTest.skip
 
 const authority = canRun ? new Authority() : (undefined as unknown as Authority)
@@ -48,7 +50,7 @@ async function ensemble(
   }
 }
 
-sample(
+tlsSample(
   'three members form an ensemble over TLS, and one whose certificate has expired waits and says why',
   async (t) => {
     const start = await ensemble(t)

@@ -60,7 +60,7 @@ sample(
   },
 )
 
-test('the other programs of the README run, end by themselves, and run again', async (t) => {
+sample('the other programs of the README run, end by themselves, and run again', async (t) => {
   t.timeout(120_000)
   const dir = application(t)
   const outputs = [/fencing token \d+/, /every [\d.]+ ms/, /\/member-\d+ is one of \[/]

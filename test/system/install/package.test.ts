@@ -109,10 +109,13 @@ sample('an ES module imports it and joins', async (t) => {
   t.is(await said('module.mjs'), 'joined')
 })
 
-test('a CommonJS file requires it and joins, also where Node cannot require ES modules', async (t) => {
-  t.is(await said('commonjs.cjs'), 'joined')
-  t.is(await said('--no-experimental-require-module', 'commonjs.cjs'), 'joined')
-})
+sample(
+  'a CommonJS file requires it and joins, also where Node cannot require ES modules',
+  async (t) => {
+    t.is(await said('commonjs.cjs'), 'joined')
+    t.is(await said('--no-experimental-require-module', 'commonjs.cjs'), 'joined')
+  },
+)
 
 test('each entry point finds the files that it reads or starts', async (t) => {
   t.is(await said('parts.mjs'), '200 true true')

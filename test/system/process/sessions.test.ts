@@ -8,7 +8,7 @@ import type { ExecutionContext } from 'ava'
 import { listed } from '../listed.js'
 import { Remote, RemoteError, agreed, ensemble, sorted } from '../remote.js'
 import { eventually, pause, temporaryDirectory } from '../../support.js'
-import { sample } from '../../sample.js'
+import { serialSample } from '../../sample.js'
 
 /** The tests run serially, because each starts several processes. */
 const test = ava.serial
@@ -57,7 +57,7 @@ test('sessions of one replica end independently, and all end with the first', as
   t.is(await remote.release(), 0)
 })
 
-sample(
+serialSample(
   'until the quorum returns, a session is suspended, serves reads from memory and queues writes',
   async (t) => {
     const dir = temporaryDirectory(t)

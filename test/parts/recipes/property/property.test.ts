@@ -1,6 +1,6 @@
 // Runs a few seeds of each property of the recipes. run.ts runs many.
 import test from 'ava'
-import { IS_THOROUGH } from '../../../thorough.js'
+import { IS_SHORT, IS_THOROUGH } from '../../../thorough.js'
 import { PROPERTIES } from './all.js'
 import { runProperty } from './frame.js'
 import { LOCK_PROPERTIES } from './locks.js'
@@ -10,7 +10,7 @@ const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
 const SHORT = ['locks', 'barrier', 'config', 'queue-options', 'consume', 'schedule']
 
 for (const property of PROPERTIES) {
-  if (!IS_THOROUGH && !SHORT.includes(property.name)) continue
+  if (IS_SHORT && !SHORT.includes(property.name)) continue
   const isLock = LOCK_PROPERTIES.some(({ name }) => name === property.name)
   const seeds = IS_THOROUGH ? (isLock ? 6 : 3) : 1
   for (const resume of [false, true]) {
