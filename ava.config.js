@@ -98,12 +98,12 @@ if (process.env.NODE_EXTRA_CA_CERTS)
   process.env.VIVARIUM_TEST_CA_CERTS = process.env.NODE_EXTRA_CA_CERTS
 delete process.env.NODE_EXTRA_CA_CERTS
 
+const areTitlesNamed = process.argv.some((argument) => /^(-m$|--match)/.test(argument))
 const isQuick = process.env.VIVARIUM_QUICK === '1' && !areFilesNamed
 
 // These tests need the published files, which a run for coverage has replaced.
 const bundled = process.env.VIVARIUM_COVERAGE === '1' ? ['!dist/test/system/install/*'] : []
 
-const areTitlesNamed = process.argv.some((argument) => /^(-m$|--match)/.test(argument))
 const isWhole = process.env.VIVARIUM_THOROUGH === '1' || process.env.VIVARIUM_COVERAGE === '1'
 const isShort = !areFilesNamed && !areTitlesNamed && !isWhole
 
