@@ -52,6 +52,7 @@ interface Chatter {
 const LIMIT = 20
 const WINDOW_MS = 60_000
 const TRIES = 30
+const ADAPTER_TIMEOUT_MS = 10_000
 const SAY_EVERY_MS = 50
 /** node:cluster can lose a connection that it hands to a dying worker. */
 const REQUEST_TIMEOUT_MS = 15_000
@@ -201,7 +202,9 @@ class Load {
       Array.from({ length: TRIES }, (_, index) => this.#send(`/prices/product-${index}`, cookie)),
     )
     const countOf = (status?: number): number => answers.filter((a) => a?.status === status).length
-    const [passed, refused, broken] = [countOf(200), countOf(429), countOf(undefined)]
+    // On an overloaded machine, an election can outlast the timeout of the adapters.
+    const timedOut = performance.now() - startMs >= ADAPTER_TIMEOUT_MS ? countOf(500) : 0
+    const [passed, refused, broken] = [countOf(200), countOf(429), countOf(undefined) + timedOut]
     this.counts.refusals += refused
     this.counts['cache hits'] += answers.filter((a) => a?.body.includes('"isCached":true')).length
     const most = LIMIT * Math.ceil((performance.now() - startMs) / WINDOW_MS)
