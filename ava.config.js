@@ -32,21 +32,27 @@ const TOGETHER = [
  * all their tests, and so has a run that names the file.
  */
 const LONG = {
-  'parts/adapters': 'keyv socket.io socket-differential socket-releases differential/stores',
+  'parts/adapters':
+    'keyv limits logout socket.io socket-differential socket-releases differential/stores',
   'parts/admin': 'backup browser metrics recipes',
   'parts/cli':
-    'directory directory-writes import inspect lock moving parsers-fuzz serve tls waiting',
+    'directory directory-writes import inspect lock moving parsers-fuzz serve serve-plan tls tree-lines waiting',
   'parts/client': 'faulty-servers lost-answers',
   'parts/cluster': 'loading serving start-workers starters',
   'parts/convert': 'apache fuzz',
   'parts/gateway': 'bounds cut fuzz/fuzz move reconfig requests',
+  'parts/copy': 'copy',
   'parts/directory': 'slot-death',
-  'parts/host': 'failing-disk introspection late-timers',
+  'parts/host': 'failing-disk introspection late-timers memory-limit',
   'parts/jute': 'jute-zookeeper',
+  'parts/link': 'link',
+  'parts/recipes':
+    'growth rate-limiter-clients locks/clients locks/many-locks queue/queue-pace queue/queue-service sharing/keys-in-trouble sharing/strangers',
   'parts/storage':
     'backup-input crash-points failing-disk lost-wal out-of-memory process rot single-voter',
   'parts/testing': 'guide leftovers real-time time types',
-  'parts/transport': 'bad-input guests lines/slow-lines pairing send-queue tls',
+  'parts/thread': 'memory-tricks query-server',
+  'parts/transport': 'bad-input guests lines/slow-lines pairing send-queue tls unix',
   'simulation/explore': '*',
   'simulation/sim': 'twice',
   'system/disk': '*',
@@ -88,7 +94,8 @@ function withoutLong([folder, names]) {
 /** Writes a test file that imports all others of the folder and its subfolders. @returns Patterns that select it instead of them. */
 function together(folder) {
   const path = `dist/test/${folder}`
-  const names = testsIn(folder).map((name) => `${name}.test.js`)
+  const long = isShort ? (LONG[folder]?.split(' ') ?? []) : []
+  const names = testsIn(folder).flatMap((name) => (long.includes(name) ? [] : `${name}.test.js`))
   writeFileSync(`${path}/together.js`, names.map((name) => `import './${name}'\n`).join(''))
   return [`!${path}/**/*.test.js`, `${path}/together.js`]
 }

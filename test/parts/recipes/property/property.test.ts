@@ -6,8 +6,8 @@ import { runProperty } from './frame.js'
 import { LOCK_PROPERTIES } from './locks.js'
 
 const OPTIONS = IS_THOROUGH ? {} : { faultMs: 2500 }
-/** `npm test` runs one property of each family. */
-const SHORT = ['locks', 'barrier', 'config', 'queue-options', 'consume', 'schedule']
+/** `npm test` runs only these properties. */
+const SHORT = ['locks', 'queue-options', 'consume', 'schedule']
 
 for (const property of PROPERTIES) {
   if (IS_SHORT && !SHORT.includes(property.name)) continue
