@@ -242,7 +242,8 @@ class OwnShards {
       this.#balanceSoon()
     } catch (error) {
       // After an expiry, the group's event `resume` leads to the next attempt.
-      const isExpired = codeOf(error) === 'SESSION_EXPIRED' || isLostWithSession(session, error)
+      const isExpired =
+        !group.live || codeOf(error) === 'SESSION_EXPIRED' || isLostWithSession(session, error)
       if (!isExpired) this.#ending.abort(error)
     }
     this.#isJoining = false

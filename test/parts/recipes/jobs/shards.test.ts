@@ -3,6 +3,7 @@ import test from 'ava'
 import { shards } from '../../../../lib/recipes/index.js'
 import type { ShardRun } from '../../../../lib/recipes/index.js'
 import type { Session } from '../../../../lib/index.js'
+import { simulated } from '../../client/simulated.js'
 import { codeOf, namesIn, reasonOf, scene } from '../support.js'
 
 const COUNT = 10
@@ -144,4 +145,26 @@ test('the processes take part again after an operator has deleted their znodes',
   await sessions[2].deleteRecursive('/shards/orders')
   await world.advance(1000)
   t.is(sizes(parts), '5,5')
+})
+
+test('a client takes part in its next session if one expires while it joins again', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  machine.distanceMs = 80
+  let owned = 0
+  const job = (signal: AbortSignal): void => {
+    owned += 1
+    signal.addEventListener('abort', () => (owned -= 1))
+  }
+  const ending = new AbortController()
+  const ended = reasonOf(shards(client, 'orders', COUNT, job, { signal: ending.signal }))
+  await world.until(() => owned === COUNT)
+  await other.sync()
+  await other.deleteRecursive('/shards/orders')
+  await world.partition([1], [2], [3])
+  await world.advance(40_000)
+  await world.heal()
+  await world.advance(40_000)
+  t.is(owned, COUNT)
+  ending.abort('enough')
+  t.is(await ended, 'enough')
 })
