@@ -29,7 +29,7 @@ const TOGETHER = [
 
 /**
  * The long files of each folder; `*` stands for all. `npm test` runs only their samples (test/sample.ts). The thorough run and CI have
- * all their tests, and so has a run that names the file.
+ * all their tests. A run that names a file lacks only those that need `IS_THOROUGH`.
  */
 const LONG = {
   'parts/adapters':

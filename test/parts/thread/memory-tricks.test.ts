@@ -2,6 +2,7 @@
 import test from 'ava'
 import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
+import { temporaryDirectory } from '../../support.js'
 
 const MIB = 1024 * 1024
 
@@ -46,13 +47,18 @@ test('with --max-heap-size, the room is most of that size', async (t) => {
   t.true(roomMib > 100 && roomMib < 160, `${roomMib} MiB`)
 })
 
-test('a thread that is started without flags has the room of the main thread', async (t) => {
-  const program = `
-    import { Worker } from 'node:worker_threads'
-    const code = \`import(\${JSON.stringify(url)}).then((lib) => console.log(lib.heapRoomBytes() - \${lib.heapRoomBytes()}))\`
-    new Worker(code, { eval: true, execArgv: [], env: lib.heapFlagsEnv() })`
-  const flags = [HEAP, '--max-semi-space-size=4']
-  t.is(await printedBy('memory/heap-room', program, { flags }), 0)
+test('the size of the young generation does not change the limit of a replica', async (t) => {
+  const limitWith = (flags: string[]): Promise<number> => {
+    const program = `
+      const { join } = await import(new URL('../../index.js', url))
+      const zk = await join({ dir: ${JSON.stringify(temporaryDirectory(t))} })
+      console.log(zk.replica.metrics().treeBytesLimit)
+      await zk.close()`
+    return printedBy('memory/heap-room', program, { flags: [HEAP, ...flags] })
+  }
+  const small = await limitWith(['--max-semi-space-size=1'])
+  t.true(small > 0)
+  t.is(small, await limitWith(['--max-semi-space-size=16']))
 })
 
 test('a freed buffer gives its memory back without a garbage collection', async (t) => {
