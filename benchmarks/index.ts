@@ -15,6 +15,7 @@ const ALL = [
   'recipes',
   'redis',
   'recipes-beside-redis',
+  'web-requests',
 ]
 const given = process.argv.slice(2)
 const firstOption = given.findIndex((word) => word.startsWith('--'))

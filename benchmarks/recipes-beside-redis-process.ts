@@ -1,32 +1,13 @@
-/** One process of recipes-beside-redis.ts: a replica and a client of Redis. Arguments: checkout, directory, the socket of Redis. */
+/** One process of recipes-beside-redis.ts: a replica and a client of Redis. */
 import { randomUUID } from 'node:crypto'
-import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { pathToFileURL } from 'node:url'
 import { Queue as BullQueue, Worker } from 'bullmq'
 import { Redis } from 'ioredis'
-import type * as Library from 'vivarium'
 import type * as Recipes from 'vivarium/recipes'
+import { countCalls, load, redisSocket, takeOrders, zk } from './beside-redis-process.js'
+import type { Contender, Count, Order } from './beside-redis-process.js'
 
-export type Contender = 'vivarium' | 'redis'
 export type Work = 'add' | 'newLock' | 'oneLock' | 'queue'
-
-export interface Order {
-  readonly contender: Contender
-  readonly work: Work
-  /** 0 if this process only reports. */
-  readonly callers: number
-  readonly durationMs: number
-}
-
-export interface Report {
-  readonly calls: number
-  readonly tookMs: number
-  /** The processor time that this process has used since its start, and the last zxid that it has applied. */
-  readonly cpuMs: number
-  readonly zxid: number
-  readonly isLeader: boolean
-}
 
 /** Each process keeps this many items in the queue: it puts one for each that it has processed. */
 const BACKLOG = 100
@@ -37,20 +18,14 @@ const LOCK_RETRY_MS = 1
 const UNLOCK = `if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end
 return 0`
 
-const [, , checkout = '', dir = '', socket = ''] = process.argv
-process.on('disconnect', () => process.exit())
-
-const urlOf = (name: string): string => pathToFileURL(join(checkout, 'dist/module', name)).href
-const library = (await import(urlOf('index.js'))) as typeof Library
-const { Counter, Lock, Queue } = (await import(urlOf('recipes.js'))) as typeof Recipes
-const zk = await library.join({ dir, sessionTimeout: 60_000 })
+const { Counter, Lock, Queue } = await load<typeof Recipes>('recipes.js')
 const counter = new Counter(zk, '/count')
 const queue = new Queue(zk, '/jobs')
 
 // With this option, ioredis sends the commands of one turn together, as vivarium does.
-const redis = new Redis({ path: socket, enableAutoPipelining: true })
+const redis = new Redis({ path: redisSocket, enableAutoPipelining: true })
 const unlock = String(await redis.script('LOAD', UNLOCK))
-const connection = new Redis({ path: socket, maxRetriesPerRequest: null })
+const connection = new Redis({ path: redisSocket, maxRetriesPerRequest: null })
 const bull = new BullQueue('jobs', { connection, defaultJobOptions: { removeOnComplete: true } })
 
 let names = 0
@@ -100,20 +75,6 @@ const CONSUMERS: Record<Contender, (concurrency: number, run: () => void) => () 
     },
   }
 
-type Count = Pick<Report, 'calls' | 'tookMs'>
-
-/** Each caller waits for its call to end before it makes the next one. */
-async function countCalls({ contender, work, callers, durationMs }: Order): Promise<Count> {
-  const call = CALLS[contender][work]
-  const startMs = performance.now()
-  let calls = 0
-  const repeat = async (): Promise<void> => {
-    for (; performance.now() < startMs + durationMs; calls += 1) await call()
-  }
-  await Promise.all(Array.from({ length: callers }, repeat))
-  return { calls, tookMs: performance.now() - startMs }
-}
-
 async function countItems({ contender, callers, durationMs }: Order): Promise<Count> {
   const puts: Promise<unknown>[] = []
   const startMs = performance.now()
@@ -125,15 +86,10 @@ async function countItems({ contender, callers, durationMs }: Order): Promise<Co
   return count
 }
 
-async function reportOf(order: Order): Promise<Report> {
-  const count = order.work === 'queue' && order.callers > 0 ? countItems : countCalls
-  const counted = await count(order)
-  const { user, system } = process.cpuUsage()
-  const { lastZxid: zxid, role } = zk.replica.status()
-  return { ...counted, cpuMs: (user + system) / 1000, zxid, isLeader: role === 'leading' }
-}
-
 for (const calls of Object.values(CALLS))
   await Promise.all(Array.from({ length: BACKLOG }, calls.queue))
-process.on('message', (order: Order) => void reportOf(order).then((made) => process.send?.(made)))
-process.send?.(0)
+takeOrders<Work>((order) => {
+  const { contender, work, callers } = order
+  if (work === 'queue' && callers > 0) return countItems(order)
+  return countCalls(order, CALLS[contender][work])
+})

@@ -1,185 +1,19 @@
-/**
- * `Counter`, `Lock` and `Queue` beside Redis and BullMQ, in three processes with the default `size`. The contenders take turns, so a
- * change in the machine's load affects all.
- *
- *   node dist/benchmarks/recipes-beside-redis.js [--checkout <a built checkout>] [--warm-up 8] [--seconds 1] [--rounds 3]
- *      [beginnings of rows]
- */
-import { fork } from 'node:child_process'
-import type { ChildProcess } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
-import '../test/guard.js'
-import type { Contender, Order, Report, Work } from './recipes-beside-redis-process.js'
-import { answerOf, killAll, redisVersion, startRedis } from './redis-server.js'
-import { machineLine, median, printRow, printTable } from './report.js'
+/** `Counter`, `Lock` and `Queue` beside Redis and BullMQ. beside-redis.ts has the arguments. */
+import { compareWithRedis } from './beside-redis.js'
+import type { Row } from './beside-redis.js'
+import type { Work } from './recipes-beside-redis-process.js'
 
-interface Row {
-  readonly title: string
-  readonly work: Work
-  readonly callers: number
-  /** Only one process calls, and it does not lead. */
-  readonly isAlone?: boolean
-  /** The least ratio to Redis that the row should reach. */
-  readonly wanted?: number
-}
-
-/** Three processes, and what they call. */
-interface Side {
-  readonly contender: Contender
-  readonly processes: readonly ChildProcess[]
-}
-
-interface Result {
-  readonly perSecond: number
-  /** For each call, in all three processes. */
-  readonly cpuUs: number
-  readonly txns: number
-}
-
-const ROWS: readonly Row[] = [
+/** The leader deletes the znodes of unused locks within this time. A run must last until it deletes as many as are created. */
+const CLEANING_MS = 3200
+const ROWS: readonly Row<Work>[] = [
   { title: 'Counter.add, 100 callers in each', work: 'add', callers: 100, wanted: 1 },
-  { title: 'new locks, 50 callers in each', work: 'newLock', callers: 50, wanted: 0.25 },
+  { title: 'new locks, 50 callers in each', work: 'newLock', callers: 50, wanted: 0.25, cleaningMs: CLEANING_MS },
   { title: 'one lock, 4 callers in each', work: 'oneLock', callers: 4, wanted: 0.6 },
   { title: 'queue, 10 consumers', work: 'queue', callers: 10, isAlone: true, wanted: 1 },
   { title: 'queue, 10 consumers in each', work: 'queue', callers: 10 },
   { title: 'one caller, a lock', work: 'oneLock', callers: 1, isAlone: true, wanted: 0.3 },
   { title: 'one caller, Counter.add', work: 'add', callers: 1, isAlone: true, wanted: 0.3 },
 ]
-const PROCESSES = 3
-/** The leader deletes the znodes of unused locks within this time. That work belongs to the run that made them. */
-const CLEANING_MS = 3200
-const PROGRAM = new URL('recipes-beside-redis-process.js', import.meta.url)
 
-const { values, positionals } = parseArgs({
-  allowPositionals: true,
-  options: {
-    checkout: { type: 'string' },
-    // Six threads compile their code on the same cores. On two cores the rates rise for about this many seconds.
-    'warm-up': { type: 'string', default: '8' },
-    seconds: { type: 'string', default: '1' },
-    rounds: { type: 'string', default: '3' },
-  },
-})
-const rows = ROWS.filter(
-  ({ title }) => positionals.length === 0 || positionals.some((start) => title.startsWith(start)),
-)
-if (rows.length === 0) {
-  const titles = ROWS.map(({ title }) => `'${title}'`).join(', ')
-  console.error(`expected the beginning of one of ${titles}, found ${positionals.join(', ')}`)
-  process.exit(2)
-}
-const own = fileURLToPath(new URL('../..', import.meta.url))
-const checkouts = values.checkout === undefined ? [own] : [own, resolve(values.checkout)]
-const COLUMNS = [
-  { title: 'calls a second', width: 32 },
-  { title: 'vivarium', width: 8 },
-  { title: 'Redis', width: 8 },
-  { title: 'ratio (range)', width: 17 },
-  { title: 'wanted', width: 6 },
-  { title: 'µs, txns', width: 12 },
-  { title: 'checkout', width: 8 },
-  { title: 'ratio', width: 6 },
-  { title: 'µs, txns', width: 12 },
-].slice(0, checkouts.length === 1 ? 6 : undefined)
-
-function ask(
-  { contender, processes }: Side,
-  orderOf: (index: number) => Omit<Order, 'contender'>,
-): Promise<Report[]> {
-  const answers = processes.map(answerOf<Report>)
-  for (const [index, child] of processes.entries()) child.send({ contender, ...orderOf(index) })
-  return Promise.all(answers)
-}
-
-function sumOf(reports: readonly Report[], figure: (report: Report) => number): number {
-  return reports.reduce((sum, report) => sum + figure(report), 0)
-}
-
-async function resultOf(
-  side: Side,
-  { work, callers, isAlone }: Row,
-  durationMs: number,
-): Promise<Result> {
-  const look = (): Promise<Report[]> => ask(side, () => ({ work, callers: 0, durationMs: 0 }))
-  const before = await look()
-  const follower = before.findIndex(({ isLeader }) => !isLeader)
-  const reports = await ask(side, (index) => {
-    return { work, callers: isAlone === true && index !== follower ? 0 : callers, durationMs }
-  })
-  if (work === 'newLock' && side.contender === 'vivarium') await delay(CLEANING_MS)
-  const after = await look()
-  const calls = sumOf(reports, (report) => report.calls)
-  const growthOf = (name: 'cpuMs' | 'zxid'): number =>
-    sumOf(after, (report) => report[name]) - sumOf(before, (report) => report[name])
-  return {
-    perSecond: (calls * 1000) / Math.max(...reports.map(({ tookMs }) => tookMs)),
-    cpuUs: (growthOf('cpuMs') * 1000) / calls,
-    txns: growthOf('zxid') / PROCESSES / calls,
-  }
-}
-
-/** @param sides Redis, and then each checkout. */
-async function cellsOf(sides: readonly Side[], row: Row): Promise<string[]> {
-  // A run of new locks must last until the leader deletes as many of their znodes as are created.
-  const durationMs = Number(values.seconds) * 1000 + (row.work === 'newLock' ? CLEANING_MS : 0)
-  const results = new Map<Side, Result[]>(sides.map((side) => [side, []]))
-  for (const side of sides) await resultOf(side, row, Number(values['warm-up']) * 1000)
-  const turns = [...sides]
-  for (let round = 0; round < Number(values.rounds); round += 1) {
-    for (const side of turns.reverse())
-      results.get(side)?.push(await resultOf(side, row, durationMs))
-  }
-  const [redis = [], ours = [], other] = results.values()
-  const middle = (all: Result[], name: keyof Result): number => median(all.map((one) => one[name]))
-  const whole = (figure: number): string => Math.round(figure).toLocaleString('en')
-  const rate = (all: Result[]): string => whole(middle(all, 'perSecond'))
-  const cost = (all: Result[]): string =>
-    `${whole(middle(all, 'cpuUs'))}, ${middle(all, 'txns').toFixed(2)}`
-  const ratiosOf = (all: Result[]): number[] =>
-    all.map(({ perSecond }, round) => perSecond / redis[round]!.perSecond)
-  const ratios = ratiosOf(ours)
-  const range = `${Math.min(...ratios).toFixed(2)}–${Math.max(...ratios).toFixed(2)}`
-  const cells = [row.title, rate(ours), rate(redis), `${median(ratios).toFixed(2)} (${range})`]
-  cells.push(String(row.wanted ?? ''), cost(ours))
-  if (other !== undefined) cells.push(rate(other), median(ratiosOf(other)).toFixed(3), cost(other))
-  return cells
-}
-
-async function compare(): Promise<void> {
-  const dir = await mkdtemp(join(tmpdir(), 'vivarium-bench-'))
-  const running: ChildProcess[] = []
-  try {
-    const unixsocket = join(dir, 'redis.sock')
-    running.push(await startRedis({ dir, port: 0, unixsocket, appendfsync: 'always' }))
-    const sides: Side[] = []
-    for (const [index, checkout] of checkouts.entries()) {
-      const args = [checkout, join(dir, String(index)), unixsocket]
-      const processes = Array.from({ length: PROCESSES }, () => fork(PROGRAM, args))
-      running.push(...processes)
-      await Promise.all(processes.map(answerOf))
-      if (index === 0) sides.push({ contender: 'redis', processes })
-      sides.push({ contender: 'vivarium', processes })
-    }
-    printTable(COLUMNS, [])
-    for (const row of rows) printRow(COLUMNS, await cellsOf(sides, row))
-  } finally {
-    await killAll(running)
-    await rm(dir, { recursive: true, force: true })
-  }
-}
-
-const version = redisVersion()
-if (version === undefined) {
-  console.log('Skipped the comparison with Redis: there is no redis-server on the path.')
-} else {
-  console.log(`${machineLine()}, Redis ${version} with appendfsync always`)
-  console.log(
-    '\nµs, txns: the processor time of all three processes, and the txns, for each call.\n',
-  )
-  await compare()
-}
+const program = new URL('recipes-beside-redis-process.js', import.meta.url)
+await compareWithRedis([{ title: 'Three processes with the default size', program, rows: ROWS }])

@@ -2,8 +2,8 @@
 /** The entry point of `vivarium/adapters/express-session`: logins that all processes share. */
 import type { EventEmitter } from 'node:events'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
-import { toJson } from '../recipes/common/requests.js'
 import type { Store, StoreEntry } from '../recipes/sharing/store.js'
+import { JsonText } from '../recipes/sharing/store-values.js'
 import { dateOf } from '../recipes/common/date.js'
 import { checkDuration, checkOptions } from '../app/api/arguments.js'
 import { attempt } from '../app/api/deferred.js'
@@ -71,10 +71,10 @@ export class SessionStore extends Base {
   }
 
   get(id: string, callback: Callback<Foreign>): void {
-    const reading = this.#backend.runFresh(async ({ store }) => {
+    const reading = this.#backend.runFresh(({ store }) => {
+      const read = (): Login | null => this.#read(store, id)
       // An earlier save may need a second write.
-      await this.#saves.get(id)?.done?.catch(() => undefined)
-      return this.#read(store, id)
+      return this.#saves.get(id)?.done?.then(read, read) ?? read()
     })
     callBack(reading, callback)
   }
@@ -82,7 +82,7 @@ export class SessionStore extends Base {
   set(id: string, login: Login, callback?: Callback): void {
     // The copy is taken now, because the request goes on changing its object.
     const saving = attempt(() => {
-      const [copy, ttlMs] = [JSON.parse(toJson(login)) as Login, this.#ttlOf(login)]
+      const [copy, ttlMs] = [new JsonText(login) as Login, this.#ttlOf(login)]
       if (ttlMs > 0) return this.#save(id, login, copy, storeTtlOf(ttlMs))
       return this.#backend.run(async ({ store }) => void (await store.delete(id)))
     })
@@ -213,8 +213,26 @@ async function replace(store: Store<Login>, id: string, save: Save): Promise<voi
 /** Returns a copy that the request may change. */
 function loginOf(entry: StoreEntry<Login> | undefined): Login | null {
   if (entry === undefined) return null
-  const login = JSON.parse(JSON.stringify(entry.value)) as Login
+  const login = copyOf(entry.value)
   // After touches the stored date may be past. A `save` with that date would end the login.
   if (login.cookie?.expires) login.cookie.expires = dateOf(libraryNow() + entry.ttl).toISOString()
   return login
+}
+
+/** Copies a JSON value, several times faster than its text could be parsed. */
+function copyOf<T>(value: T): T {
+  if (typeof value !== 'object' || value === null) return value
+  if (Array.isArray(value)) {
+    const items: unknown[] = []
+    // The methods of arrays are slow for frozen ones.
+    for (let at = 0; at < value.length; at++) items.push(copyOf(value[at]))
+    return items as T
+  }
+  // The spread keeps a key `__proto__` as a property, which an assignment then changes like any other.
+  const copy = { ...value } as Record<string, unknown>
+  for (const key in copy) {
+    const part = copy[key]
+    if (typeof part === 'object' && Object.hasOwn(copy, key)) copy[key] = copyOf(part)
+  }
+  return copy as T
 }

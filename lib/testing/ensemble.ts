@@ -460,6 +460,7 @@ function makeWorld(options: CheckedEnsemble, listener: WorldListener): World {
       diskLatencyMs,
       viewLatencyMs: VIEW_LATENCY_MS,
       sameMachine,
+      publishes: false,
       throughWire: true,
       drift: 0,
       viewsPerProcess: 1,

@@ -5,6 +5,7 @@ import type { Txn } from '../core/tree/txn.js'
 import type { History } from '../core/zab/history.js'
 import type { Disk } from './disk.js'
 import type { Process } from './process.js'
+import type { Published } from '../app/session/port.js'
 
 /** A fault of the next write. After a failed fsync it is unknown whether the write is on the disk. */
 export interface DiskTrouble {
@@ -30,6 +31,8 @@ export class Machine {
   /** No disk write completes before this simulation time, ms. */
   stalledUntil = 0
   trouble: DiskTrouble | undefined
+  /** What the last replica here has published as the only voter. It counts until the next one starts. */
+  published: Published | undefined
   /** If set, this function changes messages on their way to this replica. */
   garble: ((message: Message) => Message) | undefined
   /**

@@ -99,6 +99,7 @@ export class Process implements Endpoint {
       voterIds: world.firstVoterIds,
       areVotersSlots: !options.canVotersChange,
       areViewsWaiting: options.areViewsWaiting,
+      publishes: options.publishes,
       process: this.identity,
       timing: options.timing,
       bounds: options.bounds,
@@ -327,6 +328,12 @@ export class Process implements Endpoint {
           return line(this.name, `${to} closed: ${effect.reason}`)
         })
         return world.network.close(this, effect.link)
+      case 'publish': {
+        const { zxid } = effect
+        const { incarnationKey } = this
+        this.machine.published = zxid === undefined ? undefined : { zxid, incarnationKey }
+        return
+      }
       case 'identity':
         return this.#identify(effect)
       case 'watchProcess':

@@ -115,6 +115,8 @@ type ReplicaMessage = Extract<
       | 'divergence'
       | 'oldCopy'
       | 'watching'
+      | 'sync'
+      | 'synced'
   }
 >
 
@@ -140,6 +142,10 @@ function describeReplicaMessage(message: ReplicaMessage): string {
       return `OLDCOPY the newest opening is ${message.newest.incarnation}`
     case 'watching':
       return `WATCHING ${message.added.length} more keys, ${message.removed.length} fewer`
+    case 'sync':
+      return `SYNC ${message.number}`
+    case 'synced':
+      return `SYNCED ${message.number} at ${formatZxid(message.zxid)}`
   }
 }
 
@@ -234,6 +240,8 @@ function describeOutput(output: ViewOutput): string {
   switch (output.kind) {
     case 'requests':
       return describeRequests(output.requests)
+    case 'sync':
+      return `for the zxid of round ${output.round}`
     case 'heartbeat':
       return `heartbeat ${output.heartbeat} of ${output.sessions.map(formatZxid).join(' ')}`
     case 'credit':

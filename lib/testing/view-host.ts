@@ -2,7 +2,7 @@
 import type { Random } from '../core/base/random.js'
 import type { Zxid } from '../core/protocol/zxid.js'
 import type { ReplicaStatus, ViewInput, ViewOutput } from '../core/replica/view-message.js'
-import type { Clock, TimerHandle, ViewPort } from '../app/session/port.js'
+import type { Clock, Published, PublishedReader, TimerHandle, ViewPort } from '../app/session/port.js'
 import { View } from '../app/view/view.js'
 import {
   decodeViewInputs,
@@ -27,7 +27,7 @@ export interface ViewOwner {
   onOutputs(outputs: readonly ViewOutput[]): readonly ViewOutput[]
 }
 
-export class ViewHost implements ViewPort, Clock {
+export class ViewHost implements ViewPort, Clock, PublishedReader {
   readonly number: number
   readonly process: Process
   readonly actor: Actor = new Actor()
@@ -51,6 +51,7 @@ export class ViewHost implements ViewPort, Clock {
     this.view = new View({
       port: this,
       clock: this,
+      published: world.options.publishes ? this : undefined,
       gone: process.gone,
       onStatus: (status) => this.owner?.onStatus(status),
       onDivergence: (zxid) => this.owner?.onDivergence(zxid),
@@ -95,6 +96,14 @@ export class ViewHost implements ViewPort, Clock {
 
   clearTimer(timer: TimerHandle): void {
     if (timer !== undefined) (timer as Due).isCancelled = true
+  }
+
+  afterTurn(run: () => void): void {
+    this.setTimer(0, run)
+  }
+
+  read(voter: number): Published | undefined {
+    return this.#world.machine(voter).published
   }
 
   /** Called when the View has outputs. A paused thread sends them after it is resumed. */

@@ -28,6 +28,8 @@ export interface WorldOptions {
   readonly viewLatencyMs: number
   /** True if processes notice each other's deaths, because they run on the same machine. */
   readonly sameMachine: boolean
+  /** True if Views can read what the only voter publishes, as in a shared directory. */
+  readonly publishes: boolean
   /** True if messages are encoded to bytes and decoded again. */
   readonly throughWire: boolean
   /** The maximum rate error of a machine's monotonic clock, as a fraction: 0.01 is 1 % fast or slow. */
@@ -163,6 +165,7 @@ export class World {
 
   #open(machine: Machine, host: Process | undefined): Process {
     machine.lives += 1
+    machine.published = undefined
     this.trace.add(this.now, 'started', [machine.id, host?.id ?? 0], () => {
       return host === undefined
         ? `*** process ${machine.id} starts`

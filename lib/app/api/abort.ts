@@ -17,6 +17,10 @@ const callbacksBySignal = new WeakMap<AbortSignal, AbortCallbacks>()
  * @returns A function that removes the callback. The signal then keeps no reference to it.
  */
 export function onAbort(signal: AbortSignal, callback: () => void): () => void {
+  if (isWithdrawal(signal)) {
+    signal.addEventListener('abort', callback)
+    return () => signal.removeEventListener('abort', callback)
+  }
   const { callbacks } = callbacksOf(signal)
   callbacks.add(callback)
   return () => {
@@ -41,16 +45,40 @@ function callbacksOf(signal: AbortSignal): AbortCallbacks {
   return made
 }
 
-const withdrawing = new WeakSet<AbortSignal>()
+/**
+ * Makes a signal whose requests stay in their session while there is no leader. So an abort can still withdraw them.
+ *
+ * The object is its own signal, because Node's `AbortSignal` costs more than the rest of a sync. It has only the members that
+ * this library uses, so the application must never get it.
+ */
+export class Withdrawal {
+  readonly signal = this as unknown as AbortSignal
+  aborted = false
+  reason: unknown
+  #listeners: (() => void)[] = []
 
-/** Makes a signal whose requests stay in their session while there is no leader. So an abort can still withdraw them. */
-export class Withdrawal extends AbortController {
-  constructor() {
-    super()
-    withdrawing.add(this.signal)
+  abort(reason: unknown): void {
+    if (this.aborted) return
+    this.aborted = true
+    this.reason = reason
+    // A listener may remove a later one.
+    for (const listener of this.#listeners) if (this.#listeners.includes(listener)) listener()
+    this.#listeners = []
+  }
+
+  throwIfAborted(): void {
+    if (this.aborted) throw this.reason
+  }
+
+  addEventListener(_: 'abort', listener: () => void): void {
+    if (!this.aborted) this.#listeners.push(listener)
+  }
+
+  removeEventListener(_: 'abort', listener: () => void): void {
+    this.#listeners = this.#listeners.filter((each) => each !== listener)
   }
 }
 
 export function isWithdrawal(signal: AbortSignal | undefined): boolean {
-  return signal !== undefined && withdrawing.has(signal)
+  return signal instanceof Withdrawal
 }

@@ -31,6 +31,7 @@ import { ThreadPort } from './thread-port.js'
 import { View } from '../view/view.js'
 import type { SessionOwner, ViewOptions } from '../view/view.js'
 import { bindThread } from '../view/wanted-size.js'
+import { ZxidReader } from '../../shell/directory/published-zxid.js'
 
 /** The options of `join` that concern the View. */
 export type ReplicaViewOptions = Pick<ViewOptions, 'readOnly' | 'superDigest' | 'traced'>
@@ -45,6 +46,7 @@ export class OpenReplica implements ReplicaHandle {
   readonly #thread: ViewChannel
   readonly #view: View
   readonly #pulse: PulseWatch
+  readonly #published: ZxidReader
   /** `undefined` in an attached thread, so that a process warns only once. */
   readonly #warnings: StallWarnings | undefined
   /** The last status from the replica's thread. */
@@ -64,11 +66,13 @@ export class OpenReplica implements ReplicaHandle {
     this.#warnings = thread instanceof AttachedThread ? undefined : new StallWarnings(thread.dir)
     const stateWarning = this.#warnings && new StateWarning(thread.dir)
     this.#pulse = new PulseWatch(thread.gone, () => this.#onPulse())
+    this.#published = new ZxidReader(thread.dir)
     // The View handles the batches that came early while it is being made, before `#view` is set.
     let afterBatch: (() => void) | undefined = undefined
     this.#view = new View({
       port: viewPortOf(thread, port, () => afterBatch?.()),
       clock: systemClock,
+      published: this.#published,
       gone: thread.gone,
       ...options,
       onStatus: (status) => this.#onStatus(status),
@@ -76,6 +80,7 @@ export class OpenReplica implements ReplicaHandle {
       onRetry: (retry) => this.#reports.onRetry(retry),
       onFailure: () => {
         this.#pulse.close()
+        void this.#published.close()
         this.#reports.onFailure()
       },
     })
@@ -189,6 +194,7 @@ export class OpenReplica implements ReplicaHandle {
     await this.#view.closeSessions(timeoutMs)
     this.#pulse.close()
     this.#view.close()
+    await this.#published.close()
     await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
     await this.#onEnd()
   }

@@ -145,6 +145,14 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.submit(body, bytes, signal, convert, this)
   }
 
+  /**
+   * A sync that is a txn. Unlike `sync`, it also waits for the requests of other sessions that have reached the leader
+   * before it.
+   */
+  syncByTxn(signal?: AbortSignal): Promise<void> {
+    return this.submit({ kind: 'sync', isTxn: true }, signal, () => undefined)
+  }
+
   /** Evaluates a read after the session's earlier requests. `operation` and `path` are for tracing. */
   read<T>(
     operation: string,

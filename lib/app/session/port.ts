@@ -4,6 +4,22 @@
  * code in this folder, except join.ts, must read the time and set timers through `Clock`.
  */
 import type { ViewInput, ViewOutput } from '../../core/replica/view-message.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+
+/** What the only voter of a directory has published. */
+export interface Published {
+  /** The newest txn that it has committed. */
+  readonly zxid: Zxid
+  readonly incarnationKey: number
+}
+
+/** Lets a View read what the only voter has published, without a message. */
+export interface PublishedReader {
+  /** Calls `run` after the event loop has had a turn. So a loop of syncs cannot starve timers and sockets. */
+  afterTurn(run: () => void): void
+  /** Returns `undefined` if that voter may no longer be the one that commits. Never waits, and never throws. */
+  read(voter: number): Published | undefined
+}
 
 /** The View's end of the connection to its replica. Messages arrive in order in both directions. */
 export interface ViewPort {

@@ -5,6 +5,10 @@
  * gets its cxid, the number of the request within its session. So a request that is withdrawn while unsent leaves no
  * gap in the cxids. Sent requests come first in the queue, and are settled in order. If the limits for requests in
  * flight are reached, further requests stay unsent until earlier ones are settled.
+ *
+ * A sync keeps its place in that order, but gets no cxid. It waits for a round of its View (app/view/sync-rounds.ts).
+ * Later writes do not wait for it. Their txns come after all that was committed when they were sent, so the sync is
+ * settled right before the first of them at the latest.
  */
 import { assert } from '../../core/base/assert.js'
 import { Fifo } from '../../core/base/fifo.js'
@@ -21,6 +25,8 @@ import type { SessionRecord } from '../../core/tree/record.js'
 
 /** Patient requests leave the rest of the bytes to other requests, which are refused at the limit. */
 const PATIENT_BYTES_MAX = REQUEST_BYTES_IN_FLIGHT_MAX / 2
+
+const NO_RESULT = { kind: 'none' } as const
 
 /** An asynchronous read that waits for the session's earlier writes. */
 export interface WaitingRead {
@@ -51,10 +57,20 @@ interface Budget {
   bytesInFlight: number
 }
 
+/** The rounds of a View's syncs, as one session sees them. */
+export interface Rounds {
+  /** Returns the number of a round that begins after this call. */
+  join(): number
+  /** The syncs of the rounds up to this one must become txns. */
+  readonly refused: number
+}
+
 export interface QueuedRequest {
   readonly request: PendingRequest
   readonly reads: WaitingRead[]
   isUnsent: boolean
+  /** The round for which a sync waits; `undefined` for an unsent request, or one with a cxid. */
+  round: number | undefined
   /** True if the request is not sent while there is no leader. */
   readonly needsLeader: boolean
   /** The neighbours of an unsent entry. Any of thousands of requests can be withdrawn in constant time. */
@@ -72,6 +88,9 @@ export class RequestQueue {
   #length = 0
   #patient = 0
   #lastCxid = 0
+  #lastSettledCxid = 0
+  /** The number of sent entries that have a `round`. */
+  #syncs = 0
 
   constructor(budget: Budget) {
     this.#budget = budget
@@ -90,13 +109,9 @@ export class RequestQueue {
     return this.#firstUnsent !== undefined
   }
 
-  get #lastSettledCxid(): number {
-    return this.#oldestCxid - 1
-  }
-
-  /** The cxid of the oldest request that was sent and is not settled. If there is none, the next cxid. */
-  get #oldestCxid(): number {
-    return this.#lastCxid - this.#sent.length + 1
+  /** True if a sync waits for its round. */
+  get hasSyncs(): boolean {
+    return this.#syncs > 0
   }
 
   push(request: PendingRequest, needsLeader = false): QueuedRequest {
@@ -104,6 +119,7 @@ export class RequestQueue {
       request,
       reads: [],
       isUnsent: true,
+      round: undefined,
       needsLeader,
       previous: undefined,
       next: undefined,
@@ -141,18 +157,28 @@ export class RequestQueue {
   take(
     session: SessionId,
     attached: Zxid,
+    rounds: Rounds,
     sentMax: number = Infinity,
     hasLeader = true,
   ): SessionRequest[] {
     const settled = this.#lastSettledCxid
     const owner = attached === session ? undefined : attached
     const requests: SessionRequest[] = []
-    while (hasLeader || this.#firstUnsent?.needsLeader === false) {
-      const next = this.takeNext(sentMax)
-      if (next === undefined) break
-      const { body, auth } = next
-      const cxid = this.#lastCxid
+    const send = ({ request: { body, auth } }: QueuedRequest): void => {
+      const cxid = (this.#lastCxid += 1)
       requests.push({ kind: 'request', session, cxid, settled, body, auth, attached: owner })
+    }
+    for (let entry = this.#firstUnsent; entry !== undefined; entry = this.#firstUnsent) {
+      if ((entry.needsLeader && !hasLeader) || this.takeNext(sentMax) === undefined) break
+      const { body } = entry.request
+      if (body.kind === 'sync' && body.isTxn !== true) this.#setRound(entry, rounds.join())
+      else send(entry)
+    }
+    // Only the newest entry can still get a cxid. Its txn settles all earlier syncs too.
+    const { last } = this.#sent
+    if (last?.round !== undefined && last.round <= rounds.refused) {
+      this.#setRound(last, undefined)
+      send(last)
     }
     return requests
   }
@@ -170,7 +196,6 @@ export class RequestQueue {
     }
     this.#unlink(entry)
     this.#sent.push(entry)
-    this.#lastCxid += 1
     return entry.request
   }
 
@@ -202,8 +227,26 @@ export class RequestQueue {
    * was settled before.
    */
   settle(cxid: number, outcome: Outcome): void {
-    if (cxid < this.#oldestCxid) return
-    assert(cxid === this.#oldestCxid, 'requests must be settled in cxid order')
+    if (cxid <= this.#lastSettledCxid) return
+    assert(cxid === this.#lastSettledCxid + 1, 'requests must be settled in cxid order')
+    this.settleSyncs(Infinity, outcome.zxid)
+    this.#lastSettledCxid = cxid
+    this.#settleOldest(outcome)
+  }
+
+  /**
+   * Settles the syncs at the front of the queue whose rounds have ended, and evaluates their reads.
+   *
+   * @param zxid The last txn that the View has applied.
+   */
+  settleSyncs(ended: number, zxid: Zxid): void {
+    for (let { first } = this.#sent; first?.round !== undefined; first = this.#sent.first) {
+      if (first.round > ended) return
+      this.#settleOldest({ kind: 'ok', zxid, result: NO_RESULT })
+    }
+  }
+
+  #settleOldest(outcome: Outcome): void {
     const entry = this.shift()
     entry.request.settle(outcome)
     for (const read of entry.reads) read.evaluate()
@@ -247,6 +290,7 @@ export class RequestQueue {
     const requests: PendingRequest[] = []
     const reads: WaitingRead[] = []
     this.#lastCxid = 0
+    this.#lastSettledCxid = 0
     for (const [index, entry] of this.drain().entries()) {
       const { request } = entry
       const waiting = entry.reads.splice(0)
@@ -299,5 +343,11 @@ export class RequestQueue {
     if (isPatient) this.#patient -= 1
     if (!isPatient || !entry.isUnsent) this.#budget.bytesInFlight -= bytes
     if (entry.isUnsent) this.#unlink(entry)
+    this.#setRound(entry, undefined)
+  }
+
+  #setRound(entry: QueuedRequest, round: number | undefined): void {
+    this.#syncs += Number(round !== undefined) - Number(entry.round !== undefined)
+    entry.round = round
   }
 }

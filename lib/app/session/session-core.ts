@@ -38,7 +38,7 @@ import {
 } from '../api/refusal.js'
 import type { Refusal } from '../api/refusal.js'
 import { RequestQueue } from './request-queue.js'
-import type { QueuedRequest } from './request-queue.js'
+import type { QueuedRequest, Rounds } from './request-queue.js'
 import { SessionWatches } from './session-watches.js'
 import type { WatchOwner } from './session-watches.js'
 import { SESSION_EVENTS } from './session-events.js'
@@ -311,10 +311,18 @@ export class SessionCore implements ViewSession, WatchOwner {
    * Returns the unsent requests with their cxids, and marks them as sent. A session that resumes sends nothing while its
    * lease has lapsed. If it has expired, the requests can then move on even if a snapshot hides what was applied.
    */
-  takeRequests(): SessionRequest[] {
+  takeRequests(rounds: Rounds): SessionRequest[] {
     const isInDoubt = this.#hooks !== undefined && this.#refusal === undefined && !this.#hasLease
     if (this.#id === 0 || isInDoubt) return []
-    return this.#queue.take(this.#id, this.#id, REQUESTS_PER_SESSION_MAX, this.#host.isEstablished)
+    const { isEstablished } = this.#host
+    return this.#queue.take(this.#id, this.#id, rounds, REQUESTS_PER_SESSION_MAX, isEstablished)
+  }
+
+  settleSyncs(ended: number): boolean {
+    if (!this.#queue.hasSyncs) return false
+    this.#queue.settleSyncs(ended, this.localState.lastZxid)
+    this.#flushUnsent()
+    return this.#queue.hasSyncs
   }
 
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */

@@ -12,6 +12,7 @@ import type { Moment } from '../api/lease.js'
 import type { LocalState } from './local-state.js'
 import type { Clock } from './port.js'
 import type { Refusal } from '../api/refusal.js'
+import type { Rounds } from './request-queue.js'
 
 /** How a session ends for its View. `moved`: another View has attached the remote session, which continues there. */
 export type SessionEnd = 'expired' | 'closed' | 'failed' | 'moved'
@@ -44,7 +45,9 @@ export interface ViewSession {
   /** @returns true if the next heartbeat must include the session. */
   takeHeartbeatDue(): boolean
   /** Returns all unsent requests with their cxids, and marks them as sent. */
-  takeRequests(): SessionRequest[]
+  takeRequests(rounds: Rounds): SessionRequest[]
+  /** Settles the syncs of the rounds up to `ended` that wait for no write. Returns true if other syncs still wait. */
+  settleSyncs(ended: number): boolean
   /** Settles request `cxid`. Called after its txn is applied and its watches have fired. */
   onOutcome(cxid: number, outcome: Outcome): void
   /** Settles requests from the outcomes in the session's record, after the View has caught up by a snapshot. */

@@ -30,6 +30,7 @@ import type { RemoteClient, RemoteEnd, RemoteSession } from './gateway-port.js'
 import { RequestQueue } from '../session/request-queue.js'
 import type { Watcher } from '../session/session-watches.js'
 import type { SessionEnd, SessionHost, ViewSession } from '../session/session-host.js'
+import type { Rounds } from '../session/request-queue.js'
 
 /** Approximate memory of a watch in addition to its path. */
 const WATCH_BYTES = 200
@@ -222,8 +223,13 @@ export class RemoteCore implements ViewSession, RemoteSession {
     return this.#host.localState.watches.pathsOf(this.#watcher)
   }
 
-  takeRequests(): SessionRequest[] {
-    return this.#id === 0 ? [] : this.#queue.take(this.#id, this.#attached)
+  takeRequests(rounds: Rounds): SessionRequest[] {
+    return this.#id === 0 ? [] : this.#queue.take(this.#id, this.#attached, rounds)
+  }
+
+  settleSyncs(ended: number): boolean {
+    this.#queue.settleSyncs(ended, this.#host.localState.lastZxid)
+    return this.#queue.hasSyncs
   }
 
   onOutcome(cxid: number, outcome: Outcome): void {

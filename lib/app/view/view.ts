@@ -33,7 +33,7 @@ import { LocalState } from '../session/local-state.js'
 import { Namespace } from '../session/namespace.js'
 import { callerFor } from '../session/pending-sessions.js'
 import { Outbox } from './outbox.js'
-import type { Clock, ViewPort } from '../session/port.js'
+import type { Clock, PublishedReader, ViewPort } from '../session/port.js'
 import { Heartbeats } from './heartbeats.js'
 import { CLOSED, LEADERLESS, outcomeUnknown, refusalError, replicaFailed } from '../api/refusal.js'
 import type { Refusal } from '../api/refusal.js'
@@ -46,10 +46,13 @@ import type { OnClose } from '../session/session-chain.js'
 import { failureCause, statusOf } from './status.js'
 import type { Caller, SessionHost, ViewSession } from '../session/session-host.js'
 import { ViewSessions } from './session-table.js'
+import { SyncRounds } from './sync-rounds.js'
 
 export interface ViewOptions {
   readonly port: ViewPort
   readonly clock: Clock
+  /** If absent, every round of syncs asks the leader. */
+  readonly published?: PublishedReader | undefined
   /** Shared memory. Element 0 becomes nonzero when the replica has stopped. */
   readonly gone?: Int32Array | undefined
   /** If true, the View answers asynchronous reads and opens sessions even without a leader. */
@@ -102,6 +105,7 @@ export class View implements SessionHost {
   readonly #unsent = new Set<ViewSession>()
   readonly #heartbeats: Heartbeats
   readonly #outbox: Outbox
+  readonly #syncs: SyncRounds
   readonly #traces: ReplicaTraces
   /** The keys of all watches. The leader may delay the txns that have none of them. */
   readonly #watchKeys = new KeyCounts()
@@ -128,6 +132,13 @@ export class View implements SessionHost {
       (outbox) => this.#collect(outbox),
       (error) => this.#failWith(error),
     )
+    this.#syncs = new SyncRounds({
+      view: this,
+      published: options.published,
+      status: () => this.#status,
+      ask: (round) => this.#outbox.push({ kind: 'sync', round }),
+      onError: (error) => this.#failWith(error),
+    })
     this.blocks = new BlockMeter(options.clock)
     this.#heartbeats = new Heartbeats(this.blocks, this.#sessions.own, (heartbeat, sessions) => {
       this.#outbox.push({ kind: 'heartbeat', heartbeat, sessions })
@@ -292,8 +303,9 @@ export class View implements SessionHost {
     outbox.giveCredit(lastZxid, digest)
     this.#reportTraceSubscribers()
     this.#tellWatches(this.#watchKeys.takeAdded())
-    for (const core of this.#unsent) outbox.request(core.takeRequests())
+    for (const core of this.#unsent) outbox.request(this.#syncs.take(core))
     this.#unsent.clear()
+    this.#syncs.begin()
     // Sessions are requested only when there is a leader. A session's first lease starts when the request is sent, so
     // the lease could run out during the wait for a leader.
     const { identity, requested } = this.#sessions
@@ -320,6 +332,7 @@ export class View implements SessionHost {
         if (this.#refusal !== undefined) return
         this.#onInput(input)
       }
+      this.#syncs.settle()
       this.#heartbeats.tickIfDue()
     } catch (error) {
       this.#failWith(error)
@@ -359,6 +372,8 @@ export class View implements SessionHost {
         return this.flushLater()
       case 'lease':
         return this.#heartbeats.confirm(input.sessions)
+      case 'synced':
+        return this.#syncs.onAnswer(input.round, input.zxid)
       case 'status':
         return this.#onStatus(input.status)
       case 'divergence':
@@ -383,8 +398,10 @@ export class View implements SessionHost {
     // A replica that has reloaded its state from disk resends txns that this View has already applied.
     if (entry.zxid <= this.localState.tree.lastZxid) return
     const { origin } = entry.txn
-    const isOwn = origin !== undefined && this.#sessions.own.has(origin.session)
-    const applied = this.localState.apply(entry, isOwn)
+    const owner = origin && this.#sessions.own.get(origin.session)
+    // The reads that wait for an earlier sync of the session must not see this write.
+    owner?.settleSyncs(Infinity)
+    const applied = this.localState.apply(entry, owner !== undefined)
     if (applied === undefined) {
       this.#onDivergence(entry)
       return

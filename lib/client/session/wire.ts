@@ -52,6 +52,7 @@ export function requestOf(body: RequestBody, link: Link): Askable {
     case 'setAcl':
       return { ...body, kind: 'setACL' }
     case 'sync':
+      if (link.server.isGateway && body.isTxn !== true) return { kind: 'sync', path: '/' }
       // Apache's `sync` asks no quorum, so a deposed leader would answer it. This txn needs one.
       return CHECK
     default:

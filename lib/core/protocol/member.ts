@@ -56,7 +56,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 7
+export const PROTOCOL_VERSION = 8
 /** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 
@@ -70,6 +70,8 @@ export const LISTED_OBSERVERS_PROTOCOL = 6
 export const WATCHING_PROTOCOL = 6
 /** From this version on, leaders understand a zxid in a `check`. */
 export const ZXID_CHECK_PROTOCOL = 7
+/** From this version on, leaders answer the message `sync`. */
+export const SYNC_PROTOCOL = 8
 
 /** The versions that a member supports. */
 export type Versions = Pick<Member, 'protocol' | 'oldestProtocol'>

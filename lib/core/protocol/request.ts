@@ -75,9 +75,11 @@ export interface SetAclOperation {
   readonly version: number
 }
 
-/** A sync is broadcast and decided like a write, but changes nothing. */
+/** A sync changes nothing. One that reaches a leader as a request is broadcast and decided like a write. */
 export interface SyncOperation {
   readonly kind: 'sync'
+  /** True if the sync must be a txn, even if the leader can answer it without one. The flag is not transmitted. */
+  readonly isTxn?: boolean
 }
 
 export interface CloseSessionOperation {

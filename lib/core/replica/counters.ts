@@ -20,6 +20,7 @@ export type ReplicaCounter =
   | 'resubmissions'
   | 'rollovers'
   | 'snapshotsRefused'
+  | 'syncRounds'
   | 'ttlDeleted'
   | 'viewDivergences'
 
@@ -52,6 +53,7 @@ const REPLICA_COUNTERS: Readonly<Record<ReplicaCounter, 0>> = {
   resubmissions: 0,
   rollovers: 0,
   snapshotsRefused: 0,
+  syncRounds: 0,
   ttlDeleted: 0,
   viewDivergences: 0,
 }

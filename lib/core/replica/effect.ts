@@ -19,6 +19,11 @@ export type Effect =
   /** Writes in one transaction. The host answers with one `persisted` or `diskFailed`. Tickets ascend. */
   | { readonly kind: 'persist'; readonly ticket: Ticket; readonly writes: readonly Write[] }
   | { readonly kind: 'view'; readonly view: number; readonly input: ViewInput }
+  /**
+   * This replica is the only voter, and has committed the txns up to `zxid`; `undefined` withdraws that. A host that lets
+   * other processes read this must have done so before it executes a later effect.
+   */
+  | { readonly kind: 'publish'; readonly zxid: Zxid | undefined }
   | { readonly kind: 'closeLink'; readonly link: LinkNumber; readonly reason: string }
   | { readonly kind: 'status'; readonly status: ReplicaStatus }
   /** Watch this process, and send `processGone` once it is certainly gone. */

@@ -7,7 +7,7 @@
 import { assert, unreachable } from '../base/assert.js'
 import { REPLACED_BYTES_MAX } from '../base/limits.js'
 import type { Random } from '../base/random.js'
-import { PROTOCOL_VERSION, WATCHING_PROTOCOL } from '../protocol/member.js'
+import { PROTOCOL_VERSION, SYNC_PROTOCOL, WATCHING_PROTOCOL } from '../protocol/member.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Request } from '../protocol/request.js'
 import { CONFIG_PATH, isListedObserver } from '../protocol/voter-list.js'
@@ -36,7 +36,7 @@ import { LeaderState } from './leader/leader-state.js'
 import { ownerOf } from './leader/waiters.js'
 import { loadTree } from './load.js'
 import type { Recovered } from './load.js'
-import type { Message, SessionReport, SnapEndMessage, SnapNodesMessage } from './message.js'
+import type { Message, SessionReport, SnapEndMessage, SnapNodesMessage, SyncedMessage } from './message.js'
 import type { ReplicaOptions } from './options.js'
 import { zabOptionsOf } from './options.js'
 import type { PendingRequests } from './pending-requests.js'
@@ -222,6 +222,16 @@ export class LoadedReplica {
     this.#leader.waiters?.onWatching(link, change)
   }
 
+  onSync(now: Instant, link: LinkNumber, number: number): void {
+    this.#zab.onHeard(now.mono, link)
+    if (this.#leader.over(link) !== undefined) this.#leader.ask(link, number)
+  }
+
+  onSynced(now: Instant, link: LinkNumber, { number, zxid }: SyncedMessage): void {
+    this.#zab.onHeard(now.mono, link)
+    if (link === this.#leaderLink) this.#effects.push(...this.#views.syncs.answer(number, zxid))
+  }
+
   onLease(now: Instant, link: LinkNumber, sessions: SessionReport): void {
     this.#zab.onHeard(now.mono, link)
     if (link === this.#leaderLink) this.#effects.push(...this.#views.lease(sessions, this.#tree))
@@ -291,6 +301,12 @@ export class LoadedReplica {
     this.#leader.propose(now, this.#reports)
     this.#zab.flush(now.mono)
     this.carryOut(now)
+    // An answer follows the txns that it names, so that they usually arrive together.
+    this.#leader.answer(this.#views.syncs)
+    this.carryOut(now)
+    // Other processes must be able to read of a txn before anybody learns of it.
+    const publication = this.#leader.publish()
+    if (publication !== undefined) this.#effects.unshift(publication)
     const released = this.#leader.waiters?.releaseToViews(now.mono) ?? Infinity
     const pinned = Math.min(this.#views.pinned, this.#zab.pinned, released)
     this.#snapshots.advance(now, this.#tree, pinned, this.#views.sent)
@@ -318,7 +334,7 @@ export class LoadedReplica {
 
   /** Messages to Views that an exception has left unsent. They must be sent, because `ViewFeed` counts them as sent. */
   get unsentToViews(): Effect[] {
-    return this.#effects.filter(({ kind }) => kind === 'view')
+    return this.#effects.filter(({ kind }) => kind === 'view' || kind === 'publish')
   }
 
   /** Executes the effects of the consensus core since the last call. */
@@ -397,6 +413,7 @@ export class LoadedReplica {
     for (const view of this.#views.ids)
       this.#effects.push({ kind: 'view', view, input: { kind: 'served' } })
     this.#views.served(this.#tree, this.history)
+    this.#views.syncs.repeat()
     // Everything decided is applied now. So a request without an outcome in the session table has not taken effect yet,
     // and is sent again (exactly once: P3 in docs/promises.md).
     this.#pendingRequests.reconcile(this.#tree)
@@ -434,18 +451,26 @@ export class LoadedReplica {
   #tellWatches(change: KeyChange | undefined): void {
     if (change === undefined || this.#options.timing.pace === undefined) return
     this.#leader.waiters?.onViewsWatching(change)
-    const link = this.#leaderLink
-    if (
-      link !== undefined &&
-      (this.#zab.links.get(link)?.member.protocol ?? 0) >= WATCHING_PROTOCOL
-    )
-      this.#send(link, { kind: 'watching', ...change })
+    if (this.#leaderLink !== undefined && this.#leaderProtocol >= WATCHING_PROTOCOL)
+      this.#send(this.#leaderLink, { kind: 'watching', ...change })
   }
 
-  /** Sends new requests of the Views to the leader. Without a leader they are kept. */
+  get #leaderProtocol(): number {
+    const link = this.#leaderLink === undefined ? undefined : this.#zab.links.get(this.#leaderLink)
+    return link?.member.protocol ?? PROTOCOL_VERSION
+  }
+
+  /** Sends new requests and syncs of the Views to the leader. Without a leader they are kept. */
   #submit(now: Instant): void {
-    if (this.#leader.proposer !== undefined || this.#leaderLink !== undefined)
-      this.#pass(now, this.#pendingRequests.takeNew())
+    const link = this.#leaderLink
+    if (this.#leader.proposer === undefined && link === undefined) return
+    this.#pass(now, this.#pendingRequests.takeNew())
+    const number = this.#views.syncs.takeQuestion()
+    if (number === undefined) return
+    this.count('syncRounds', 1)
+    if (link === undefined) this.#leader.ask('self', number)
+    else if (this.#leaderProtocol >= SYNC_PROTOCOL) this.#send(link, { kind: 'sync', number })
+    else this.#effects.push(...this.#views.syncs.answer(number, undefined))
   }
 
   #pass(now: Instant, requests: readonly Request[]): void {
@@ -455,8 +480,7 @@ export class LoadedReplica {
     const link = this.#leaderLink
     assert(link !== undefined, 'a replica must have a link to its leader to forward requests')
     this.count('forwardsSent', requests.length)
-    const leader = this.#zab.links.get(link)?.member.protocol ?? PROTOCOL_VERSION
-    for (const message of this.#forwards.messages(requests, this.#tree, leader))
+    for (const message of this.#forwards.messages(requests, this.#tree, this.#leaderProtocol))
       this.#send(link, message)
   }
 

@@ -1,4 +1,4 @@
-/** Messages between members besides Zab's own: forwarded requests, leases, watches, and the slices of a snapshot. */
+/** Messages between members besides Zab's own: forwarded requests, syncs, leases, watches, and the slices of a snapshot. */
 import type { Incarnation } from '../protocol/member.js'
 import type { Request, SessionId } from '../protocol/request.js'
 import type { KeyChange } from '../protocol/watch-keys.js'
@@ -80,6 +80,22 @@ export interface WatchingMessage extends KeyChange {
   readonly kind: 'watching'
 }
 
+/** Learner → leader: asks which txns a sync must wait for. The numbers of a learner ascend. */
+export interface SyncMessage {
+  readonly kind: 'sync'
+  readonly number: number
+}
+
+/**
+ * Leader → learner: when that question was sent, no member had committed a txn after `zxid`. That txn is decided. The
+ * answer holds for the earlier questions too.
+ */
+export interface SyncedMessage {
+  readonly kind: 'synced'
+  readonly number: number
+  readonly zxid: Zxid
+}
+
 export type Message =
   | ZabMessage<Txn>
   | ForwardMessage
@@ -91,3 +107,5 @@ export type Message =
   | DivergenceMessage
   | OldCopyMessage
   | WatchingMessage
+  | SyncMessage
+  | SyncedMessage

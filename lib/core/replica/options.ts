@@ -34,6 +34,8 @@ export interface ReplicaOptions {
    * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.
    */
   readonly areVotersSlots?: boolean | undefined
+  /** True if the host wants `publish` effects. */
+  readonly publishes?: boolean | undefined
   /**
    * True if the application reads nothing before this replica first has a leader. Its Views then get no state that the
    * leader's may replace at once (`Views`).

@@ -207,6 +207,10 @@ export class Replica {
         return loaded.onOldCopy(now, link, message.newest)
       case 'watching':
         return loaded.onWatching(now, link, message)
+      case 'sync':
+        return loaded.onSync(now, link, message.number)
+      case 'synced':
+        return loaded.onSynced(now, link, message)
       default:
         return loaded.onZabMessage(now, link, message)
     }
@@ -221,6 +225,8 @@ export class Replica {
           if (!loaded.hasEnded(request)) this.#pendingRequests.add(request)
         }
         return
+      case 'sync':
+        return this.#views.syncs.add(view, output.round)
       case 'heartbeat':
         return this.#views.heartbeat(output.heartbeat, output.sessions)
       case 'credit':
@@ -258,6 +264,7 @@ export class Replica {
       this.#pendingRequests.confirm(input.view, input.output.lastZxid)
       this.#views.credit(input.view, input.output.messages)
     }
+    if (input.output.kind === 'sync') this.#views.syncs.add(input.view, input.output.round)
     if (input.output.kind === 'diverged') this.#views.restart(input.view)
     if (input.output.kind === 'watching') this.#views.watching(input.view, input.output)
     if (input.output.kind === 'trace') this.#views.listen(input.view, input.output.on)

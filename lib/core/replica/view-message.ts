@@ -37,7 +37,6 @@ export interface PeerStatus {
   readonly lagBytes: number | undefined
 }
 
-/** The replica's last status of itself and its ensemble; plain data for `status()`. */
 /** A voter of this directory whose process lives and does not answer. No other process can take its vote. */
 export interface StalledVoter {
   readonly id: number
@@ -47,6 +46,7 @@ export interface StalledVoter {
   readonly reason: string
 }
 
+/** The replica's last status of itself and its ensemble; plain data for `status()`. */
 export interface ReplicaStatus {
   readonly id: number
   readonly role: ReplicaRole
@@ -156,6 +156,11 @@ export type ViewInput =
   | { readonly kind: 'creditWanted' }
   /** Heartbeats confirmed by a quorum. */
   | { readonly kind: 'lease'; readonly sessions: SessionReport }
+  /**
+   * The syncs of that round and of all earlier ones must wait for the decided txns up to `zxid`. `undefined` if the leader
+   * has an earlier release, so that they must become txns.
+   */
+  | { readonly kind: 'synced'; readonly round: number; readonly zxid: Zxid | undefined }
   | { readonly kind: 'status'; readonly status: ReplicaStatus }
   /**
    * The replica's state differed from the leader's at `zxid`, so the replica reloads its state from disk. The View's
@@ -180,6 +185,8 @@ export type ViewInput =
 /** View → replica. */
 export type ViewOutput =
   | { readonly kind: 'requests'; readonly requests: readonly Request[] }
+  /** Asks for `synced`. The rounds of a View ascend. */
+  | { readonly kind: 'sync'; readonly round: number }
   /** A heartbeat for these sessions of the View. `heartbeat` is its number. */
   | {
       readonly kind: 'heartbeat'

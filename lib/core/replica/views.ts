@@ -1,5 +1,5 @@
 /**
- * The Views attached to this replica, their watches, the traces that they want, and their latest heartbeats.
+ * The Views attached to this replica, their watches, their syncs, the traces that they want, and their latest heartbeats.
  *
  * Until the replica first has a leader, the Views of a pending `join` are *waiting*: nobody reads them. They get a
  * snapshot that the replica is loading anyway, from its disk or its leader. But no snapshot is made for them.
@@ -17,6 +17,7 @@ import type { SessionReport } from './message.js'
 import type { ReplicaBounds, ReplicaOptions } from './options.js'
 import { ViewFeed } from './view-feed.js'
 import type { TraceKind, ViewInput } from './view-message.js'
+import { PendingSyncs } from './pending-syncs.js'
 
 /** Gives an input to a View at once, before the step ends. */
 export type SendToViewNow = (view: number, input: ViewInput) => void
@@ -26,6 +27,7 @@ const NOBODY: readonly number[] = []
 export class Views {
   /** The keys of the watches of all Views. */
   readonly watched: KeyCounts = new KeyCounts()
+  readonly syncs: PendingSyncs = new PendingSyncs()
   readonly #bounds: ReplicaBounds
   readonly #sendToViewNow: SendToViewNow | undefined
   readonly #feeds = new Map<number, ViewFeed>()
@@ -106,6 +108,7 @@ export class Views {
     for (const key of this.#feeds.get(view)?.watched ?? []) this.watched.count(key, -1)
     this.#feeds.delete(view)
     this.#smallWindowViews.delete(view)
+    this.syncs.detach(view)
     this.listen(view, [])
   }
 

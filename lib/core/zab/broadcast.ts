@@ -35,6 +35,8 @@ export class Broadcast<T> {
   #commit: CommitMessage = { kind: 'commit', zxid: 0 }
   #ping = 0
   #pingQuorum = 0
+  /** The newest zxid that any learner was told to commit by itself. */
+  #commitIfDurableSent: Zxid = 0
 
   constructor(zab: ZabMember<T>, learners: Learners<T>) {
     this.#zab = zab
@@ -45,6 +47,11 @@ export class Broadcast<T> {
   /** The time at which `flush` will send delayed txns; `Infinity` if there are none. */
   get batchAt(): number {
     return this.#pacing.deadline
+  }
+
+  /** No member has committed a later txn, unless there is a newer leader. */
+  get committedAnywhere(): Zxid {
+    return Math.max(this.#zab.history.committed, this.#commitIfDurableSent)
   }
 
   /**
@@ -94,9 +101,9 @@ export class Broadcast<T> {
     this.#zab.deliver(decided)
   }
 
-  ping(epoch: Epoch): void {
+  ping(epoch: Epoch, learners: readonly Learner[]): void {
     this.#ping += 1
-    for (const { link } of this.#learners.all()) {
+    for (const { link } of learners) {
       this.#zab.send(link.link, { kind: 'ping', epoch, number: this.#ping })
     }
     this.#countPongs()
@@ -168,6 +175,7 @@ export class Broadcast<T> {
     const zxid = Math.min(decided ?? 0, learner.sent)
     if (zxid <= known) return
     learner.commitIfDurableSent = zxid
+    this.#commitIfDurableSent = Math.max(this.#commitIfDurableSent, zxid)
     this.#zab.send(learner.link.link, { kind: 'commitIfDurable', zxid })
   }
 }

@@ -122,7 +122,7 @@ export class Leading<T> implements Role<T> {
     }
     if (now - this.#progressAt >= this.#patienceMs())
       return this.resign('no quorum has followed in time')
-    this.#broadcast.ping(this.#epoch)
+    this.#broadcast.ping(this.#epoch, this.learners)
   }
 
   onLinkUp(link: LinkState): void {
@@ -195,6 +195,22 @@ export class Leading<T> implements Role<T> {
   pingAt(time: number): void {
     const earliest = this.#pingedAt + this.#zab.options.timing.tickMs
     this.#pingAt = Math.min(this.#pingAt, Math.max(time, earliest))
+  }
+
+  /** Pings the learners that count towards a quorum, at once. */
+  pingVoters(): void {
+    const voters = this.learners.filter((learner) => this.#learners.counts(learner))
+    this.#broadcast.ping(this.#epoch, voters)
+  }
+
+  /** True if a quorum has answered that ping or a later one. The learner on the link `witness` counts without an answer. */
+  isConfirmed(ping: number, witness: LinkNumber | undefined): boolean {
+    return this.#learners.isQuorum(({ ponged, link }) => ponged >= ping || link.link === witness)
+  }
+
+  /** No member has committed a later txn, unless there is a newer leader. */
+  get committedAnywhere(): Zxid {
+    return this.#broadcast.committedAnywhere
   }
 
   /** Number of the latest ping. */

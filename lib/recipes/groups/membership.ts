@@ -201,7 +201,7 @@ export class PersistentMembership {
     try {
       await inSessions(lost, { signal, resume: true }, async (session) => {
         // The sync adds a delay, in which an application that handles the expiry itself can join again.
-        if (session !== lost) await session.patient.sync('/', { signal })
+        if (session !== lost) await session.patient.scope.syncByTxn(signal)
         await waitFor(session, () => session.alive || undefined, { signal })
         const own = await this.#options.create(session, this.data, before, signal)
         if (signal.aborted) return leave(session, own.path, own.czxid)

@@ -13,13 +13,23 @@ const VALUE_BYTES_MAX = 500_000
 /** No JSON text begins with this. */
 const BYTES = 'b'
 
+/** Stands for the value with this JSON text. A caller that has the text anyway saves a conversion. */
+export class JsonText {
+  readonly text: string
+
+  /** @throws TypeError (`BAD_ARGUMENTS`) */
+  constructor(value: unknown) {
+    this.text = toJson(value)
+  }
+}
+
 /** @throws TypeError (`BAD_ARGUMENTS` or `DATA_TOO_LARGE`) */
 export function encodeValue(value: unknown): number | string {
   if (isBytes(value)) {
     checkSize(value.byteLength)
     return BYTES + Buffer.from(copyData(value)).toString('base64')
   }
-  const text = toJson(value)
+  const text = value instanceof JsonText ? value.text : toJson(value)
   if (3 * text.length > VALUE_BYTES_MAX) checkSize(Buffer.byteLength(text))
   return /^-?\d/.test(text) ? Number(text) : text
 }

@@ -176,7 +176,7 @@ export class LiveWatch<Events extends Record<keyof Events, Listener>> {
         expired,
         { signal: undefined, resume: true },
         async (session) => {
-          await session.patient.sync()
+          await session.patient.scope.syncByTxn()
           return session
         },
       )

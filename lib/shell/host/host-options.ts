@@ -21,6 +21,8 @@ export interface HostOptions {
   readonly storage: () => Storage
   /** Releases the slot. Called after the storage was closed for the last time. */
   readonly releaseSlot: (isExit: boolean) => void
+  /** Lets other processes read the zxid of a `publish` effect. If it throws, the replica fails. */
+  readonly publish?: ((zxid: Zxid | undefined) => void) | undefined
   /** Proves the death of a process that /proc does not show. */
   readonly hasDied?: HasDied | undefined
   /** Limits the state. Absent: there is no limit. */

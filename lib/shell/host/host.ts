@@ -283,6 +283,8 @@ export class Host {
         return this.#disk.push(effect.ticket, effect.writes)
       case 'view':
         return this.#views.push(effect.view, this.#explained(effect.input))
+      case 'publish':
+        return this.#options.publish?.(effect.zxid)
       case 'closeLink':
         return this.#peers.close(effect.link, effect.reason)
       case 'status':

@@ -27,6 +27,7 @@ import { hasDied } from '../directory/slot-death.js'
 import { eraseHolder, recordHolder } from '../directory/slot-holder.js'
 import type { Slot } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
+import { ZxidWriter } from '../directory/published-zxid.js'
 
 export interface HostEvents {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
@@ -74,12 +75,17 @@ export async function openSlot(
     const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
     // If the database is lost while the replica runs, the new one must be made for the same voters.
     identity = { ...identity, voterIds: counted }
+    const writer = new ZxidWriter(slot, opened.recovered.incarnationKey)
     const host = new Host({
       replica: { ...replicaOptions(options, slot), voterIds: counted },
       place: { address: slot.announced, adopter: options.hosted?.adopter },
       random: new Random(randomBytes(6).readUIntBE(0, 6)),
       storage: create,
-      releaseSlot,
+      releaseSlot: (isExit) => {
+        writer.close()
+        releaseSlot(isExit)
+      },
+      publish: (zxid) => writer.write(zxid),
       hasDied: (replica, key) => hasDied(dirname(slot.lockPath), replica, key),
       memory: new MemoryLimit(options),
       opened,
@@ -161,6 +167,7 @@ function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): 
     strictAddresses: options.strictAddresses,
     areViewsWaiting: options.areViewsWaiting,
     areVotersSlots: options.ensemble.kind === 'shared',
+    publishes: options.ensemble.kind === 'shared',
     process: ownProcess(),
     timing: { ...DEFAULT_REPLICA_TIMING, ...options.timing },
     bounds: { ...DEFAULT_BOUNDS, ...options.bounds },

@@ -59,6 +59,8 @@ const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>
   divergence: [21, { zxid: zxidOf }],
   oldCopy: [22, { newest: INCARNATION }],
   watching: [24, { added: WATCH_KEY_LIST, removed: WATCH_KEY_LIST }],
+  sync: [25, { number: countOf }],
+  synced: [26, { number: countOf, zxid: zxidOf }],
 })
 
 /**

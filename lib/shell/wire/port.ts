@@ -119,6 +119,7 @@ const OTHER_INPUT = union<
   trace: [10, { traces: list(TRACE) }],
   creditWanted: [11, {}],
   served: [13, {}],
+  synced: [15, { round: countOf, zxid: optional(zxidOf) }],
   retry: [12, { attempt: countOf, delayMs: countOf, reason: textOf }],
 })
 
@@ -152,6 +153,7 @@ const OTHER_OUTPUT = union<Exclude<ViewOutput, { readonly kind: 'requests' | 'cr
   diverged: [4, { zxid: zxidOf }],
   trace: [5, { on: list(TRACE_KIND) }],
   watching: [6, { added: WATCH_KEY_LIST, removed: WATCH_KEY_LIST }],
+  sync: [7, { round: countOf }],
 })
 
 const OUTPUTS: BatchFormat<ViewOutput> = {

@@ -43,6 +43,7 @@ export class Story {
         diskLatencyMs: 1,
         viewLatencyMs: 0.1,
         sameMachine: false,
+        publishes: false,
         throughWire: true,
         drift: 0,
         viewsPerProcess: 1,

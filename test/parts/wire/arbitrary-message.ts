@@ -102,6 +102,8 @@ export const MESSAGES: Makers<Message> = {
   divergence: (random) => ({ kind: 'divergence', zxid: zxid(random) }),
   oldCopy: (random) => ({ kind: 'oldCopy', newest: incarnation(random) }),
   watching,
+  sync: (random) => ({ kind: 'sync', number: random.uint32() }),
+  synced: (random) => ({ kind: 'synced', number: random.uint32(), zxid: zxid(random) }),
 }
 
 function watching(random: Random): Extract<Message, { kind: 'watching' }> {
@@ -188,6 +190,9 @@ export const VIEW_INPUTS: Makers<ViewInput> = {
     incarnationKey: uint32(random),
     view: random.integer(5),
   }),
+  synced: (random) => {
+    return { kind: 'synced', round: random.uint32(), zxid: bool(random) ? zxid(random) : undefined }
+  },
   snapshotBegin: () => ({ kind: 'snapshotBegin' }),
   snapshotNodes: (random) => ({
     kind: 'snapshotNodes',
@@ -239,6 +244,7 @@ export const VIEW_OUTPUTS: Makers<ViewOutput> = {
     digest: random.integer(2 ** 52),
   }),
   watching,
+  sync: (random) => ({ kind: 'sync', round: random.uint32() }),
   diverged: (random) => ({ kind: 'diverged', zxid: zxid(random) }),
   trace: (random) => ({ kind: 'trace', on: TRACE_KINDS.filter(() => bool(random)) }),
 }

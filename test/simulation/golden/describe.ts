@@ -171,7 +171,9 @@ export function describeMessage(message: Message): string {
     case 'oldCopy':
       return `oldCopy: incarnation ${message.newest.incarnation} is known`
     case 'watching':
-      return 'watching'
+    case 'sync':
+    case 'synced':
+      return message.kind
     default:
       return unreachable(message)
   }

@@ -126,6 +126,7 @@ export class StepRunner {
       case 'failed':
         lines.push(`has failed: ${effect.reason}`)
         return ensemble.later(() => ensemble.crash(id, 0))
+      case 'publish':
       case 'voters':
       case 'status':
       case 'watchProcess':

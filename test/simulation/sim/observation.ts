@@ -70,6 +70,8 @@ export interface Reading {
   readonly what: ReadKind
   readonly path: string
   readonly afterCxid: number
+  /** The number of the session's newest sync, if it is unsettled and no request has followed it. */
+  readonly afterSync?: number | undefined
   readonly position: Zxid
   /** Leaves a one-shot watch of this watcher, if it succeeds. */
   readonly watcher?: number
@@ -156,6 +158,17 @@ export type Observation =
   | { readonly kind: 'expiring'; readonly epoch: number }
   | Asked
   | Settled
+  /** A sync that is no txn was called. `afterCxid` is the session's last cxid. */
+  | {
+      readonly kind: 'syncing'
+      readonly at: number
+      readonly request: number
+      readonly view: number
+      readonly session: number
+      readonly afterCxid: number
+    }
+  /** That sync was settled in the apply loop, while its View stood at `position`. */
+  | { readonly kind: 'synced'; readonly request: number; readonly position: Zxid }
   | Reading
   | Read
   /** An asynchronous read was refused: nothing was read, and no watch was left. */

@@ -115,11 +115,13 @@ export function drawOptions(seed: number): SimOptions {
   const voterChanges = changes.chance(0.2) ? changes.pick([0.02, 0.1, 0.3]) : 0
   // A light workload leaves more time for the events around each change.
   const isCalm = voterChanges > 0 && changes.chance(0.8)
+  // This is the default of a shared directory.
+  const isAlone = random.fork('alone').chance(0.1)
   return {
     seed,
-    size: drawSize(random.fork('size')),
+    size: isAlone ? 1 : drawSize(random.fork('size')),
     observers:
-      voterChanges > 0
+      voterChanges > 0 || isAlone
         ? changes.range(1, 3)
         : random.fork('observers').pick([0, 0, 0, 0, 0, 0, 1, 1, 2, 3]),
     voterChanges,
@@ -145,6 +147,7 @@ export function drawOptions(seed: number): SimOptions {
     viewLatencyMs: random.pick([0.05, 1, 10]),
     oneWayPartitions: random.chance(0.5),
     sameMachine: random.chance(0.5),
+    publishes: random.fork('publishes').chance(0.7),
     throughWire: random.chance(0.25),
     drift: random.pick(DRIFTS),
     sessionTimeoutsMs: random.pick([[400], [1000, 3000], [500, 1000, 2000], [3000, 8000]]),

@@ -110,6 +110,7 @@ function worlds(options: SimOptions): Simplification[] {
     ...off(options, 'oneWayPartitions'),
     ...off(options, 'throughWire'),
     ...off(options, 'sameMachine'),
+    ...off(options, 'publishes'),
     ...lower(options, 'drift', 0),
     ...lower(options, 'voterChanges', 0),
     ...lower(options, 'networkLatencyMs', 1),

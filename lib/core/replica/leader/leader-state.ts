@@ -1,6 +1,6 @@
 /**
- * The state that this replica has only while it leads: the proposer, the waiters, the watched processes, and the voters
- * that report a different state. While the replica does not lead, the methods do nothing.
+ * The state that this replica has only while it leads: the proposer, the waiters, the questions of syncs, the watched
+ * processes, and the voters that report a different state. While the replica does not lead, most methods do nothing.
  */
 import { assert } from '../../base/assert.js'
 import type { Zxid } from '../../protocol/zxid.js'
@@ -20,6 +20,10 @@ import type { Reports } from '../status.js'
 import type { Views } from '../views.js'
 import { VoterChanges } from './voter-change.js'
 import { Waiters } from './waiters.js'
+import { SyncQuestions } from './sync-questions.js'
+import type { ReportSource } from './leases.js'
+import type { PendingSyncs } from '../pending-syncs.js'
+import { Publication } from './publication.js'
 
 export class LeaderState {
   readonly #options: ReplicaOptions
@@ -28,7 +32,9 @@ export class LeaderState {
   readonly #deaths: DeathWatch
   /** Learners that reported a different state, with the zxid of their last report. */
   readonly #divergent = new Map<number, Zxid>()
+  readonly #publication = new Publication()
   #proposer: Proposer | undefined
+  #questions: SyncQuestions | undefined
   /** `undefined` unless this replica leads and paces its txns. */
   waiters: Waiters | undefined
 
@@ -57,6 +63,7 @@ export class LeaderState {
     checkDigest(tree, this.#zab.history)
     const { id, process, timing } = this.#options
     this.waiters = timing.pace && new Waiters(this.#zab, role, views.watched, timing.pace)
+    this.#questions = new SyncQuestions(role, this.#zab.history)
     const voterChanges = new VoterChanges(this.#zab, role, this.#options)
     this.#proposer = new Proposer(
       now.mono,
@@ -72,6 +79,7 @@ export class LeaderState {
 
   end(): void {
     this.#proposer = undefined
+    this.#questions = undefined
     this.waiters = undefined
     this.#divergent.clear()
     for (const effect of this.#deaths.stop()) this.#emit(effect)
@@ -101,6 +109,34 @@ export class LeaderState {
       if (source === 'self') for (const effect of views.lease(sessions, tree)) this.#emit(effect)
       else this.#emit({ kind: 'send', link: source, message: { kind: 'lease', sessions } })
     }
+  }
+
+  /** Takes the question of a sync. A learner must have been sent UPTODATE. */
+  ask(source: ReportSource, number: number): void {
+    if (this.#questions === undefined) return
+    this.#publication.onQuestion()
+    const zxid = this.#questions.add(source, number)
+    this.waiters?.onSync(source, zxid)
+  }
+
+  /** Answers the questions that a quorum has confirmed. */
+  answer(own: PendingSyncs): void {
+    for (const { source, number, zxid } of this.#questions?.takeAnswered() ?? []) {
+      if (source !== 'self') {
+        this.#emit({ kind: 'send', link: source, message: { kind: 'synced', number, zxid } })
+        continue
+      }
+      this.waiters?.onSync(source, zxid)
+      for (const effect of own.answer(number, zxid)) this.#emit(effect)
+    }
+  }
+
+  /** Returns the effect that publishes a new zxid, or withdraws the last one. Call it also while this replica does not lead. */
+  publish(): Effect | undefined {
+    if (this.#options.publishes !== true) return undefined
+    const { history, voterIds } = this.#zab
+    const isAlone = this.#proposer !== undefined && voterIds.length === 1
+    return this.#publication.take(isAlone ? history.committed : undefined)
   }
 
   linkUp(replica: number): void {

@@ -1,6 +1,6 @@
 /**
  * Finds the replicas that wait for a decided txn, so that a leader sends it to them at once (core/zab/pacing.ts). A
- * replica waits for the txns of its own sessions, and for those that can fire one of its watches.
+ * replica waits for the txns of its own sessions, for those that can fire one of its watches, and for all before a sync.
  *
  * The leader's own Views are paced too. A learner passes all txns to its Views at once, because they have
  * waited already.
@@ -17,6 +17,7 @@ import type { Leading } from '../../zab/leading.js'
 import type { LinkNumber } from '../../zab/links.js'
 import type { ZabMember } from '../../zab/member.js'
 import type { Pace } from '../../zab/options.js'
+import type { ReportSource } from './leases.js'
 
 /** The id of the replica whose session a txn concerns. */
 export type Owner = number | 'all' | undefined
@@ -95,6 +96,13 @@ export class Waiters {
   /** Like `onWatching`, for the leader's own Views. */
   onViewsWatching({ added }: KeyChange): void {
     this.#areViewsDue ||= added.length > 0
+  }
+
+  /** Called when a sync of that learner, or of the leader's own Views, waits for the txns up to `zxid`. */
+  onSync(source: ReportSource, zxid: Zxid): void {
+    if (source === 'self') this.#areViewsDue ||= zxid > this.#released
+    for (const learner of this.#leading.learners)
+      if (learner.link.link === source) learner.needed = Math.max(learner.needed, zxid)
   }
 
   /** Returns the zxid up to which the leader's Views may get txns; `Infinity` if they may get all. */

@@ -37,6 +37,7 @@ import { Replay } from './state/replay.js'
 import { Sequence } from './state/sequence.js'
 import { SessionOrder } from './sessions/session-order.js'
 import { Silence } from './silence.js'
+import { Syncs } from './sessions/syncs.js'
 import { TotalOrder } from './order/total-order.js'
 import { Watches } from './sessions/watches.js'
 
@@ -83,6 +84,7 @@ function allCheckers(decided: Decided, znodes: ZnodeHistory, clock: SimClock): C
     new SessionOrder(),
     new Answers(),
     new Linearizable(decided),
+    new Syncs(decided),
     new Ephemerals(decided),
     new Lease(),
     new Reads(decided, model),

@@ -17,6 +17,7 @@ export class Positions {
   readonly #decided: Decided
   readonly #jumps = new Map<number, Jump[]>()
   readonly #sessions = new Map<number, Extract<Observation, { readonly kind: 'opened' }>>()
+  readonly #syncedAt = new Map<number, Zxid>()
   readonly #readings = new Map<number, Reading>()
 
   constructor(decided: Decided) {
@@ -37,6 +38,9 @@ export class Positions {
       }
       case 'reading':
         this.#readings.set(observation.read, observation)
+        return
+      case 'synced':
+        this.#syncedAt.set(observation.request, observation.position)
         return
       default:
     }
@@ -72,7 +76,8 @@ export class Positions {
    * last of them is. Returns `undefined` until that request is decided.
    */
   evaluatedAt(reading: Reading): Zxid | undefined {
-    const { afterCxid, position, session, view } = reading
+    const { afterCxid, afterSync, position, session, view } = reading
+    if (afterSync !== undefined) return this.#syncedAt.get(afterSync)
     if (afterCxid === 0) return position
     const opened = this.#sessions.get(session)
     const answer = this.#decided.answer(opened?.session ?? 0, afterCxid, opened?.attached)

@@ -83,6 +83,7 @@ export class Reads {
       what,
       path,
       afterCxid: asked,
+      afterSync: open.lastSync,
       position: host.position,
       ...(leave === undefined ? {} : { watcher: leave.watcher }),
       ...(sinceSync === undefined ? {} : { sinceSync }),

@@ -27,6 +27,8 @@ export interface Open {
   readonly session: Session
   /** Requests issued so far: the cxid of the last one. */
   asked: number
+  /** The number of the newest sync, while it is unsettled and no request has followed it. */
+  lastSync?: number | undefined
   unsettled: number
   isClosing: boolean
   isClosedByOwner: boolean

@@ -127,12 +127,26 @@ export class Writes {
     this.#ask(open, { kind: 'multi', operations }, done, (results) => ({ results }), signal)
   }
 
-  /** Returns the time of the call, and a promise of the answer. */
+  /** Returns the time of the call, and a promise of the answer. Some syncs are txns, like those of earlier releases. */
   sync(open: Open): { readonly at: number; readonly done: Promise<unknown> } {
+    const { random, experiment, host, number: view } = this.#application
+    const { scope } = open.session
     const signal = this.#signal()
-    const done = open.session.sync('/', { signal })
-    const at = this.#application.experiment.now
-    this.#ask(open, { kind: 'sync' }, done, () => ({}), signal)
+    const at = experiment.now
+    if (random.chance(0.2)) {
+      const done = scope.syncByTxn(signal)
+      this.#ask(open, { kind: 'sync' }, done, () => ({}), signal)
+      return { at, done }
+    }
+    const request = experiment.nextNumber()
+    const { number: session, asked: afterCxid } = open
+    experiment.observe({ kind: 'syncing', at, request, view, session, afterCxid })
+    open.lastSync = request
+    // Only this callback runs in the apply loop, and so can tell the exact position.
+    const done = scope.submit({ kind: 'sync' }, signal, () => {
+      if (open.lastSync === request) open.lastSync = undefined
+      experiment.observe({ kind: 'synced', request, position: host.position })
+    })
     return { at, done }
   }
 
@@ -189,6 +203,7 @@ export class Writes {
     const { experiment, number: view } = this.#application
     const request = experiment.nextNumber()
     open.asked += 1
+    open.lastSync = undefined
     experiment.observe({
       kind: 'asked',
       at: experiment.now,

@@ -35,6 +35,8 @@ export class RemoteConnection implements RemoteClient {
   /** A connection is one watcher, with this number. */
   #watcher = 0
   #asked = 0
+  /** The number of the newest sync, while it is unsettled and no request has followed it. */
+  #lastSync: number | undefined
 
   constructor(
     experiment: Experiment,
@@ -109,7 +111,9 @@ export class RemoteConnection implements RemoteClient {
     if (session === undefined || this.isOver) return
     const experiment = this.#experiment
     const request = experiment.nextNumber()
+    if (body.kind === 'sync') return this.#sync(session, request)
     this.#asked += 1
+    this.#lastSync = undefined
     this.unsettled += 1
     const { id, attached } = session
     experiment.observe({
@@ -131,6 +135,17 @@ export class RemoteConnection implements RemoteClient {
     })
   }
 
+  #sync(session: RemoteCore, request: number): void {
+    const experiment = this.#experiment
+    const where = { view: this.#view, session: this.#number, afterCxid: this.#asked }
+    experiment.observe({ kind: 'syncing', at: experiment.now, request, ...where })
+    this.#lastSync = request
+    session.request({ kind: 'sync' }, ({ zxid: position }) => {
+      if (this.#lastSync === request) this.#lastSync = undefined
+      experiment.observe({ kind: 'synced', request, position })
+    })
+  }
+
   /** @param watch  The kind of watch that the read sets if it succeeds. */
   read(what: ReadKind, path: string, watch: WatchKind | undefined): void {
     const session = this.#session
@@ -139,8 +154,8 @@ export class RemoteConnection implements RemoteClient {
     const read = experiment.nextNumber()
     const where = { view: this.#view, session: this.#number, what, path }
     const { position } = this.host
-    const afterCxid = this.#asked
-    experiment.observe({ kind: 'reading', at: experiment.now, read, ...where, afterCxid, position })
+    const after = { afterCxid: this.#asked, afterSync: this.#lastSync }
+    experiment.observe({ kind: 'reading', at: experiment.now, read, ...where, ...after, position })
     session.read(() => {
       const shown = this.#look(session, what, path)
       if (shown === 'NO_AUTH') return experiment.observe({ kind: 'refused', read, code: shown })

@@ -8,6 +8,7 @@ import { REPLICA_MUTANTS } from './replica-mutants.js'
 import { REMOTE_MUTANTS } from './remote-mutants.js'
 import { RESULT_MUTANTS } from './result-mutants.js'
 import { VOTER_MUTANTS } from './voter-mutants.js'
+import { SYNC_MUTANTS } from './sync-mutants.js'
 
 export interface Mutant {
   readonly name: string
@@ -283,5 +284,6 @@ export const MUTANTS: readonly Mutant[] = [
   ...REPLICA_MUTANTS,
   ...OBSERVER_MUTANTS,
   ...REMOTE_MUTANTS,
+  ...SYNC_MUTANTS,
   ...VOTER_MUTANTS,
 ]

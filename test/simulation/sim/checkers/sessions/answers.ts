@@ -19,6 +19,8 @@ export class Answers implements Checker {
   readonly sees = [
     'opened',
     'asked',
+    'syncing',
+    'synced',
     'reading',
     'settled',
     'read',
@@ -44,6 +46,8 @@ export class Answers implements Checker {
         if (attached === undefined) return
         return this.#ask(this.#byOwner.get(ownerKey(session, attached)), request)
       }
+      case 'syncing':
+        return this.#ask(this.#byNumber.get(observation.session), observation.request)
       case 'reading':
         return this.#ask(this.#byNumber.get(observation.session), observation.read)
       case 'watching': {
@@ -51,6 +55,7 @@ export class Answers implements Checker {
         if (connection !== undefined) this.#watchers.set(observation.watcher, connection)
         return
       }
+      case 'synced':
       case 'settled':
         return this.#answer(observation.request)
       case 'read':

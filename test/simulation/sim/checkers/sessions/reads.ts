@@ -20,7 +20,7 @@ const decoder = new TextDecoder()
 
 export class Reads implements Checker {
   readonly name = 'reads'
-  readonly sees = ['opened', 'jumping', 'reading', 'read', 'refused'] as const
+  readonly sees = ['opened', 'jumping', 'synced', 'reading', 'read', 'refused'] as const
   readonly counts: Map<string, number> = new Map([['readsChecked', 0]])
   readonly #model: Model
   readonly #positions: Positions

@@ -38,6 +38,7 @@ export class Watches implements Checker {
   readonly sees = [
     'opened',
     'jumping',
+    'synced',
     'reading',
     'read',
     'refused',

@@ -80,6 +80,16 @@ export class Registers implements Checker {
         return
       case 'asked':
         return this.#onAsked(observation)
+      case 'syncing': {
+        const { session, at, request } = observation
+        const opened = this.#owners.get(session)
+        const owner = ownerKey(opened?.session ?? 0, opened?.attached)
+        this.#syncs.set(`${owner} ${at}`, { request, askedAt: this.#at })
+        return
+      }
+      case 'synced':
+        this.#synced.add(observation.request)
+        return
       case 'settled':
         return this.#onSettled(observation)
       case 'decided':

@@ -1,0 +1,113 @@
+/**
+ * The syncs of a View's sessions (promise P4 in docs/promises.md). Concurrent syncs share a *round*. A round learns a zxid
+ * after which no member had committed anything when the round began, and ends when the View has applied that txn.
+ *
+ * The leader names the zxid (core/replica/leader/sync-questions.ts). The only voter of a directory also publishes it. A View that
+ * has applied the published txn asks nobody.
+ */
+import type { SessionRequest } from '../../core/protocol/request.js'
+import type { Zxid } from '../../core/protocol/zxid.js'
+import type { ReplicaStatus } from '../../core/replica/view-message.js'
+import type { PublishedReader } from '../session/port.js'
+import type { Rounds } from '../session/request-queue.js'
+import type { SessionHost, ViewSession } from '../session/session-host.js'
+
+export interface SyncRoundsOptions {
+  readonly view: Pick<SessionHost, 'localState' | 'isDiverged' | 'isGone' | 'flushLater'>
+  readonly published: PublishedReader | undefined
+  readonly status: () => ReplicaStatus | undefined
+  /** Asks the replica for the zxid of that round. */
+  readonly ask: (round: number) => void
+  /** Gets any error of the work after a turn, because that must not throw into the application. */
+  readonly onError: (error: unknown) => void
+}
+
+export class SyncRounds implements Rounds {
+  refused = 0
+  readonly #options: SyncRoundsOptions
+  /** The sessions whose syncs wait. */
+  readonly #sessions = new Set<ViewSession>()
+  /** The known zxids of the rounds that have not ended. */
+  #targets: { readonly round: number; readonly zxid: Zxid }[] = []
+  #begun = 0
+  #ended = 0
+  /** The number of calls of `join` since the last round began. */
+  #joined = 0
+  #isScheduled = false
+
+  constructor(options: SyncRoundsOptions) {
+    this.#options = options
+  }
+
+  join(): number {
+    this.#joined += 1
+    return this.#begun + 1
+  }
+
+  /** Returns the session's unsent requests, and puts its unsent syncs into the next round. Call `begin` afterwards. */
+  take(session: ViewSession): SessionRequest[] {
+    const joined = this.#joined
+    const requests = session.takeRequests(this)
+    if (this.#joined > joined) this.#sessions.add(session)
+    return requests
+  }
+
+  /** Begins the next round, now or after this turn, if a sync waits for it. */
+  begin(): void {
+    if (this.#joined === 0 || this.#isScheduled) return
+    const { published, ask } = this.#options
+    if (published === undefined) return ask(this.#nextRound())
+    this.#isScheduled = true
+    published.afterTurn(this.#beginAfterTurn)
+  }
+
+  /** Takes the replica's answer. Call `settle` afterwards. */
+  onAnswer(round: number, zxid: Zxid | undefined): void {
+    if (round <= this.#ended) return
+    if (zxid !== undefined) return void this.#targets.push({ round, zxid })
+    this.refused = round
+    for (const session of this.#sessions) this.#options.view.flushLater(session)
+  }
+
+  /** Ends the rounds whose txns the View has applied, and settles their syncs. */
+  settle(): void {
+    const { localState, isDiverged } = this.#options.view
+    if (isDiverged) return
+    if (this.#targets.length > 0) {
+      for (const { round, zxid } of this.#targets)
+        if (zxid <= localState.lastZxid) this.#ended = Math.max(this.#ended, round)
+      this.#targets = this.#targets.filter(({ round }) => round > this.#ended)
+    }
+    for (const session of this.#sessions)
+      if (!session.settleSyncs(this.#ended)) this.#sessions.delete(session)
+  }
+
+  #nextRound(): number {
+    this.#joined = 0
+    return (this.#begun += 1)
+  }
+
+  readonly #beginAfterTurn = (): void => {
+    this.#isScheduled = false
+    try {
+      const round = this.#nextRound()
+      const zxid = this.#publishedZxid()
+      if (zxid !== undefined) this.#targets.push({ round, zxid })
+      this.settle()
+      // The leader may delay the txns that this View lacks, until it is asked.
+      if (this.#ended < round) this.#options.ask(round)
+    } catch (error) {
+      this.#options.onError(error)
+    }
+  }
+
+  #publishedZxid(): Zxid | undefined {
+    const { view, published, status } = this.#options
+    const { leader, voters } = status() ?? {}
+    if (leader === undefined || voters?.length !== 1 || view.isGone) return undefined
+    const found = published?.read(leader)
+    // The directory's path may lead to a copy by now, which is another ensemble.
+    const known = view.localState.tree.members.get(leader)?.incarnation.incarnationKey
+    return found?.incarnationKey === known ? found?.zxid : undefined
+  }
+}

@@ -1,0 +1,60 @@
+/**
+ * Tells replicas which txns their syncs must wait for, without a txn (ReadIndex in etcd). The answer is right if no later
+ * leader had been established when the question was sent. A quorum proves that, with no clock:
+ *
+ * - This leader counts, because it still leads.
+ * - The learner that asks counts, because it still followed when it asked. So a follower among three voters needs no ping.
+ * - Every other voter counts once it has answered a ping that was sent after the question had arrived.
+ */
+import type { Zxid } from '../../protocol/zxid.js'
+import type { Txn } from '../../tree/txn.js'
+import type { History } from '../../zab/history.js'
+import type { Leading } from '../../zab/leading.js'
+import type { ReportSource } from './leases.js'
+
+export interface Question {
+  readonly source: ReportSource
+  readonly number: number
+  /** The answer. */
+  readonly zxid: Zxid
+  /** Number of the first ping that was sent after the question arrived. */
+  readonly ping: number
+}
+
+const NONE: readonly Question[] = []
+
+export class SyncQuestions {
+  readonly #leading: Leading<Txn>
+  readonly #history: History<Txn>
+  #open: Question[] = []
+
+  constructor(leading: Leading<Txn>, history: History<Txn>) {
+    this.#leading = leading
+    this.#history = history
+  }
+
+  /** Returns the zxid that will be the answer. */
+  add(source: ReportSource, number: number): Zxid {
+    const { committedAnywhere: zxid, pings } = this.#leading
+    this.#open.push({ source, number, zxid, ping: pings + 1 })
+    return zxid
+  }
+
+  /** Removes and returns the questions that can be answered now. The new ones among the others share a ping. */
+  takeAnswered(): readonly Question[] {
+    if (this.#open.length === 0) return NONE
+    const leading = this.#leading
+    const questions = this.#open
+    const answered: Question[] = []
+    this.#open = []
+    for (const question of questions) {
+      const { source, zxid, ping } = question
+      const isConfirmed = leading.isConfirmed(ping, source === 'self' ? undefined : source)
+      if (!isConfirmed && ping > leading.pings) leading.pingVoters()
+      // A View could wait for ever for a txn that is not decided.
+      if (isConfirmed && zxid <= this.#history.committed) answered.push(question)
+      else this.#open.push(question)
+    }
+    return answered
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * The rounds of syncs for which this replica's Views have no answer yet. All new rounds of a turn share one question to
+ * the leader (leader/sync-questions.ts). A new leader is asked again.
+ */
+import type { Zxid } from '../protocol/zxid.js'
+import type { Effect } from './effect.js'
+
+interface Round {
+  readonly view: number
+  round: number
+  /** The number of the first question after the round had arrived. */
+  readonly question: number
+}
+
+export class PendingSyncs {
+  /** Ascending by `question`. */
+  #rounds: Round[] = []
+  #questions = 0
+  #isDue = false
+
+  add(view: number, round: number): void {
+    const question = this.#questions + 1
+    const unasked = this.#rounds.findLast((each) => each.view === view)
+    if (unasked?.question === question) unasked.round = round
+    else this.#rounds.push({ view, round, question })
+    this.#isDue = true
+  }
+
+  /** Called when the replica has a new leader. */
+  repeat(): void {
+    this.#isDue = this.#rounds.length > 0
+  }
+
+  /** Returns the number of the next question; `undefined` if none is needed. */
+  takeQuestion(): number | undefined {
+    if (!this.#isDue) return undefined
+    this.#isDue = false
+    return (this.#questions += 1)
+  }
+
+  /** Returns the answers for the Views. */
+  answer(question: number, zxid: Zxid | undefined): Effect[] {
+    const answered = this.#rounds.filter((each) => each.question <= question)
+    this.#rounds = this.#rounds.slice(answered.length)
+    return answered.map(({ view, round }) => {
+      return { kind: 'view', view, input: { kind: 'synced', round, zxid } }
+    })
+  }
+
+  detach(view: number): void {
+    this.#rounds = this.#rounds.filter((each) => each.view !== view)
+  }
+}
