@@ -51,6 +51,10 @@ export class BlockMeter implements Clock {
     return timer
   }
 
+  afterTurn(run: () => void): void {
+    this.#clock.afterTurn(run)
+  }
+
   clearTimer(timer: TimerHandle): void {
     this.#measure()
     if (this.#timers.delete(timer as Timer)) this.#clock.clearTimer((timer as Timer).handle)

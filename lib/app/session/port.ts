@@ -15,8 +15,6 @@ export interface Published {
 
 /** Lets a View read what the only voter has published, without a message. */
 export interface PublishedReader {
-  /** Calls `run` after the event loop has had a turn. So a loop of syncs cannot starve timers and sockets. */
-  afterTurn(run: () => void): void
   /** Returns `undefined` if that voter may no longer be the one that commits. Never waits, and never throws. */
   read(voter: number): Published | undefined
 }
@@ -41,6 +39,8 @@ export interface Clock {
   wall(): number
   /** Calls `fire` once, after at least `delayMs`, and never during this call. */
   setTimer(delayMs: number, fire: () => void): TimerHandle
+  /** Calls `run` when the event loop has handled the events that are ready now. */
+  afterTurn(run: () => void): void
   /** Cancels the timer. Ignores one that has fired. */
   clearTimer(timer: TimerHandle): void
 }

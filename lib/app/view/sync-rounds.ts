@@ -13,7 +13,7 @@ import type { Rounds } from '../session/request-queue.js'
 import type { SessionHost, ViewSession } from '../session/session-host.js'
 
 export interface SyncRoundsOptions {
-  readonly view: Pick<SessionHost, 'localState' | 'isDiverged' | 'isGone' | 'flushLater'>
+  readonly view: Pick<SessionHost, 'clock' | 'localState' | 'isDiverged' | 'isGone' | 'flushLater'>
   readonly published: PublishedReader | undefined
   readonly status: () => ReplicaStatus | undefined
   /** Asks the replica for the zxid of that round. */
@@ -55,10 +55,11 @@ export class SyncRounds implements Rounds {
   /** Begins the next round, now or after this turn, if a sync waits for it. */
   begin(): void {
     if (this.#joined === 0 || this.#isScheduled) return
-    const { published, ask } = this.#options
+    const { view, published, ask } = this.#options
     if (published === undefined) return ask(this.#nextRound())
     this.#isScheduled = true
-    published.afterTurn(this.#beginAfterTurn)
+    // The round may end at once. A loop of syncs must not starve the application's timers and sockets then.
+    view.clock.afterTurn(this.#beginAfterTurn)
   }
 
   /** Takes the replica's answer. Call `settle` afterwards. */

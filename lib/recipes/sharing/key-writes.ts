@@ -1,6 +1,7 @@
 /**
- * Sends the commands of one process to one set of keys. One batch is on its way at a time, and the calls that are made
- * meanwhile form the next one. But before another request of the session, a store sends all its calls at once.
+ * Sends the commands of one process to one set of keys. One batch is on its way at a time. The calls that are made
+ * meanwhile, and until the end of that turn of the event loop, form the next one.
+ * But before another request of the session, a store sends all its calls at once.
  */
 import { handled } from '../../app/api/deferred.js'
 import { Fifo } from '../../core/base/fifo.js'
@@ -115,7 +116,7 @@ export class KeyWrites {
     return consumption.allowed ? undefined : consumption
   }
 
-  /** Sends the waiting calls in a microtask. If there are none, it writes an empty batch, which gives all copies the leader's time. */
+  /** Begins to send the waiting calls. If there are none, it writes an empty batch, which gives all copies the leader's time. */
   flush(): void {
     if (this.#isBusy) return
     this.#isBusy = true
@@ -126,9 +127,14 @@ export class KeyWrites {
   }
 
   async #run(isTick: boolean): Promise<void> {
+    const { clock } = this.#place.session
     if (isTick) await this.#send([], true)
     while (this.#waiting.length > 0 || this.#early !== undefined) {
-      await this.#prepare()
+      // The requests of one turn, such as those that a sync has just let through, then share a txn.
+      const isWriting = this.#waiting.length > 0 && this.#waiting.last?.command !== SYNC
+      if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
+      const preparing = this.#prepare()
+      if (preparing !== undefined) await preparing
       const early = this.#early
       this.#early = undefined
       await (early ?? this.#sendNext())
@@ -168,23 +174,23 @@ export class KeyWrites {
   async #sendNext(calls = this.#takeCalls()): Promise<void> {
     const writes = calls.filter(({ command }) => command !== SYNC)
     const sending = writes.length > 0 ? this.#send(writes, false) : undefined
-    if (writes.length < calls.length) {
-      const syncs = calls.filter(({ command }) => command === SYNC)
-      const request = new SharedRequest(
-        syncs.map(({ answer }) => answer),
-        false,
-      )
-      try {
-        // The batch may have to be sent again. So its own answer must come first.
-        await Promise.all([sending, request.send((signal) => syncAhead(this.#place, signal))])
-        this.#copy.checkAccess()
-        if (this.#place.folder !== undefined) await this.#catchUp()
-        for (const call of syncs) settle(call, true)
-      } catch (error) {
-        if (!request.isAbandoned) this.#reject(syncs, error)
-      }
+    if (writes.length === calls.length) return sending
+    const syncs = writes.length === 0 ? calls : calls.filter(({ command }) => command === SYNC)
+    const request = new SharedRequest(
+      syncs.map(({ answer }) => answer),
+      false,
+    )
+    try {
+      const syncing = request.send((signal) => syncAhead(this.#place, signal))
+      // The batch may have to be sent again. So its own answer must come first.
+      await (sending === undefined ? syncing : Promise.all([sending, syncing]))
+      this.#copy.checkAccess()
+      if (this.#place.folder !== undefined) await this.#catchUp()
+      for (const call of syncs) settle(call, true)
+    } catch (error) {
+      if (!request.isAbandoned) this.#reject(syncs, error)
     }
-    await sending
+    if (sending !== undefined) await sending
   }
 
   /** A client also asks for the ACL, so that its next write need not wait. */

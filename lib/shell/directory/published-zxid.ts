@@ -16,7 +16,7 @@ import zlib from 'node:zlib'
 import createDebug from 'debug'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { createFile } from '../storage/file-access.js'
-import { performance, setImmediate } from '../time/real-time.js'
+import { performance } from '../time/real-time.js'
 import type { Slot } from './slots.js'
 
 const log = createDebug('vivarium:slots')
@@ -112,10 +112,6 @@ export class ZxidReader {
 
   constructor(dir: string) {
     this.#dir = dir
-  }
-
-  afterTurn(run: () => void): void {
-    setImmediate(run)
   }
 
   read(voter: number): { readonly zxid: Zxid; readonly incarnationKey: number } | undefined {

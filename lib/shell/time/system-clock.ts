@@ -1,5 +1,5 @@
 /** The machine's clock, for code in the application's thread. */
-import { clearTimeout, performance, setTimeout, wallMs } from './real-time.js'
+import { clearTimeout, performance, setImmediate, setTimeout, wallMs } from './real-time.js'
 import type { Timer } from './real-time.js'
 
 /** Its timers do not keep the process running. A replica's thread or a listening socket does. */
@@ -7,10 +7,12 @@ export const systemClock: {
   mono(): number
   wall(): number
   setTimer(delayMs: number, fire: () => void): Timer
+  afterTurn(run: () => void): void
   clearTimer(timer: unknown): void
 } = {
   mono: () => performance.now(),
   wall: wallMs,
   setTimer: (delayMs, fire) => setTimeout(fire, delayMs).unref(),
+  afterTurn: (run) => void setImmediate(run),
   clearTimer: (timer) => clearTimeout(timer as Timer | undefined),
 }

@@ -71,6 +71,10 @@ export class StandIn implements Network, Clock {
     })
   }
 
+  afterTurn(run: () => void): void {
+    this.setTimer(0, run)
+  }
+
   clearTimer(timer: unknown): void {
     ;(timer as Due).isCancelled = true
   }

@@ -35,6 +35,10 @@ export class VirtualClock implements Clock {
     return this.#newest
   }
 
+  afterTurn(run: () => void): void {
+    this.setTimer(0, run)
+  }
+
   clearTimer(timer: TimerHandle): void {
     this.#timers.delete(timer as number)
   }

@@ -142,6 +142,10 @@ export class ClientMachine implements Clock, Network {
     return due
   }
 
+  afterTurn(run: () => void): void {
+    this.setTimer(0, run)
+  }
+
   clearTimer(timer: TimerHandle): void {
     if (timer !== undefined) (timer as Due).isCancelled = true
   }
