@@ -16,6 +16,7 @@ const ALL = [
   'redis',
   'recipes-beside-redis',
   'web-requests',
+  'large-store',
 ]
 const given = process.argv.slice(2)
 const firstOption = given.findIndex((word) => word.startsWith('--'))

@@ -161,13 +161,14 @@ export function rateOf(session: Session, path: string): RateReport | undefined {
 export function keysOf(session: Session, path: string, kind: KeysKind): KeysReport | undefined {
   const place = { session, path, kind }
   try {
-    const names = listKeysZnodes(place)
+    const { batches, others } = listKeysZnodes(place)
+    const names = [...batches, ...others.map(({ name }) => name)]
     if (names.length === 0) return undefined
     let bytes = 0
-    for (const { name } of names) bytes += session.existsSync(joinPath(path, name))?.dataLength ?? 0
+    for (const name of names) bytes += session.existsSync(joinPath(path, name))?.dataLength ?? 0
     const sizes = { znodes: names.length, bytes }
     if (bytes > COUNTED_BYTES_MAX) {
-      const head = names.findLast(({ role }) => role === 'head')
+      const head = others.findLast(({ role }) => role === 'head')
       // The count comes before the keys, so the rest need not be parsed.
       const start = head && payloadOf(session, joinPath(path, head.name)).data
       const [, count] = /"keys":(\d+)/.exec(start ?? '') ?? []

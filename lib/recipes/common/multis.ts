@@ -18,7 +18,11 @@ export function roomBytesOf(session: Coordinator): number {
 }
 
 /** @param start The operations with which each multi begins. */
-export function multisOf(session: Coordinator, start: readonly Op[], ops: readonly Op[]): Op[][] {
+export function* multisOf(
+  session: Coordinator,
+  start: readonly Op[],
+  ops: Iterable<Op>,
+): Generator<Op[]> {
   const { scope } = session
   const countMax = MULTI_OPERATIONS_MAX - RECEIPT_OPERATIONS
   const bytesOf = (op: Op): number => {
@@ -27,18 +31,19 @@ export function multisOf(session: Coordinator, start: readonly Op[], ops: readon
   }
   const startBytes = start.reduce((sum, op) => sum + bytesOf(op), 0)
   const roomBytes = roomBytesOf(session)
-  const multis: Op[][] = []
-  let bytes = Infinity
+  let multi: Op[] | undefined
+  let bytes = 0
   for (const op of ops) {
     const own = bytesOf(op)
-    if (bytes + own > roomBytes || multis.at(-1)?.length === countMax) {
-      multis.push([...start])
+    if (multi === undefined || bytes + own > roomBytes || multi.length === countMax) {
+      if (multi !== undefined) yield multi
+      multi = [...start]
       bytes = startBytes
     }
-    multis.at(-1)!.push(op)
+    multi.push(op)
     bytes += own
   }
-  return multis
+  if (multi !== undefined) yield multi
 }
 
 /** Returns the operation for which a multi was refused. */

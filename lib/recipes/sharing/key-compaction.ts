@@ -20,6 +20,7 @@ import {
   listKeysZnodes,
   lockPath,
   nextPosition,
+  positionOf,
   storedIdOf,
   syncAhead,
   useReserve,
@@ -54,8 +55,13 @@ export async function compact(
   assert(made?.kind === 'create', 'the first result must be that of the create')
   const { czxid } = made.stat
   try {
-    if (place.folder !== undefined) await catchUp(place, copy)
-    await replaceBatches(place, copy, czxid)
+    await (place.folder === undefined ? copy.load() : catchUp(place, copy))
+    // The table and the list of znodes must show the same moment.
+    if (place.folder?.isExact === false) throw notReady(place.path)
+    const table = copy.read()
+    // Commands go on while the checkpoint is written.
+    table.keepsRows = true
+    await replaceBatches(place, copy, czxid).finally(() => (table.keepsRows = false))
   } catch (error) {
     if (isThere(session, lock, czxid)) await leave(session, lock, czxid)
     throw error
@@ -95,7 +101,10 @@ export async function deleteOverflow(
     await syncAhead(place)
     await copy.catchUp()
     if (!copy.isOverflowing || !begin()) return
-    const ops = listKeysZnodes(place).map(({ name }) => op.delete(joinPath(path, name)))
+    const { batches, others } = listKeysZnodes(place)
+    const names = [...batches.map((name) => ({ name, position: positionOf(name) })), ...others]
+    names.sort((left, right) => left.position - right.position)
+    const ops = names.map(({ name }) => op.delete(joinPath(path, name)))
     try {
       for (const multi of multisOf(session, [], ops)) await send(place, multi)
     } catch (error) {
@@ -126,50 +135,54 @@ async function catchUp({ folder }: KeysPlace, copy: KeyCopy): Promise<void> {
 /** @param czxid That of the lock. If the path is deleted, another session can create the lock again. */
 async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): Promise<void> {
   const { path, folder } = place
-  // The table and the list of znodes must show the same moment.
-  if (folder?.isExact === false) throw notReady(path)
-  const { rows, time, shiftMs } = copy.read()
+  const { rows, time, shiftMs } = copy.table
   if (folder !== undefined) dropAnswers(place, copy)
   const { base, isMisplaced } = copy
   const position = isMisplaced ? nextPosition(place) - 1 : copy.position
   const keys = rows.size
-  const answers = isMisplaced ? [] : copy.answers.values()
-  // Commands go on while the checkpoint is written.
-  const items = [...Array.from(rows.values(), fieldsOf), ...answers]
+  const items = [Array.from(rows.values()), isMisplaced ? [] : [...copy.answers.values()]]
+  const { batches, others } = listKeysZnodes(place)
   const lock = lockPath(place)
   const start = [checkSameZnode(lock, czxid), ...useReserve(place)]
-  const write = async (ops: readonly Op[]): Promise<void> => {
+  const write = async (ops: Iterable<Op>): Promise<void> => {
     for (const multi of multisOf(place.session, start, ops)) await send(place, multi)
   }
-  const needed: Op[] = []
-  const leftovers: Op[] = []
-  for (const { name, role, position: at } of listKeysZnodes(place)) {
-    const isNeeded = role === 'batch' ? at > base : at === base
-    if (role !== 'lock') (isNeeded ? needed : leftovers).push(op.delete(joinPath(path, name)))
+  /** Deletes the znodes that the keys depend on, or else the leftovers of earlier compactions. */
+  function* deletions(areNeeded: boolean): Generator<Op> {
+    for (const { name, role, position: at } of others)
+      if (role !== 'lock' && (at === base) === areNeeded) yield op.delete(joinPath(path, name))
+    for (const name of batches) {
+      const isNeeded = positionOf(name) > base
+      if (isNeeded && !areNeeded) return
+      if (isNeeded === areNeeded) yield op.delete(joinPath(path, name))
+    }
   }
-  await write(leftovers)
+  await write(deletions(false))
   // A unit takes at most three bytes.
   const unitsMax = Math.min(PART_UNITS_MAX, roomBytesOf(place.session) / 3)
   let parts = 0
   let texts: string[] = []
   let units = 0
-  for (const item of items) {
-    const text = JSON.stringify(item)
-    if (units + text.length > unitsMax && texts.length > 0) {
-      await write([createPart(place, checkpointPath(place, position, parts++), texts)])
-      ;[texts, units] = [[], 0]
+  for (const list of items) {
+    for (const item of list) {
+      const text = JSON.stringify('results' in item ? item : fieldsOf(item))
+      if (units + text.length > unitsMax && texts.length > 0) {
+        await write([createPart(place, checkpointPath(place, position, parts++), texts)])
+        ;[texts, units] = [[], 0]
+      }
+      texts.push(text)
+      units += text.length + 1
     }
-    texts.push(text)
-    units += text.length + 1
   }
-  const head = checkpointPath(place, position)
-  await write([
-    createPart(place, head, texts, { time, shiftMs, parts, keys }),
-    ...needed,
+  function* ending(): Generator<Op> {
+    const head = checkpointPath(place, position)
+    yield createPart(place, head, texts, { time, shiftMs, parts, keys })
+    yield* deletions(true)
     // No checkpoint means the same as an empty one, once everything before it is gone.
-    ...(items.length === 0 ? [op.delete(head)] : []),
-    op.delete(lock),
-  ])
+    if (texts.length === 0) yield op.delete(head)
+    yield op.delete(lock)
+  }
+  await write(ending())
 }
 
 /** Sends a multi ahead of the store's calls, which must go on waiting for the compaction. */
@@ -177,7 +190,7 @@ function send({ session }: KeysPlace, ops: readonly Op[]): ReturnType<Coordinato
   return session.scope.held.overtake(() => session.multi(ops))
 }
 
-/** Copies a row. JSON writes an expiry of `Infinity` as null. */
+/** JSON writes an expiry of `Infinity` as null. */
 function fieldsOf({ key, value, version, expiresAt }: Row): RowFields {
-  return [key, typeof value === 'object' ? value.slice() : value, version, expiresAt]
+  return [key, value, version, expiresAt]
 }

@@ -2,6 +2,8 @@
  * A process's copy of the keys of one path. It applies each new batch. After any unusual event, such as a snapshot or a
  * deletion by hand, it reads all znodes again. So it always equals the copy of a process that has just started.
  *
+ * Reading many keys takes seconds. So it is done in slices, unless a caller needs the table at once.
+ *
  * A client collects its events, and applies them when its znodes show one moment (key-folder.ts).
  */
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -14,6 +16,8 @@ import {
   splitRuns,
   checkpointPath,
   listKeysZnodes,
+  positionOf,
+  asKeysData,
   lockPath,
   nextPosition,
   parseKeysName,
@@ -21,7 +25,7 @@ import {
 } from './key-znodes.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
-import type { Answer, CommandBatch, Head, KeysName, KeysPlace, Part } from './key-znodes.js'
+import type { Answer, CommandBatch, Head, KeysName, KeysPlace, KeysZnodes, Part } from './key-znodes.js'
 import { notReady } from '../common/reads.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -29,6 +33,22 @@ import type { WatchEvent } from '../common/persistent-watch.js'
 const ZNODE_BYTES = 640
 /** A client keeps the results of another writer for this many of that writer's session timeouts. */
 const ANSWER_TIMEOUTS = 4
+
+/** A slice of a reading handles about this many keys, which takes a few ms. */
+const SLICE_KEYS = 1000
+/** Parsing this many bytes of a checkpoint counts as one key, and so does applying this many bytes of a batch. */
+const PARSED_BYTES = 256
+const COMMAND_BYTES = 64
+/** A compaction makes a reading begin again. After this many times it is done at once. */
+const INTERRUPTIONS_MAX = 2
+
+/** A reading of all znodes that is under way. */
+interface Reading {
+  /** Each step yields the number of keys that it has handled. */
+  readonly steps: Iterator<number, void>
+  /** The names of all batches. New ones are appended. */
+  readonly batches: string[]
+}
 
 /** An event of one of the znodes. */
 type ZnodeEvent = readonly [type: WatchEvent['type'], name: KeysName]
@@ -53,6 +73,10 @@ export class KeyCopy {
   /** The generation of the tree that the copy was read from; `undefined` if it must be read again. */
   #generation: number | undefined
   #readZxid = 0
+  #reading: Reading | undefined
+  /** Resolves when the slices of `load` have ended. */
+  #loading: Promise<void> | undefined
+  #interruptions = 0
   /** Why the keys of that checkpoint have not fitted into the heap. Only a new checkpoint is worth another reading. */
   #overflow: { readonly czxid: number | undefined; readonly error: unknown } | undefined
   /** False until a client has read the keys once. Listeners get no events for that reading. */
@@ -83,16 +107,80 @@ export class KeyCopy {
    * @throws The error of `session.getDataSync`, or `BAD_DATA`.
    */
   read(): KeyTable {
+    this.#readUpTo(Infinity)
+    return this.table
+  }
+
+  /**
+   * Like `tryRead`, but lets the event loop run between slices. Listeners and the writer of a batch need each batch when it
+   * is applied, so nothing is put off for them.
+   *
+   * @returns `undefined` if the reading has ended at once. The promise never rejects.
+   */
+  load(): Promise<void> | undefined {
+    if (this.#loading !== undefined && this.#reading !== undefined && this.#maySlice)
+      return this.#loading
+    return this.#trySlice() ? undefined : (this.#loading ??= this.#loadRest())
+  }
+
+  async #loadRest(): Promise<void> {
+    do {
+      await new Promise<void>((resolve) => this.#clock.afterTurn(resolve))
+      await this.#place.folder?.whenExact()
+    } while (!this.#trySlice())
+    this.#loading = undefined
+  }
+
+  /** A client that has shown its keys must go on showing them while its copy of the znodes shows no moment. */
+  get #maySlice(): boolean {
+    if (this.listeners.size > 0 || this.#expected.size > 0) return false
+    if (this.#place.folder !== undefined && this.#hasShown) return false
+    return this.#interruptions < INTERRUPTIONS_MAX
+  }
+
+  /** @returns true if the reading has ended or failed. */
+  #trySlice(): boolean {
+    try {
+      return this.#readUpTo(this.#maySlice ? SLICE_KEYS : Infinity)
+    } catch {
+      return true
+    }
+  }
+
+  /** @returns false if it has stopped after that many keys. */
+  #readUpTo(keysMax: number): boolean {
     const { session, folder, path } = this.#place
     const { scope } = session
     scope.checkReadable()
     if (folder?.isExact === false) {
-      if (this.isLoaded) return this.table
+      if (this.isLoaded) return true
       throw notReady(path)
     }
     if (folder !== undefined && this.#events.length > 0) this.#applyEvents()
-    if (this.#generation !== scope.state.generation) this.#readAll()
-    return this.table
+    if (this.#generation !== scope.state.generation) {
+      const znodes = listKeysZnodes(this.#place)
+      if (this.#reading !== undefined) this.#interruptions += 1
+      this.#generation = scope.state.generation
+      this.#reading = { steps: this.#readAll(znodes), batches: znodes.batches }
+    }
+    return this.#reading === undefined || this.#continue(this.#reading, keysMax)
+  }
+
+  #continue({ steps }: Reading, keysMax: number): boolean {
+    try {
+      for (let keys = 0; keys < keysMax;) {
+        const step = steps.next()
+        if (step.done === true) return true
+        keys += step.value
+      }
+      return false
+    } catch (error) {
+      this.#generation = undefined
+      this.#reading = undefined
+      // The caller who reports the error must not wait for further slices.
+      this.#interruptions = INTERRUPTIONS_MAX
+      throw error
+    }
   }
 
   /** Like `read`. After a failure the next `read` tries again, and reports the error. */
@@ -107,7 +195,8 @@ export class KeyCopy {
   /** For a client: resolves when the table has all that its copy of the znodes has now, or the session has ended. */
   async catchUp(): Promise<void> {
     await this.#place.folder?.whenExact()
-    this.tryRead()
+    const loading = this.load()
+    if (loading !== undefined) await loading
   }
 
   /**
@@ -172,7 +261,7 @@ export class KeyCopy {
     }
     if (path === folder) {
       this.checkAccess()
-      return isCopied ? this.refreshSoon() : void this.tryRead()
+      return isCopied ? this.refreshSoon() : void this.load()
     }
     const name = parentOf(path) === folder ? parseKeysName(nameOf(path)) : undefined
     if (name?.kind !== kind) return
@@ -185,7 +274,7 @@ export class KeyCopy {
       if (zxid <= this.#readZxid || this.#follow(type, name)) return
       this.#generation = undefined
     }
-    if (type === 'NodeCreated' && name.role === 'batch') return void this.tryRead()
+    if (type === 'NodeCreated' && name.role === 'batch') return void this.load()
     this.refreshSoon()
   }
 
@@ -195,7 +284,7 @@ export class KeyCopy {
     this.#isRefreshDue = true
     microtask(() => {
       this.#isRefreshDue = false
-      this.tryRead()
+      void this.load()
     })
   }
 
@@ -215,7 +304,7 @@ export class KeyCopy {
     })
     if (!isUsual) this.#generation = undefined
     this.isCompacting = session.local.existsSync(lockPath(this.#place)) !== null
-    if (folder?.nextPosition !== Infinity) folder?.checkPosition(this.position)
+    if (this.#reading === undefined && folder?.nextPosition !== Infinity) folder?.checkPosition(this.position)
   }
 
   /** @returns false if the event is unusual. */
@@ -228,6 +317,13 @@ export class KeyCopy {
       return role === 'batch' ? position <= this.base : position !== this.base
     }
     if (type !== 'NodeCreated') return false
+    if (this.#reading !== undefined && role !== 'part') {
+      const { batches } = this.#reading
+      const last = batches.at(-1)
+      if (role === 'head' || (last !== undefined && position <= positionOf(last))) return false
+      batches.push(name)
+      return true
+    }
     if (role === 'batch') return position > this.position && this.#tryApply(name, position)
     if (role === 'head') [this.base, this.logBytes] = [position, 0]
     return this.isCompacting
@@ -278,15 +374,13 @@ export class KeyCopy {
     }
   }
 
-  #readAll(): void {
+  *#readAll({ batches, others }: KeysZnodes): Generator<number, void> {
     const { session, path, folder } = this.#place
-    const { generation, lastZxid } = session.scope.state
     this.#events = []
     this.isLoaded = folder === undefined
-    const names = listKeysZnodes(this.#place)
-    const head = names.findLast(({ role }) => role === 'head')
-    const first = head ?? names[0]
-    const czxid = first && session.local.existsSync(joinPath(path, first.name))?.czxid
+    const head = others.findLast(({ role }) => role === 'head')
+    const first = head?.name ?? batches[0]
+    const czxid = first === undefined ? undefined : session.local.existsSync(joinPath(path, first))?.czxid
     if (this.#overflow !== undefined && this.#overflow.czxid === czxid) throw this.#overflow.error
     // Only listeners need the old table, and the heap may have no room for both.
     const before = this.listeners.size > 0 ? this.table : new KeyTable()
@@ -295,12 +389,16 @@ export class KeyCopy {
     this.base = head?.position ?? -1
     this.position = this.base
     this.logBytes = 0
-    this.isCompacting = names.some(({ role }) => role === 'lock')
+    this.isCompacting = others.some(({ role }) => role === 'lock')
+    this.#access = this.#accessNow()
+    this.#readZxid = session.scope.state.lastZxid
     this.room.count(this.table)
     try {
-      if (this.base >= 0) this.#readCheckpoint()
-      for (const { name, role, position } of names) {
-        if (role === 'batch' && position > this.base) this.#apply(name, position)
+      if (this.base >= 0) yield* this.#readCheckpoint()
+      for (const name of batches) {
+        const [position, logBytes] = [positionOf(name), this.logBytes]
+        if (position > this.base) this.#apply(name, position)
+        yield 1 + (this.logBytes - logBytes) / COMMAND_BYTES
       }
     } catch (error) {
       this.#overflow = codeOf(error) === 'QUOTA_EXCEEDED' ? { czxid, error } : undefined
@@ -309,16 +407,15 @@ export class KeyCopy {
       throw error
     }
     this.#overflow = undefined
-    this.#generation = generation
+    this.#reading = undefined
+    this.#interruptions = 0
     this.isLoaded = true
     folder?.checkPosition(this.position)
-    this.#access = this.#accessNow()
-    this.#readZxid = lastZxid
     if (this.listeners.size > 0 && this.#hasShown) this.#tellDifference(before, this.table)
     this.#hasShown = true
   }
 
-  #readCheckpoint(): void {
+  *#readCheckpoint(): Generator<number, void> {
     const { session } = this.#place
     const head = readKeysZnode(session, checkpointPath(this.#place, this.base), (found: Head) => {
       if (![found.time, found.shiftMs].every(Number.isFinite)) throw new TypeError('it has no time')
@@ -331,12 +428,20 @@ export class KeyCopy {
       const path = checkpointPath(this.#place, this.base, index)
       // `deleteRecursive` may have deleted the part before the head.
       if (session.local.existsSync(path) === null) continue
-      readKeysZnode(session, path, (part: Part) => this.#load(part))
-      this.room.count(this.table)
+      const [items, bytes] = readKeysZnode(session, path, (part: Part, _, length) => {
+        return [[...part.items], length] as const
+      })
+      yield bytes / PARSED_BYTES
+      for (let at = 0; at < items.length; at += SLICE_KEYS) {
+        const some = items.slice(at, at + SLICE_KEYS)
+        asKeysData(path, () => this.#loadItems(some))
+        this.room.count(this.table)
+        yield some.length
+      }
     }
   }
 
-  #load({ items }: Part): void {
+  #loadItems(items: Part['items']): void {
     for (const item of items) {
       if ('results' in item) this.answers.set(item.position, item)
       else this.table.load(item[0], item[1], item[3] ?? Infinity, item[2])

@@ -19,7 +19,7 @@ const OWN_STATE_SHARE_MAX = 1 / 5
 /** All sets may take this share of the heap's room, and their decoded values `DECODED_SHARE`. */
 const HEAP_SHARE = 0.6
 const DECODED_SHARE = 0.15
-/** A compaction keeps a copy of its set in the heap. An idle compaction waits while the running ones take more than this share. */
+/** A compaction keeps the old rows of its set in the heap. An idle compaction waits while the running ones take more than this share. */
 const COMPACTING_SHARE = 1 / 16
 /** The present keys may grow until the shares are exceeded by this factor. So strangers cannot lock their users out. */
 const GROWN_FULLNESS = 9 / 8

@@ -9,7 +9,7 @@ import type { Consumption, Points } from './key-points.js'
 /** A number, the text of another value (store-values.ts), or the points of a rate limiter's key. */
 export type Stored = number | string | Points
 
-/** One key. Commands change it in place, unless the table has an `onChange`. */
+/** One key. Commands change it in place, unless the table has an `onChange` or keeps its rows. */
 export interface Row {
   readonly key: string
   value: Stored
@@ -73,6 +73,8 @@ export class KeyTable {
   bytes = 0
   heapBytes = 0
   onChange: OnChange | undefined
+  /** While this is true, commands replace rows and their points, so that the old ones stay as they were. */
+  keepsRows = false
   /** A key's rank is not after its expiry. Most writes make an expiry later, and need not move the key. */
   readonly #expiries = new KeyedHeap<string>()
   #version = ''
@@ -127,7 +129,7 @@ export class KeyTable {
     // The Map keeps its first string for the key. Another one would double the memory.
     const own = before?.key ?? key
     if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(own, expiresAt)
-    if (before !== undefined && this.onChange === undefined) {
+    if (before !== undefined && this.onChange === undefined && !this.keepsRows) {
       // A new row would live long enough to cost the garbage collector more than the whole command.
       before.value = value
       before.version = version
@@ -205,7 +207,8 @@ export class KeyTable {
 
   #take(row: Row | undefined, command: Command & { 0: 'take' }): Consumption {
     const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
-    const points = typeof row?.value === 'object' ? (row.value as number[]) : []
+    const known = typeof row?.value === 'object' ? (row.value as number[]) : []
+    const points = this.keepsRows ? known.slice() : known
     const consumption = judge(points, this.time, count, limit, intervalMs)
     if (!consumption.allowed) return consumption
     const { length } = points

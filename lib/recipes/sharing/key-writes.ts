@@ -108,7 +108,7 @@ export class KeyWrites {
 
   /** Returns the refusal of a `take` if memory shows that its points do not fit. */
   refusalOf(command: Command): Consumption | undefined {
-    if (command[0] !== 'take') return undefined
+    if (command[0] !== 'take' || this.#copy.load() !== undefined) return undefined
     const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
     const points = this.#copy.tryRead()?.pointsOf(key)
     if (points === undefined || points.length === 0 || this.#refunds.has(key)) return undefined
@@ -167,7 +167,11 @@ export class KeyWrites {
   }
 
   readonly #sendInOrder = (): void => {
-    if (this.#repeating === 0 && !this.#copy.isMisplaced && this.#isKnown) this.#sendAll()
+    if (this.#repeating > 0) return
+    // Only a write needs the keys at once.
+    const isReading = this.#copy.load() !== undefined
+    if (isReading && this.#waiting.toArray().every(({ command }) => command === SYNC)) this.#sendAll()
+    else if (!this.#copy.isMisplaced && this.#isKnown) this.#sendAll()
   }
 
   /** Sends one batch, and one sync for all calls that want one. Never rejects. */
@@ -185,7 +189,8 @@ export class KeyWrites {
       // The batch may have to be sent again. So its own answer must come first.
       await (sending === undefined ? syncing : Promise.all([sending, syncing]))
       this.#copy.checkAccess()
-      if (this.#place.folder !== undefined) await this.#catchUp()
+      const reading = this.#place.folder === undefined ? this.#copy.load() : this.#catchUp()
+      if (reading !== undefined) await reading
       for (const call of syncs) settle(call, true)
     } catch (error) {
       if (!request.isAbandoned) this.#reject(syncs, error)

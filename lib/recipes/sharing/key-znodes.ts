@@ -84,6 +84,7 @@ export interface KeysName {
 }
 
 const FORMAT = 1
+const BATCH_NAME = /^(?:store|limits)-batch-\d{10,}$/
 const NAME = /^(store|limits)-(?:compacting|batch-(\d{10,})|keys-(\d+)(-\d+)?)$/
 
 /** @returns `undefined` for the name of any other znode. */
@@ -97,12 +98,30 @@ export function parseKeysName(name: string): KeysName | undefined {
   return { name, kind, role: part === undefined ? 'head' : 'part', position: Number(checkpoint) }
 }
 
-/** Lists the znodes in the order of their positions. */
-export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysName[] {
-  if (session.local.existsSync(path) === null) return []
-  const names = session.local.getChildrenSync(path).children.map(parseKeysName)
-  const own = names.filter((name): name is KeysName => name?.kind === kind)
-  return own.sort((left, right) => left.position - right.position)
+/** The znodes of one moment, in the order of their positions. */
+export interface KeysZnodes {
+  /** The names of the batches. There can be so many that parsing them all would block the event loop. */
+  readonly batches: string[]
+  readonly others: readonly KeysName[]
+}
+
+export function listKeysZnodes({ session, path, kind }: KeysPlace): KeysZnodes {
+  const isThere = session.local.existsSync(path) !== null
+  const batches: string[] = []
+  const others: KeysName[] = []
+  for (const name of isThere ? session.local.getChildrenSync(path).children : []) {
+    if (!name.startsWith(kind)) continue
+    const isBatch = BATCH_NAME.test(name)
+    const other = isBatch ? undefined : parseKeysName(name)
+    if (isBatch) batches.push(name)
+    if (other !== undefined) others.push(other)
+  }
+  batches.sort((left, right) => left.length - right.length || (left < right ? -1 : 1))
+  return { batches, others: others.sort((left, right) => left.position - right.position) }
+}
+
+export function positionOf(batch: string): number {
+  return Number(batch.slice(batch.lastIndexOf('-') + 1))
 }
 
 /** The position that the next batch gets; `Infinity` if the path is missing. */
@@ -186,10 +205,17 @@ export function readKeysZnode<T, R>(
 ): R {
   // With an encoding, the tree would keep the decoded text as long as the znode exists.
   const { data, stat } = session.local.getDataSync(path)
-  try {
+  return asKeysData(path, () => {
     const content = JSON.parse(data.toString()) as T & { readonly format?: unknown }
     if (content.format !== FORMAT) throw new TypeError(`its format is not ${FORMAT}`)
     return use(content, stat, data.length)
+  })
+}
+
+/** @throws ZooKeeperError `BAD_DATA` if `use` fails on the content of that znode. */
+export function asKeysData<R>(path: string, use: () => R): R {
+  try {
+    return use()
   } catch (cause) {
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })

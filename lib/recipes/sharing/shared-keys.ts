@@ -137,6 +137,7 @@ export class SharedKeys {
     if (this.#isWanted) this.#place.folder?.seekMoment()
     try {
       this.copy.checkAccess()
+      if (this.copy.load() !== undefined) return
       this.copy.read()
       if (session.alive && !session.draining) this.#check()
     } catch {
@@ -160,14 +161,15 @@ export class SharedKeys {
     if (table.rows.size === 0 && answers.size > 1 && writes.done !== undefined)
       return writes.flush()
     if (this.#compaction !== undefined || copy.isCompacting || now < this.#retryAt) return
-    const names = listKeysZnodes(this.#place)
-    if (names.length === 0) {
+    // A long log takes long to list.
+    const znodes = copy.logBytes > 0 ? undefined : listKeysZnodes(this.#place)
+    if (znodes?.batches.length === 0 && znodes.others.length === 0) {
       if (isQuiet && !this.#isWanted) this.#close()
       return
     }
     const expired = table.expiredAt(copy.now()).length
     const isEmpty = expired === table.rows.size && isQuiet
-    const hasLog = names.some(({ role, position: at }) => role === 'batch' || at !== base)
+    const hasLog = znodes?.batches.length !== 0 || znodes.others.some((one) => one.position !== base)
     const isOld = now - this.#seen.baseAt >= Math.max(LOG_MS_MIN, table.bytes / IDLE_BYTES_PER_MS)
     const isDue = isEmpty
       ? hasLog || expired > 0 || answers.size === 0 || writes.done !== undefined
@@ -214,6 +216,8 @@ export class SharedKeys {
 
   #beforeWrite(): Promise<void> | undefined {
     this.#used = undefined
+    const loading = this.copy.load()
+    if (loading !== undefined) return loading.then(() => this.#beforeWrite())
     if (this.copy.isMisplaced) return this.#adoptImport()
     const { logBytes, table, isCompacting } = this.copy
     const bytesMax = Math.max(LOG_BYTES_MIN, table.bytes)

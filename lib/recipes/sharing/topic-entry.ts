@@ -93,7 +93,7 @@ export class TopicEntry {
   async #deleteAll(paths: readonly string[]): Promise<void> {
     const session = this.#session
     const ops = paths.map((path) => op.delete(path))
-    const deleting = multisOf(session, [], ops).map((multi) => session.multi(multi))
+    const deleting = Array.from(multisOf(session, [], ops), (multi) => session.multi(multi))
     for (const result of await Promise.allSettled(deleting)) {
       const isRace = result.status === 'rejected' && RACES.includes(codeOf(result.reason))
       if (result.status === 'rejected' && !isRace) throw result.reason
