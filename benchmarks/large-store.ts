@@ -98,7 +98,9 @@ async function cellsOf(dir: string, keys: number): Promise<string[]> {
 
 if (process.platform === 'linux') {
   console.log(machineLine())
-  console.log('\nPauses: the 99th percentile / the longest / the longest without garbage collection.')
+  console.log(
+    '\nPauses: the 99th percentile / the longest / the longest without garbage collection.',
+  )
   console.log('In snapshots: the size of the state in all snapshots, for each write.\n')
   printTable(COLUMNS, [])
   for (const keys of positionals.length > 0 ? positionals.map(Number) : [1e4, 1e5, 1e6]) {

@@ -7,7 +7,13 @@ import type { Work } from './recipes-beside-redis-process.js'
 const CLEANING_MS = 3200
 const ROWS: readonly Row<Work>[] = [
   { title: 'Counter.add, 100 callers in each', work: 'add', callers: 100, wanted: 1 },
-  { title: 'new locks, 50 callers in each', work: 'newLock', callers: 50, wanted: 0.25, cleaningMs: CLEANING_MS },
+  {
+    title: 'new locks, 50 callers in each',
+    work: 'newLock',
+    callers: 50,
+    wanted: 0.25,
+    cleaningMs: CLEANING_MS,
+  },
   { title: 'one lock, 4 callers in each', work: 'oneLock', callers: 4, wanted: 0.6 },
   { title: 'queue, 10 consumers', work: 'queue', callers: 10, isAlone: true, wanted: 1 },
   { title: 'queue, 10 consumers in each', work: 'queue', callers: 10 },

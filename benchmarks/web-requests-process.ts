@@ -32,7 +32,8 @@ const idOf = (caller: number): string => `${process.pid}-${caller}`.padStart(32,
 function visit(port: number, path: string, cookie = ''): Promise<string | undefined> {
   return new Promise((resolve, reject) => {
     get({ agent, host: '127.0.0.1', port, path, headers: { cookie } }, (response) => {
-      if (response.statusCode !== 200) reject(new Error(`${path} has status ${response.statusCode}`))
+      if (response.statusCode !== 200)
+        reject(new Error(`${path} has status ${response.statusCode}`))
       response.resume().on('end', () => resolve(response.headers['set-cookie']?.[0]?.split(';')[0]))
     }).on('error', reject)
   })

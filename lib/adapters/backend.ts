@@ -84,7 +84,9 @@ export class Backend<T> {
 }
 
 function loadsAtOnce({ session, store }: Opened<unknown>): boolean {
-  return session.hasWholeTree && SharedKeys.of(session, store.path, 'store').copy.load() === undefined
+  return (
+    session.hasWholeTree && SharedKeys.of(session, store.path, 'store').copy.load() === undefined
+  )
 }
 
 /** True if the write may not have been made, and a repetition after the outage can succeed. */

@@ -10,6 +10,7 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   forwardsSent: ['forwards_sent_total', 'counter', 'Requests sent to the leader.'],
   forwardsReceived: ['forwards_received_total', 'counter', 'Requests received from followers.'],
   resubmissions: ['resubmissions_total', 'counter', 'Requests sent again to a new leader.'],
+  syncRounds: ['sync_rounds_total', 'counter', 'Times that this replica asked a leader for syncs.'],
   proposals: ['proposals_total', 'counter', 'Txns that this replica proposed as leader.'],
   commits: ['commits_total', 'counter', 'Txns that this replica learnt to be committed.'],
   commitsBeforeOwnDisk: [

@@ -164,8 +164,12 @@ export class InMemoryReplica implements ReplicaHandle, ViewOwner {
     this.#reports.onFailure()
   }
 
+  onTurn(): void {
+    this.#host.wake()
+  }
+
   onOutputs(outputs: readonly ViewOutput[]): readonly ViewOutput[] {
-    if (outputs.some(({ kind }) => kind === 'requests')) this.#host.wake()
+    if (outputs.some(({ kind }) => kind === 'requests' || kind === 'sync')) this.#host.wake()
     if (this.#muted.size === 0) return outputs
     return outputs.map((output) => {
       if (output.kind !== 'heartbeat') return output

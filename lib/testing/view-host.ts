@@ -2,7 +2,13 @@
 import type { Random } from '../core/base/random.js'
 import type { Zxid } from '../core/protocol/zxid.js'
 import type { ReplicaStatus, ViewInput, ViewOutput } from '../core/replica/view-message.js'
-import type { Clock, Published, PublishedReader, TimerHandle, ViewPort } from '../app/session/port.js'
+import type {
+  Clock,
+  Published,
+  PublishedReader,
+  TimerHandle,
+  ViewPort,
+} from '../app/session/port.js'
 import { View } from '../app/view/view.js'
 import {
   decodeViewInputs,
@@ -23,6 +29,8 @@ export interface ViewOwner {
   onDivergence(zxid: Zxid): void
   /** Called when the replica has stopped and will not start again. */
   onFailure(): void
+  /** Called when work waits for the end of a turn. That end comes only while time runs. */
+  onTurn?(): void
   /** Called when the View sends outputs. Only the outputs that this method returns reach the replica. */
   onOutputs(outputs: readonly ViewOutput[]): readonly ViewOutput[]
 }
@@ -100,6 +108,7 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
 
   afterTurn(run: () => void): void {
     this.setTimer(0, run)
+    this.owner?.onTurn?.()
   }
 
   read(voter: number): Published | undefined {

@@ -7,7 +7,6 @@
 import { assert, unreachable } from '../base/assert.js'
 import { REPLACED_BYTES_MAX } from '../base/limits.js'
 import type { Random } from '../base/random.js'
-import { PROTOCOL_VERSION, SYNC_PROTOCOL, WATCHING_PROTOCOL } from '../protocol/member.js'
 import type { Incarnation, Member } from '../protocol/member.js'
 import type { Request } from '../protocol/request.js'
 import { CONFIG_PATH, isListedObserver } from '../protocol/voter-list.js'
@@ -30,13 +29,18 @@ import type { ReplicaCounter } from './counters.js'
 import { DiskBatches } from './disk-batches.js'
 import type { Effect, Write } from './effect.js'
 import { hasEnded } from './ended-session.js'
-import { Forwards } from './forward.js'
 import type { Instant, LinkNumber, Ticket } from './input.js'
 import { LeaderState } from './leader/leader-state.js'
 import { ownerOf } from './leader/waiters.js'
 import { loadTree } from './load.js'
 import type { Recovered } from './load.js'
-import type { Message, SessionReport, SnapEndMessage, SnapNodesMessage, SyncedMessage } from './message.js'
+import type {
+  Message,
+  SessionReport,
+  SnapEndMessage,
+  SnapNodesMessage,
+  SyncedMessage,
+} from './message.js'
 import type { ReplicaOptions } from './options.js'
 import { zabOptionsOf } from './options.js'
 import type { PendingRequests } from './pending-requests.js'
@@ -45,6 +49,7 @@ import { Reports } from './status.js'
 import { Traces } from './traces.js'
 import type { ReplicaStatus } from './view-message.js'
 import type { Views } from './views.js'
+import { Uplink } from './uplink.js'
 
 export class LoadedReplica {
   readonly #options: ReplicaOptions
@@ -57,15 +62,11 @@ export class LoadedReplica {
   readonly #leader: LeaderState
   readonly #reports: Reports
   readonly #traces: Traces
-  readonly #forwards: Forwards
+  readonly #uplink: Uplink
   #tree: Tree
   /** True while `#tree` is empty, because a leader's snapshot is about to replace it. */
   #isTreeDropped = false
-  /** Link to the leader that serves this replica. */
-  #leaderLink: LinkNumber | undefined
   #tickAt: number
-  /** The earliest time for the next heartbeat report to the leader (monotonic ms). */
-  #reportAt = 0
   #effects: Effect[] = []
   #removal: Ticket | undefined
 
@@ -81,7 +82,6 @@ export class LoadedReplica {
     this.#options = options
     this.#views = views
     this.#pendingRequests = pendingRequests
-    this.#forwards = new Forwards(bounds.largeRequestBytes)
     this.#tree = loadTree(recovered, views.preload)
     const journal = this.#journal
     const history = new History(recovered, this.#tree.lastZxid, journal, sizeOfTxn)
@@ -102,8 +102,11 @@ export class LoadedReplica {
       this.#traces,
       (link, message) => this.#send(link, message),
     )
-    this.#leader = new LeaderState(options, this.#zab, (effect) => this.#effects.push(effect))
+    const emit = (effect: Effect): void => void this.#effects.push(effect)
+    this.#leader = new LeaderState(options, this.#zab, emit)
     this.#reports = new Reports(timing.tickMs, this.#zab, views, pendingRequests, this.#snapshots)
+    const [leader, reports] = [this.#leader, this.#reports]
+    this.#uplink = new Uplink({ options, views, pendingRequests, leader, reports, emit })
     this.#tickAt = now.mono + timing.tickMs
     for (const view of views.ids) this.#effects.push(...this.#reports.greet(view))
   }
@@ -166,7 +169,7 @@ export class LoadedReplica {
 
   #nextTick({ mono }: Instant): number {
     // A follower needs no timer of its own, because the leader's pings wake it often enough.
-    if (this.#leaderLink !== undefined) return Infinity
+    if (this.#uplink.link !== undefined) return Infinity
     const { timing } = this.#options
     const next = Math.min(mono + quietTickMs(timing), this.#leader.proposer?.nextExpiry ?? Infinity)
     return Math.max(mono + timing.tickMs, next)
@@ -229,12 +232,12 @@ export class LoadedReplica {
 
   onSynced(now: Instant, link: LinkNumber, { number, zxid }: SyncedMessage): void {
     this.#zab.onHeard(now.mono, link)
-    if (link === this.#leaderLink) this.#effects.push(...this.#views.syncs.answer(number, zxid))
+    if (link === this.#uplink.link) this.#effects.push(...this.#views.syncs.answer(number, zxid))
   }
 
   onLease(now: Instant, link: LinkNumber, sessions: SessionReport): void {
     this.#zab.onHeard(now.mono, link)
-    if (link === this.#leaderLink) this.#effects.push(...this.#views.lease(sessions, this.#tree))
+    if (link === this.#uplink.link) this.#effects.push(...this.#views.lease(sessions, this.#tree))
   }
 
   onSnapshotPart(now: Instant, link: LinkNumber, message: SnapNodesMessage | SnapEndMessage): void {
@@ -269,8 +272,8 @@ export class LoadedReplica {
 
   /** The effect that tells the leader that this replica's state diverged at `zxid`; none without a link to a leader. */
   divergenceReport(zxid: Zxid): Effect[] {
-    if (this.#leaderLink === undefined) return []
-    return [{ kind: 'send', link: this.#leaderLink, message: { kind: 'divergence', zxid } }]
+    const { link } = this.#uplink
+    return link === undefined ? [] : [{ kind: 'send', link, message: { kind: 'divergence', zxid } }]
   }
 
   /** Called when another member knows a newer incarnation of this database. */
@@ -295,9 +298,7 @@ export class LoadedReplica {
   /** Ends a batch of inputs and returns its effects. `carryOut` must have been called after each input. */
   finish(now: Instant): Effect[] {
     this.carryOut(now)
-    this.#report(now)
-    this.#tellWatches(this.#views.watched.take())
-    this.#submit(now)
+    this.#tickAt = Math.min(this.#tickAt, this.#uplink.flush(now, this.#tree))
     this.#leader.propose(now, this.#reports)
     this.#zab.flush(now.mono)
     this.carryOut(now)
@@ -397,91 +398,26 @@ export class LoadedReplica {
 
   #onServing(now: Instant, leader: number): void {
     const { role } = this.#zab
-    if (role instanceof Leading) {
-      this.#leader.begin(now, role, this.#tree, this.#views)
-    } else if (role instanceof Following) {
-      this.#leaderLink = role.link.link
-      this.#tellWatches({ added: this.#views.watched.keys, removed: [] })
-    }
+    const link = role instanceof Following ? role.link : undefined
     assert(
-      leader === this.#options.id || this.#leaderLink !== undefined,
+      leader === this.#options.id || link !== undefined,
       'a serving learner must have a link to its leader',
     )
+    if (role instanceof Leading) this.#leader.begin(now, role, this.#tree, this.#views)
+    this.#uplink.begin(now, link, this.#tree)
     this.#tickAt = this.#nextTick(now)
     const { currentEpoch: epoch } = this.history.meta
     this.#traces.served(now, { epoch, leader, role: role.state })
     for (const view of this.#views.ids)
       this.#effects.push({ kind: 'view', view, input: { kind: 'served' } })
     this.#views.served(this.#tree, this.history)
-    this.#views.syncs.repeat()
-    // Everything decided is applied now. So a request without an outcome in the session table has not taken effect yet,
-    // and is sent again (exactly once: P3 in docs/promises.md).
-    this.#pendingRequests.reconcile(this.#tree)
-    const pending = this.#pendingRequests.takeAll()
-    this.count('resubmissions', pending.length)
-    this.#pass(now, pending)
   }
 
   #onSuspended(now: Instant): void {
     this.#traces.suspended(now)
-    this.#leaderLink = undefined
+    this.#uplink.end()
     this.#leader.end()
     this.#tickAt = this.#nextTick(now)
-  }
-
-  /**
-   * Passes the Views' heartbeats to the leader, or keeps them until there is one. A learner sends at most once a tick.
-   */
-  #report(now: Instant): void {
-    if (!this.#views.hasHeartbeats) return
-    // Even heartbeats from the leader's own Views are confirmed only after a quorum has answered a ping.
-    if (this.#leader.proposer !== undefined) {
-      this.#leader.proposer.report(now.mono, this.#views.takeHeartbeats(), 'self')
-      return
-    }
-    if (this.#leaderLink === undefined) return
-    if (now.mono < this.#reportAt) {
-      this.#tickAt = Math.min(this.#tickAt, this.#reportAt)
-      return
-    }
-    this.#reportAt = now.mono + this.#options.timing.tickMs
-    this.#send(this.#leaderLink, { kind: 'report', sessions: this.#views.takeHeartbeats() })
-  }
-
-  #tellWatches(change: KeyChange | undefined): void {
-    if (change === undefined || this.#options.timing.pace === undefined) return
-    this.#leader.waiters?.onViewsWatching(change)
-    if (this.#leaderLink !== undefined && this.#leaderProtocol >= WATCHING_PROTOCOL)
-      this.#send(this.#leaderLink, { kind: 'watching', ...change })
-  }
-
-  get #leaderProtocol(): number {
-    const link = this.#leaderLink === undefined ? undefined : this.#zab.links.get(this.#leaderLink)
-    return link?.member.protocol ?? PROTOCOL_VERSION
-  }
-
-  /** Sends new requests and syncs of the Views to the leader. Without a leader they are kept. */
-  #submit(now: Instant): void {
-    const link = this.#leaderLink
-    if (this.#leader.proposer === undefined && link === undefined) return
-    this.#pass(now, this.#pendingRequests.takeNew())
-    const number = this.#views.syncs.takeQuestion()
-    if (number === undefined) return
-    this.count('syncRounds', 1)
-    if (link === undefined) this.#leader.ask('self', number)
-    else if (this.#leaderProtocol >= SYNC_PROTOCOL) this.#send(link, { kind: 'sync', number })
-    else this.#effects.push(...this.#views.syncs.answer(number, undefined))
-  }
-
-  #pass(now: Instant, requests: readonly Request[]): void {
-    if (requests.length === 0) return
-    if (this.#leader.proposer !== undefined)
-      return this.#leader.proposer.receive(now.mono, requests)
-    const link = this.#leaderLink
-    assert(link !== undefined, 'a replica must have a link to its leader to forward requests')
-    this.count('forwardsSent', requests.length)
-    for (const message of this.#forwards.messages(requests, this.#tree, this.#leaderProtocol))
-      this.#send(link, message)
   }
 
   /** Begins to receive a leader's snapshot. A starting replica drops a large tree first: it may lack memory for both. */

@@ -35,8 +35,6 @@ export class Broadcast<T> {
   #commit: CommitMessage = { kind: 'commit', zxid: 0 }
   #ping = 0
   #pingQuorum = 0
-  /** The newest zxid that any learner was told to commit by itself. */
-  #commitIfDurableSent: Zxid = 0
 
   constructor(zab: ZabMember<T>, learners: Learners<T>) {
     this.#zab = zab
@@ -47,11 +45,6 @@ export class Broadcast<T> {
   /** The time at which `flush` will send delayed txns; `Infinity` if there are none. */
   get batchAt(): number {
     return this.#pacing.deadline
-  }
-
-  /** No member has committed a later txn, unless there is a newer leader. */
-  get committedAnywhere(): Zxid {
-    return Math.max(this.#zab.history.committed, this.#commitIfDurableSent)
   }
 
   /**
@@ -175,7 +168,6 @@ export class Broadcast<T> {
     const zxid = Math.min(decided ?? 0, learner.sent)
     if (zxid <= known) return
     learner.commitIfDurableSent = zxid
-    this.#commitIfDurableSent = Math.max(this.#commitIfDurableSent, zxid)
     this.#zab.send(learner.link.link, { kind: 'commitIfDurable', zxid })
   }
 }

@@ -208,11 +208,6 @@ export class Leading<T> implements Role<T> {
     return this.#learners.isQuorum(({ ponged, link }) => ponged >= ping || link.link === witness)
   }
 
-  /** No member has committed a later txn, unless there is a newer leader. */
-  get committedAnywhere(): Zxid {
-    return this.#broadcast.committedAnywhere
-  }
-
   /** Number of the latest ping. */
   get pings(): number {
     return this.#broadcast.pings

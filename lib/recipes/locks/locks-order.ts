@@ -74,7 +74,8 @@ export class LocksOrder {
   static onAbort(session: Coordinator, path: string): void {
     const order = orders.get(session, path) ?? new LocksOrder(session, path)
     // After the first sync the create is answered, and after the second one the delete.
-    const sync = (): Promise<void> => order.#session.patient.sync().catch(() => undefined)
+    const sync = (): Promise<void> =>
+      order.#session.patient.scope.syncByTxn().catch(() => undefined)
     const withdrawal = (whenEntered(session)?.then(sync) ?? sync()).then(sync).then(() => {
       if (order.#withdrawal === withdrawal) order.#withdrawal = undefined
       order.#endIfIdle()

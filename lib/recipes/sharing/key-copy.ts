@@ -25,7 +25,15 @@ import {
 } from './key-znodes.js'
 import { KeyTable } from './key-table.js'
 import type { OnChange, Row } from './key-table.js'
-import type { Answer, CommandBatch, Head, KeysName, KeysPlace, KeysZnodes, Part } from './key-znodes.js'
+import type {
+  Answer,
+  CommandBatch,
+  Head,
+  KeysName,
+  KeysPlace,
+  KeysZnodes,
+  Part,
+} from './key-znodes.js'
 import { notReady } from '../common/reads.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -304,7 +312,8 @@ export class KeyCopy {
     })
     if (!isUsual) this.#generation = undefined
     this.isCompacting = session.local.existsSync(lockPath(this.#place)) !== null
-    if (this.#reading === undefined && folder?.nextPosition !== Infinity) folder?.checkPosition(this.position)
+    if (this.#reading === undefined && folder?.nextPosition !== Infinity)
+      folder?.checkPosition(this.position)
   }
 
   /** @returns false if the event is unusual. */
@@ -380,7 +389,8 @@ export class KeyCopy {
     this.isLoaded = folder === undefined
     const head = others.findLast(({ role }) => role === 'head')
     const first = head?.name ?? batches[0]
-    const czxid = first === undefined ? undefined : session.local.existsSync(joinPath(path, first))?.czxid
+    const czxid =
+      first === undefined ? undefined : session.local.existsSync(joinPath(path, first))?.czxid
     if (this.#overflow !== undefined && this.#overflow.czxid === czxid) throw this.#overflow.error
     // Only listeners need the old table, and the heap may have no room for both.
     const before = this.listeners.size > 0 ? this.table : new KeyTable()

@@ -170,7 +170,8 @@ export class KeyWrites {
     if (this.#repeating > 0) return
     // Only a write needs the keys at once.
     const isReading = this.#copy.load() !== undefined
-    if (isReading && this.#waiting.toArray().every(({ command }) => command === SYNC)) this.#sendAll()
+    if (isReading && this.#waiting.toArray().every(({ command }) => command === SYNC))
+      this.#sendAll()
     else if (!this.#copy.isMisplaced && this.#isKnown) this.#sendAll()
   }
 

@@ -169,7 +169,8 @@ export class SharedKeys {
     }
     const expired = table.expiredAt(copy.now()).length
     const isEmpty = expired === table.rows.size && isQuiet
-    const hasLog = znodes?.batches.length !== 0 || znodes.others.some((one) => one.position !== base)
+    const hasLog =
+      znodes?.batches.length !== 0 || znodes.others.some((one) => one.position !== base)
     const isOld = now - this.#seen.baseAt >= Math.max(LOG_MS_MIN, table.bytes / IDLE_BYTES_PER_MS)
     const isDue = isEmpty
       ? hasLog || expired > 0 || answers.size === 0 || writes.done !== undefined

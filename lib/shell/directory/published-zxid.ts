@@ -8,7 +8,15 @@
  * that socket is there.
  */
 import { Buffer } from 'node:buffer'
-import { closeSync, constants, ftruncateSync, openSync, readSync, statSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  constants,
+  ftruncateSync,
+  openSync,
+  readSync,
+  statSync,
+  writeSync,
+} from 'node:fs'
 import { open, statfs } from 'node:fs/promises'
 import type { FileHandle } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -105,7 +113,9 @@ export class ZxidReader {
   readonly #dir: string
   readonly #bytes = Buffer.alloc(BYTES)
   readonly #checked = this.#bytes.subarray(0, CHECKSUM)
-  #opened: { readonly voter: number; readonly file: FileHandle; readonly socket: string } | undefined
+  #opened:
+    | { readonly voter: number; readonly file: FileHandle; readonly socket: string }
+    | undefined
   #opening: Promise<void> | undefined
   #readAt = -Infinity
   #retryAt = -Infinity
@@ -121,7 +131,10 @@ export class ZxidReader {
     try {
       if (opened?.voter === voter && now - this.#readAt < CACHED_MS) {
         this.#readAt = now
-        if (readSync(opened.file.fd, bytes, 0, BYTES, 0) === BYTES && this.#isValid(opened.socket)) {
+        if (
+          readSync(opened.file.fd, bytes, 0, BYTES, 0) === BYTES &&
+          this.#isValid(opened.socket)
+        ) {
           const zxid = bytes.readDoubleLE(ZXID)
           const incarnationKey = bytes.readUInt32LE(INCARNATION_KEY)
           return Number.isNaN(zxid) ? undefined : { zxid, incarnationKey }

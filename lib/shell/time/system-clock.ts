@@ -13,6 +13,6 @@ export const systemClock: {
   mono: () => performance.now(),
   wall: wallMs,
   setTimer: (delayMs, fire) => setTimeout(fire, delayMs).unref(),
-  afterTurn: (run) => void setImmediate(run),
+  afterTurn: (run) => setImmediate(run),
   clearTimer: (timer) => clearTimeout(timer as Timer | undefined),
 }

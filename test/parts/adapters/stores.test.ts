@@ -89,7 +89,7 @@ test('a call that times out in an outage is never sent, and calls work again aft
   t.is(await logins.get('late'), null)
 })
 
-test('concurrent reads share a write, and an early touch costs none', async (t) => {
+test('a read and an early touch cost no write', async (t) => {
   const [a] = await start(t)
   const logins = loginsOf(a, '/logins')
   await logins.set('id', loginFor(24 * HOUR_MS))
@@ -99,7 +99,7 @@ test('concurrent reads share a write, and an early touch costs none', async (t) 
       a,
       many(() => logins.get('id')),
     ),
-    1,
+    0,
   )
   t.is(
     await writesOf(

@@ -22,7 +22,7 @@ test('members join with their metadata, and leave when their process ends', asyn
   await other.update({ port: 3 })
   const third = new GroupMembership(three, '/app/workers')
   await third.join({ port: 4 }, { name: 'three' })
-  await third.ready()
+  await Promise.all([third.ready(), groups[0]!.ready()])
   t.deepEqual([...third.members.keys()], ['one', 'two', 'three'])
   await world.kill(3)
   await world.until(() => !groups[0]!.members.has('three'))

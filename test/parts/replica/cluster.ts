@@ -276,6 +276,7 @@ export class Cluster {
           throw new Error(`replica ${node.id} failed: ${effect.reason}`)
         this.#queue.push(() => this.kill(node.id))
         return
+      case 'publish':
       case 'voters':
       case 'status':
       case 'watchProcess':

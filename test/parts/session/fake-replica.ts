@@ -34,11 +34,15 @@ export class FakeReplica implements ViewPort {
   readonly #overlay = new Overlay(this.tree)
   /** All outputs of the View. */
   readonly outputs: ViewOutput[] = []
-  /** If true, requests wait for `commit`. */
+  /** If true, requests wait for `commit`, and syncs for `answerSyncs`. */
   holdsRequests = false
   /** If true, txns wait for `deliver`. */
   holdsTxns = false
+  /** If true, the leader has a release in which a sync is a txn. */
+  isOld = false
   isClosed = false
+  /** The newest round of syncs that has no answer. */
+  #round: number | undefined
   readonly #waiting: Request[] = []
   #undelivered: Entry<Txn>[] = []
   #established = false
@@ -59,6 +63,7 @@ export class FakeReplica implements ViewPort {
     for (const output of outputs) {
       this.outputs.push(output)
       if (output.kind === 'requests') this.#waiting.push(...output.requests)
+      if (output.kind === 'sync') this.#round = output.round
       if (output.kind === 'heartbeat') this.#newestHeartbeat = output.heartbeat
     }
     queueMicrotask(() => this.#pump())
@@ -153,6 +158,14 @@ export class FakeReplica implements ViewPort {
     if (entries.length > 0) this.give({ kind: 'txns', entries })
   }
 
+  /** Tells the View that its syncs must wait for all committed txns. */
+  answerSyncs(): void {
+    const round = this.#round
+    this.#round = undefined
+    const zxid = this.isOld ? undefined : this.tree.lastZxid
+    if (round !== undefined) this.give({ kind: 'synced', round, zxid })
+  }
+
   /** Sends the next txn with another digest than the leader's. */
   deliverCorrupted(): void {
     const [entry] = this.#undelivered.splice(0, 1)
@@ -204,6 +217,7 @@ export class FakeReplica implements ViewPort {
     if (!this.#established || this.isClosed) return
     if (!this.holdsRequests) this.commit()
     if (!this.holdsTxns) this.deliver()
+    if (!this.holdsRequests) this.answerSyncs()
   }
 
   #status(): void {

@@ -92,6 +92,8 @@ export class LeaderState {
     const { history } = this.#zab
     const { length } = history
     const isDone = proposer.propose(now)
+    for (const { source, zxid } of this.#questions?.nameZxids() ?? [])
+      this.waiters?.onSync(source, zxid)
     const cleaned = proposer.cleaner.takeCleaned()
     reports.count('containersDeleted', cleaned.containersDeleted)
     reports.count('ttlDeleted', cleaned.ttlDeleted)
@@ -113,10 +115,8 @@ export class LeaderState {
 
   /** Takes the question of a sync. A learner must have been sent UPTODATE. */
   ask(source: ReportSource, number: number): void {
-    if (this.#questions === undefined) return
     this.#publication.onQuestion()
-    const zxid = this.#questions.add(source, number)
-    this.waiters?.onSync(source, zxid)
+    this.#questions?.add(source, number)
   }
 
   /** Answers the questions that a quorum has confirmed. */

@@ -1,6 +1,8 @@
 /**
- * Tells replicas which txns their syncs must wait for, without a txn (ReadIndex in etcd). The answer is right if no later
- * leader had been established when the question was sent. A quorum proves that, with no clock:
+ * Tells replicas which txns their syncs must wait for, without a txn (ReadIndex in etcd). The answer is the leader's last
+ * proposal, because a follower can commit before its leader. So a sync also waits for the requests that came before it.
+ *
+ * The answer is right if no later leader had been established when the question was sent. A quorum proves that, with no clock:
  *
  * - This leader counts, because it still leads.
  * - The learner that asks counts, because it still followed when it asked. So a follower among three voters needs no ping.
@@ -15,8 +17,8 @@ import type { ReportSource } from './leases.js'
 export interface Question {
   readonly source: ReportSource
   readonly number: number
-  /** The answer. */
-  readonly zxid: Zxid
+  /** The answer; 0 until `nameZxids`. */
+  zxid: Zxid
   /** Number of the first ping that was sent after the question arrived. */
   readonly ping: number
 }
@@ -26,6 +28,7 @@ const NONE: readonly Question[] = []
 export class SyncQuestions {
   readonly #leading: Leading<Txn>
   readonly #history: History<Txn>
+  #new: Question[] = []
   #open: Question[] = []
 
   constructor(leading: Leading<Txn>, history: History<Txn>) {
@@ -33,11 +36,20 @@ export class SyncQuestions {
     this.#history = history
   }
 
-  /** Returns the zxid that will be the answer. */
-  add(source: ReportSource, number: number): Zxid {
-    const { committedAnywhere: zxid, pings } = this.#leading
-    this.#open.push({ source, number, zxid, ping: pings + 1 })
-    return zxid
+  add(source: ReportSource, number: number): void {
+    this.#new.push({ source, number, zxid: 0, ping: this.#leading.pings + 1 })
+  }
+
+  /** Gives the new questions their answer, and returns them. Call it after the proposals of each turn. */
+  nameZxids(): readonly Question[] {
+    const questions = this.#new
+    if (questions.length === 0) return NONE
+    this.#new = []
+    for (const question of questions) {
+      question.zxid = this.#history.lastZxid
+      this.#open.push(question)
+    }
+    return questions
   }
 
   /** Removes and returns the questions that can be answered now. The new ones among the others share a ping. */

@@ -23,13 +23,17 @@ export const SYNC_MUTANTS: readonly Mutant[] = [
     name: 'published-for-ever',
     bug: 'a voter that stops publishing leaves its last zxid behind',
     file: 'core/replica/leader/publication.js',
-    edits: [['if (zxid === this.#published)', 'if (zxid === this.#published || zxid === undefined)']],
+    edits: [
+      ['if (zxid === this.#published)', 'if (zxid === this.#published || zxid === undefined)'],
+    ],
   },
   {
     name: 'sync-misses-early-commit',
     bug: 'a leader’s answer to a sync leaves out the txns that a follower may commit by itself',
-    file: 'core/zab/broadcast.js',
-    edits: [['history.committed, this.#commitIfDurableSent)', 'history.committed, 0)']],
+    file: 'core/replica/leader/sync-questions.js',
+    edits: [
+      ['question.zxid = this.#history.lastZxid;', 'question.zxid = this.#history.committed;'],
+    ],
   },
   {
     name: 'sync-not-repeated',

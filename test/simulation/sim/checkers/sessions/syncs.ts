@@ -55,7 +55,11 @@ export class Syncs implements Checker {
         return
       case 'quiet': {
         const left = [...this.#open.values()].find(({ session }) => this.#sessions.has(session))
-        return demand(left === undefined, this.name, () => `sync ${left?.request} was never settled`)
+        return demand(
+          left === undefined,
+          this.name,
+          () => `sync ${left?.request} was never settled`,
+        )
       }
       default:
     }
