@@ -44,9 +44,8 @@ const ANSWER_TIMEOUTS = 4
 
 /** A slice of a reading handles about this many keys, which takes a few ms. */
 const SLICE_KEYS = 1000
-/** Parsing this many bytes of a checkpoint counts as one key, and so does applying this many bytes of a batch. */
+/** Parsing this many bytes counts as one key. */
 const PARSED_BYTES = 256
-const COMMAND_BYTES = 64
 /** A compaction makes a reading begin again. After this many times it is done at once. */
 const INTERRUPTIONS_MAX = 2
 
@@ -355,9 +354,10 @@ export class KeyCopy {
     return true
   }
 
-  #apply(name: string, position: number): void {
+  /** Returns the number of the batch's commands. */
+  #apply(name: string, position: number): number {
     const path = joinPath(this.#place.path, name)
-    readKeysZnode(
+    const count = readKeysZnode(
       this.#place.session,
       path,
       (batch: CommandBatch, { ctime, czxid: zxid }, bytes) => {
@@ -371,9 +371,11 @@ export class KeyCopy {
         this.#expected.get(seen)?.push(answer)
         this.position = position
         this.logBytes += bytes + ZNODE_BYTES
+        return results.length
       },
     )
     this.room.count(this.table)
+    return count
   }
 
   #forgetAnswers(writer: Answer['session'], done: number): void {
@@ -407,8 +409,8 @@ export class KeyCopy {
       if (this.base >= 0) yield* this.#readCheckpoint()
       for (const name of batches) {
         const [position, logBytes] = [positionOf(name), this.logBytes]
-        if (position > this.base) this.#apply(name, position)
-        yield 1 + (this.logBytes - logBytes) / COMMAND_BYTES
+        const commands = position > this.base ? this.#apply(name, position) : 1
+        yield commands + (this.logBytes - logBytes) / PARSED_BYTES
       }
     } catch (error) {
       this.#overflow = codeOf(error) === 'QUOTA_EXCEEDED' ? { czxid, error } : undefined

@@ -41,7 +41,9 @@ const BYTES = 32
  * ext4, btrfs, tmpfs and overlayfs. There all processes see one cached copy of the file, and a read of it takes no lock. On XFS
  * a read would wait for the writer, which may wait for the disk.
  */
-const FILE_SYSTEMS = new Set([0xef_53, 0x91_23_68_3e, 0x01_02_19_94, 0x79_4c_76_30])
+export const FILE_SYSTEMS: ReadonlySet<number> = new Set([
+  0xef_53, 0x91_23_68_3e, 0x01_02_19_94, 0x79_4c_76_30,
+])
 /** After this time without a read, the kernel may have dropped its copy. The file is then opened again. */
 const CACHED_MS = 10_000
 /** The least time between two attempts to open the file. */

@@ -21,6 +21,7 @@ import {
   prepare,
   prepareCloseSession,
   prepareCreateSession,
+  prepareRegister,
 } from '../../../lib/core/tree/leader/prepare.js'
 import { Tree } from '../../../lib/core/tree/tree.js'
 import type { Txn } from '../../../lib/core/tree/txn.js'
@@ -138,6 +139,14 @@ export class FakeReplica implements ViewPort {
       zxid,
       txn: prepareCloseSession(this.#overlay, session, zxid, this.#clock.wall()),
     })
+  }
+
+  /** Commits the txn that names this replica's incarnation. */
+  register(): void {
+    const zxid = this.#nextZxid()
+    const incarnation = { databaseId: 'd', incarnation: 1, incarnationKey: INCARNATION_KEY }
+    const record = { replica: 1, incarnation, process: undefined }
+    this.#apply({ zxid, txn: prepareRegister(this.#overlay, record, false, zxid, 0) })
   }
 
   /** Opens a session of another process, and returns its id. */

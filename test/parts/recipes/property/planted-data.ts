@@ -336,7 +336,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     bug: 'a checkpoint has the position of the newest batch, but older keys',
     file: 'sharing/key-compaction.js',
     edits: [
-      ['await write(leftovers);', 'await write(leftovers); await session.sync();'],
+      ['let parts = 0;', 'let parts = 0; await place.session.sync();'],
       [
         'const head = checkpointPath(place, position);',
         'const head = checkpointPath(place, copy.position);',

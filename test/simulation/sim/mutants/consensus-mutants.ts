@@ -44,7 +44,6 @@ export const CONSENSUS_MUTANTS: readonly Mutant[] = [
       file: 'core/replica/loaded-replica.js',
       edits: [
         ['?.applied(now.mono, ', '?.applied(now.wall, '],
-        ['proposer.report(now.mono, ', 'proposer.report(now.wall, '],
         ['?.expire(now.mono)', '?.expire(now.wall)'],
         [
           'this.#leader.over(link)?.report(now.mono, ',

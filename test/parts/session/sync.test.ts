@@ -1,0 +1,139 @@
+/** A sync waits for a zxid that the leader names or the only voter publishes. It is a txn only for an earlier leader. */
+import test from 'ava'
+import type { Published } from '../../../lib/app/session/port.js'
+import { INCARNATION_KEY, openScene, turn } from './fake-replica.js'
+import type { FakeReplica } from './fake-replica.js'
+
+const CREATE = { kind: 'create', data: undefined, ephemeral: false, sequential: false } as const
+
+const roundsOf = ({ outputs }: FakeReplica): number =>
+  outputs.filter(({ kind }) => kind === 'sync').length
+const bodiesOf = ({ requests }: FakeReplica): string[] =>
+  requests.flatMap((request) => (request.kind === 'request' ? request.body.kind : []))
+
+async function isSettled(promise: Promise<unknown>): Promise<boolean> {
+  return Promise.race([promise.then(() => true), turn().then(() => false)])
+}
+
+test('the syncs of all sessions share a round, and send no request', async (t) => {
+  const { replica, session, handle } = await openScene()
+  const other = await handle.openSession()
+  await Promise.all([session.sync(), other.sync(), session.sync()])
+  t.deepEqual([roundsOf(replica), bodiesOf(replica)], [1, []])
+})
+
+test('a sync waits for the txns that the leader has named', async (t) => {
+  const { replica, session } = await openScene()
+  replica.holdsTxns = true
+  replica.commitAsOther(replica.otherSession(), 1, { ...CREATE, path: '/a' })
+  const syncing = session.sync()
+  await turn()
+  replica.deliver(1)
+  t.false(await isSettled(syncing))
+  replica.deliver()
+  await syncing
+  t.not(session.existsSync('/a'), null)
+})
+
+test('a sync does not join a round that began before its call', async (t) => {
+  const { replica, session } = await openScene()
+  replica.holdsRequests = true
+  const first = session.sync()
+  await turn()
+  const second = session.sync()
+  await turn()
+  replica.give({ kind: 'synced', round: 1, zxid: replica.tree.lastZxid })
+  t.deepEqual([await isSettled(first), await isSettled(second)], [true, false])
+})
+
+test('a later write does not wait for a sync, and a read between them does not see it', async (t) => {
+  const { replica, session } = await openScene()
+  replica.holdsRequests = true
+  const calls = [session.sync(), session.exists('/a'), session.create('/a')]
+  await turn()
+  replica.commit()
+  replica.deliver()
+  t.deepEqual(await Promise.all(calls), [undefined, null, '/a'])
+})
+
+test('a sync waits for the earlier writes of its session, even if its round has ended', async (t) => {
+  const { replica, session } = await openScene()
+  replica.holdsRequests = true
+  void session.create('/a')
+  const syncing = session.sync()
+  await turn()
+  replica.answerSyncs()
+  t.false(await isSettled(syncing))
+  replica.commit()
+  replica.deliver()
+  t.true(await isSettled(syncing))
+})
+
+test('a sync is a txn while the leader has an earlier release, and no longer afterwards', async (t) => {
+  const { replica, session } = await openScene()
+  replica.isOld = true
+  await Promise.all([session.sync(), session.sync(), session.create('/a'), session.sync()])
+  await Promise.all([session.sync(), session.sync()])
+  replica.isOld = false
+  await Promise.all([session.sync(), session.delete('/a'), session.sync()])
+  t.deepEqual(bodiesOf(replica), ['create', 'sync', 'sync', 'delete'])
+})
+
+test('a sync waits for the repair of a View that has diverged', async (t) => {
+  const { replica, session } = await openScene()
+  replica.holdsTxns = true
+  replica.otherSession()
+  replica.deliverCorrupted()
+  const syncing = session.sync()
+  await turn()
+  replica.give({ kind: 'synced', round: 1, zxid: 1 })
+  t.false(await isSettled(syncing))
+  replica.snapshot()
+  t.true(await isSettled(syncing))
+})
+
+test('a sync rejects if its session had expired before the call', async (t) => {
+  const { replica, session } = await openScene()
+  replica.expire(session.id)
+  await t.throwsAsync(session.sync(), { code: 'SESSION_EXPIRED' })
+})
+
+/** A View that can read what `published` has. */
+async function publishingScene() {
+  const published = { zxid: 0, incarnationKey: INCARNATION_KEY }
+  const scene = await openScene({ published: { read: (): Published => published } })
+  const { replica, clock, session } = scene
+  replica.register()
+  replica.deliver()
+  published.zxid = replica.tree.lastZxid
+  const endTurn = (): Promise<void> => turn().then(() => clock.advance(0))
+  return { replica, session, published, endTurn }
+}
+
+test('a View that has the published txn asks nobody, but lets the event loop run', async (t) => {
+  const { replica, session, endTurn } = await publishingScene()
+  const syncing = session.sync()
+  t.false(await isSettled(syncing))
+  await endTurn()
+  t.deepEqual([await isSettled(syncing), roundsOf(replica)], [true, 0])
+})
+
+test('a View that lacks the published txn asks, and needs only that txn', async (t) => {
+  const { replica, session, published, endTurn } = await publishingScene()
+  replica.holdsRequests = replica.holdsTxns = true
+  published.zxid = replica.otherSession()
+  const syncing = session.sync()
+  await endTurn()
+  t.deepEqual([await isSettled(syncing), roundsOf(replica)], [false, 1])
+  replica.deliver()
+  t.true(await isSettled(syncing))
+})
+
+test('the zxid of a voter of another ensemble does not count', async (t) => {
+  const { replica, session, published, endTurn } = await publishingScene()
+  replica.holdsRequests = true
+  published.incarnationKey += 1
+  const syncing = session.sync()
+  await endTurn()
+  t.false(await isSettled(syncing))
+})

@@ -1,0 +1,48 @@
+/** A sync stays right beside released builds, which answer it by a txn and publish no zxid. */
+import type * as Library from '../../../lib/index.js'
+import { ZxidReader } from '../../../lib/shell/directory/published-zxid.js'
+import { canPublish } from '../../parts/directory/publishing.js'
+import { eventually, temporaryDirectory } from '../../support.js'
+import { Remote } from '../remote.js'
+import { TODAY } from './builds.js'
+import type { Build } from './builds.js'
+import { LAST, RELEASED, test } from './test.js'
+
+async function start(build: Build, dir: string): Promise<Library.Session> {
+  const { join } = (await import(`${build.library}index.js`)) as typeof Library
+  return join({ dir, size: 1, sessionTimeout: 60_000 })
+}
+
+for (const [leading, other] of [
+  [LAST, TODAY],
+  [TODAY, LAST],
+] as const) {
+  test(`a sync of ${other.name} is fresh, and a txn, while ${leading.name} leads`, async (t) => {
+    const dir = temporaryDirectory(t)
+    await using leader = await start(leading, dir)
+    const remote = other === TODAY ? await Remote.join(t, { dir }) : undefined
+    const own = remote === undefined ? await start(other, dir) : undefined
+    t.teardown(() => own?.close())
+    for (let n = 0; n < 50; n++) {
+      const { mzxid } = await leader.setData('/', String(n))
+      await (remote?.call('sync') ?? own!.sync())
+      const { lastZxid } = await (remote?.call('status') ?? own!.replica.status())
+      t.true(lastZxid > mzxid)
+    }
+  })
+}
+
+for (const build of canPublish ? RELEASED : []) {
+  test(`the zxid of a killed voter no longer counts when ${build.name} has its slot`, async (t) => {
+    const dir = temporaryDirectory(t)
+    const voter = await Remote.join(t, { dir })
+    const reader = new ZxidReader(dir)
+    t.teardown(() => reader.close())
+    await eventually('the zxid is read', () => reader.read(1) !== undefined)
+    await voter.kill()
+    const zk = await start(build, dir)
+    t.teardown(() => zk.close())
+    t.is(zk.replica.status().id, 1)
+    t.is(reader.read(1), undefined)
+  })
+}
