@@ -22,6 +22,7 @@ import type { TimerOrder } from './actor.js'
 import type { Due } from './scheduler.js'
 import { describeViewInput, line } from './trace.js'
 import type { World } from './world.js'
+import { microtask } from '../app/api/microtask.js'
 
 /** Receives the callbacks of a simulated View. In production the replica's handle, which owns the sessions, does so. */
 export interface ViewOwner {
@@ -46,6 +47,8 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
   readonly #world: World
   readonly #random: Random
   #handler: (inputs: readonly ViewInput[]) => void = () => undefined
+  /** The calls of `afterTurn` that wait. */
+  readonly #turnEnds = new Set<() => void>()
   #inputs: ViewInput[] = []
   #inputsAt = 0
   #outputsAt = 0
@@ -107,7 +110,10 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
   }
 
   afterTurn(run: () => void): void {
-    this.setTimer(0, run)
+    if (this.view.isOver) return microtask(run)
+    const end = (): void => void (this.#turnEnds.delete(end) && run())
+    this.#turnEnds.add(end)
+    this.setTimer(0, end)
     this.owner?.onTurn?.()
   }
 
@@ -144,6 +150,8 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
 
   close(): void {
     this.#handler = () => undefined
+    // The timers of a killed process never fire, but a test still awaits the errors of its calls.
+    for (const end of this.#turnEnds) microtask(end)
   }
 
   /** Queues an input from the replica for the View. The inputs from one step of the replica arrive as one batch. */

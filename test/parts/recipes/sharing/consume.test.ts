@@ -65,3 +65,11 @@ test('keys and permits of one path do not disturb each other', async (t) => {
     await world.advance(30_000)
   }
 })
+
+test('a call rejects if its process is killed before the end of the turn', async (t) => {
+  const { world, sessions } = await scene(t)
+  const consuming = codeOf(new RateLimiter(sessions[0], '/limits', OPTIONS).consume('k'))
+  await Promise.resolve()
+  await world.kill(1)
+  t.is(await consuming, 'REPLICA_FAILED')
+})
