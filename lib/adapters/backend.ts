@@ -8,7 +8,6 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import { warn } from '../app/api/warning.js'
 import { checkPlace, isPending } from './place.js'
 import type { SessionSource } from './place.js'
-import { SharedKeys } from '../recipes/sharing/shared-keys.js'
 
 export interface BackendOptions {
   /** The most keys. Default: as many as fit into memory. */
@@ -27,7 +26,7 @@ const TIMER_MS_MAX = 2 ** 31 - 1
 
 export class Backend<T> {
   readonly opening: Promise<Opened<T>>
-  /** True when the store has read its keys. A large one must not do that at once, in the first call. */
+  /** True when a client has read the store. */
   #isLoaded = false
   /** The calls that wait for that, in their order. */
   readonly #early = new Set<() => void>()
@@ -53,8 +52,8 @@ export class Backend<T> {
   async run<R>(work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {
     const opened = await this.opening
     try {
-      this.#isLoaded ||= this.#early.size === 0 && loadsAtOnce(opened)
-      return await (this.#isLoaded ? work(opened) : this.#whenLoaded(opened, work))
+      const isReadable = this.#isLoaded || opened.session.hasWholeTree
+      return await (isReadable ? work(opened) : this.#whenLoaded(opened, work))
     } catch (error) {
       // The libraries cannot use the difference between a write that has left and one that has not.
       const cause = isError(error) && codeOf(error) === 'OUTCOME_UNKNOWN' ? error.cause : undefined
@@ -81,12 +80,6 @@ export class Backend<T> {
       )
     })
   }
-}
-
-function loadsAtOnce({ session, store }: Opened<unknown>): boolean {
-  return (
-    session.hasWholeTree && SharedKeys.of(session, store.path, 'store').copy.load() === undefined
-  )
 }
 
 /** True if the write may not have been made, and a repetition after the outage can succeed. */

@@ -24,7 +24,7 @@ interface Login {
 
 /** The last of the saves of one login that run in this process. */
 interface Save {
-  copy: Login
+  copy: JsonText
   ttl: number
   done?: Promise<void>
   /** The `done` of the last save that creates the login. */
@@ -82,7 +82,7 @@ export class SessionStore extends Base {
   set(id: string, login: Login, callback?: Callback): void {
     // The copy is taken now, because the request goes on changing its object.
     const saving = attempt(() => {
-      const [copy, ttlMs] = [new JsonText(login) as Login, this.#ttlOf(login)]
+      const [copy, ttlMs] = [new JsonText(login), this.#ttlOf(login)]
       if (ttlMs > 0) return this.#save(id, login, copy, storeTtlOf(ttlMs))
       return this.#backend.run(async ({ store }) => void (await store.delete(id)))
     })
@@ -163,7 +163,7 @@ export class SessionStore extends Base {
     return login
   }
 
-  async #save(id: string, login: Login, copy: Login, ttl: number): Promise<void> {
+  async #save(id: string, login: Login, copy: JsonText, ttl: number): Promise<void> {
     const isStored = this.#storedIds.get(login) === id
     // `#storedIds` gets only the object of a request. A program may use one object of its own for several logins.
     const isFirst = !isStored && 'req' in login && 'id' in login && login.id === id
@@ -171,7 +171,7 @@ export class SessionStore extends Base {
     const save: Save = Object.assign(this.#saves.get(id) ?? {}, { copy, ttl })
     const earlier = save.done
     const done = this.#backend.run(async ({ store }) => {
-      await (isStored ? replace(store, id, save) : store.set(id, copy, { ttl }))
+      await (isStored ? replace(store, id, save) : store.set(id, copy as Login, { ttl }))
       // If the first save has failed, this one has found nothing to replace. It then throws the error of the first.
       if (isStored && earlier !== undefined && !store.has(id)) await earlier
     })
@@ -203,7 +203,9 @@ export class SessionStore extends Base {
 async function replace(store: Store<Login>, id: string, save: Save): Promise<void> {
   const tryOnce = async (): Promise<boolean> => {
     const ifVersion = store.entry(id)?.version
-    return ifVersion !== undefined && store.set(id, save.copy, { ttl: save.ttl, ifVersion })
+    return (
+      ifVersion !== undefined && store.set(id, save.copy as Login, { ttl: save.ttl, ifVersion })
+    )
   }
   if (!store.has(id)) await store.ready()
   else if (await tryOnce()) return

@@ -8,6 +8,8 @@ import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
 import type { BackendOptions } from './backend.js'
 import type { SessionSource } from './place.js'
+import { SharedKeys } from '../recipes/sharing/shared-keys.js'
+import type { Coordinator } from '../app/session/coordinator.js'
 
 export interface HitsOptions extends BackendOptions {
   /** At `maxKeys` or at the limit of memory, the oldest keys are forgotten. Default: a new key gets an error. */
@@ -44,10 +46,10 @@ export class Hits {
 
   /** @param ceiling From this count on, further hits change nothing for the caller. They are answered from memory. */
   add(key: string, windowMs: number, ceiling: number): Promise<Window> {
-    return this.#backend.run(({ store }) => {
+    return this.#backend.run(({ session, store }) => {
       const own = storedKeyOf(key)
       const add = (): Promise<Window> => this.#add(store, own, windowMs, ceiling)
-      const barrier = this.#barrierOf(own)
+      const barrier = this.#barrierOf(own) ?? this.#loading(session, store)
       if (barrier === undefined) return add()
       this.#delayedWindowMs = windowMs
       return barrier.then(() => counted(this.#delayed, own, add))
@@ -121,6 +123,12 @@ export class Hits {
       this.#subtractions.clear()
       await store.clear()
     })
+  }
+
+  /** A read would make a large store read all its keys at once. So the calls wait while it does that in slices. */
+  #loading(session: Coordinator, { path }: Store<number>): Promise<unknown> | undefined {
+    const loading = SharedKeys.of(session, path, 'store').copy.load()
+    return loading && this.#setBarrier(undefined, loading)
   }
 
   #barrierOf(key: string): Promise<unknown> | undefined {

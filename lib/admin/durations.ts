@@ -8,7 +8,7 @@ import { clearInterval, performance, setInterval } from '../shell/time/real-time
 import type { Timer } from '../shell/time/real-time.js'
 
 const REQUESTS = 'vivarium:request'
-const WRITES = new Set(['create', 'delete', 'setData', 'setACL', 'multi', 'sync'])
+const WRITES = new Set(['create', 'delete', 'setData', 'setACL', 'multi'])
 /** The interval of the timer that measures the delay of the event loop. */
 const PROBE_MS = 200
 

@@ -98,7 +98,7 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
 }
 
 const HISTOGRAMS: Readonly<Record<string, string>> = {
-  write: 'Time until a write or sync was settled.',
+  write: 'Time until a write was settled.',
   fsync: 'Time that one transaction on the disk took.',
   election: 'Time without a leader.',
   event_loop_delay: 'How late a timer of the application fired.',

@@ -117,7 +117,7 @@ export class ViewHost implements ViewPort, Clock, PublishedReader {
     this.owner?.onTurn?.()
   }
 
-  read(voter: number): Published | undefined {
+  readPublished(voter: number): Published | undefined {
     return this.#world.machine(voter).published
   }
 

@@ -11,8 +11,8 @@ interface AbortCallbacks {
 const callbacksBySignal = new WeakMap<AbortSignal, AbortCallbacks>()
 
 /**
- * Calls `callback` once when the signal is aborted. Callbacks run in the order of registration. A function that is
- * registered twice runs once.
+ * Calls `callback` once when the signal is aborted. Callbacks run in the order of registration. Each call needs a
+ * function of its own.
  *
  * @returns A function that removes the callback. The signal then keeps no reference to it.
  */
@@ -57,7 +57,7 @@ export class Withdrawal {
   reason: unknown
   #listeners: (() => void)[] = []
 
-  abort(reason: unknown): void {
+  abort(reason: unknown = new DOMException('This operation was aborted', 'AbortError')): void {
     if (this.aborted) return
     this.aborted = true
     this.reason = reason

@@ -80,7 +80,7 @@ export class OpenReplica implements ReplicaHandle {
       onRetry: (retry) => this.#reports.onRetry(retry),
       onFailure: () => {
         this.#pulse.close()
-        void this.#published.close()
+        this.#published.close()
         this.#reports.onFailure()
       },
     })
@@ -194,7 +194,7 @@ export class OpenReplica implements ReplicaHandle {
     await this.#view.closeSessions(timeoutMs)
     this.#pulse.close()
     this.#view.close()
-    await this.#published.close()
+    this.#published.close()
     await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
     await this.#onEnd()
   }

@@ -145,10 +145,7 @@ export class Namespace implements WatchOwner, Requester {
     return this.core.submit(body, bytes, signal, convert, this)
   }
 
-  /**
-   * A sync that is a txn. Unlike `sync`, it also waits for the requests of other sessions that have reached the leader
-   * before it.
-   */
+  /** A sync that is always a txn, and so takes as long as a write. A plain sync can end after one turn of the event loop. */
   syncByTxn(signal?: AbortSignal): Promise<void> {
     return this.submit({ kind: 'sync', isTxn: true }, signal, () => undefined)
   }

@@ -16,7 +16,7 @@ export interface Published {
 /** Lets a View read what the only voter has published, without a message. */
 export interface PublishedReader {
   /** Returns `undefined` if that voter may no longer be the one that commits. Never waits, and never throws. */
-  read(voter: number): Published | undefined
+  readPublished(voter: number): Published | undefined
 }
 
 /** The View's end of the connection to its replica. Messages arrive in order in both directions. */

@@ -61,8 +61,8 @@ interface Budget {
 export interface Rounds {
   /** Returns the number of a round that begins after this call. */
   join(): number
-  /** The syncs of the rounds up to this one must become txns. */
-  readonly refused: number
+  /** The newest round that a leader of an earlier release could not answer. Its syncs need a txn. */
+  readonly lastNeedingTxn: number
 }
 
 export interface QueuedRequest {
@@ -91,6 +91,8 @@ export class RequestQueue {
   #lastSettledCxid = 0
   /** The number of sent entries that have a `round`. */
   #syncs = 0
+  /** The round of the first sync since the last request with a cxid. */
+  #firstRound = Infinity
 
   constructor(budget: Budget) {
     this.#budget = budget
@@ -166,6 +168,7 @@ export class RequestQueue {
     const requests: SessionRequest[] = []
     const send = ({ request: { body, auth } }: QueuedRequest): void => {
       const cxid = (this.#lastCxid += 1)
+      this.#firstRound = Infinity
       requests.push({ kind: 'request', session, cxid, settled, body, auth, attached: owner })
     }
     for (let entry = this.#firstUnsent; entry !== undefined; entry = this.#firstUnsent) {
@@ -176,7 +179,7 @@ export class RequestQueue {
     }
     // Only the newest entry can still get a cxid. Its txn settles all earlier syncs too.
     const { last } = this.#sent
-    if (last?.round !== undefined && last.round <= rounds.refused) {
+    if (last?.round !== undefined && this.#firstRound <= rounds.lastNeedingTxn) {
       this.#setRound(last, undefined)
       send(last)
     }
@@ -348,6 +351,7 @@ export class RequestQueue {
 
   #setRound(entry: QueuedRequest, round: number | undefined): void {
     this.#syncs += Number(round !== undefined) - Number(entry.round !== undefined)
+    this.#firstRound = Math.min(this.#firstRound, round ?? Infinity)
     entry.round = round
   }
 }

@@ -210,7 +210,8 @@ export class SessionCore implements ViewSession, WatchOwner {
   confirm(sent: Moment): void {
     this.refresh()
     this.lease.confirm(sent)
-    this.#flushUnsent()
+    // A sync that needs a txn could not get one while the lease had lapsed.
+    if (this.#queue.hasUnsent || this.#queue.hasSyncs) this.#host.flushLater(this)
     this.refresh()
   }
 

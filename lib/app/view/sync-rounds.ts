@@ -1,6 +1,6 @@
 /**
- * The syncs of a View's sessions (promise P4 in docs/promises.md). Concurrent syncs share a *round*. A round learns a zxid
- * after which no member had committed anything when the round began, and ends when the View has applied that txn.
+ * The syncs of a View's sessions (promise P4 in docs/promises.md). Concurrent syncs share a *round*. A round learns a zxid that
+ * is at least as new as all that was committed when the round began. It ends when the View has applied that txn.
  *
  * The leader names the zxid (core/replica/leader/sync-questions.ts). The only voter of a directory also publishes it. A View that
  * has applied the published txn asks nobody.
@@ -16,6 +16,8 @@ export interface SyncRoundsOptions {
   readonly view: Pick<SessionHost, 'clock' | 'localState' | 'isDiverged' | 'isGone' | 'flushLater'>
   readonly published: PublishedReader | undefined
   readonly status: () => ReplicaStatus | undefined
+  /** True if a session may have an unsettled write for which the sync of another session does not wait. */
+  readonly hasOtherWrites: () => boolean
   /** Asks the replica for the zxid of that round. */
   readonly ask: (round: number) => void
   /** Gets any error of the work after a turn, because that must not throw into the application. */
@@ -23,7 +25,7 @@ export interface SyncRoundsOptions {
 }
 
 export class SyncRounds implements Rounds {
-  refused = 0
+  lastNeedingTxn = 0
   readonly #options: SyncRoundsOptions
   /** The sessions whose syncs wait. */
   readonly #sessions = new Set<ViewSession>()
@@ -66,7 +68,7 @@ export class SyncRounds implements Rounds {
   onAnswer(round: number, zxid: Zxid | undefined): void {
     if (round <= this.#ended) return
     if (zxid !== undefined) return void this.#targets.push({ round, zxid })
-    this.refused = round
+    this.lastNeedingTxn = round
     for (const session of this.#sessions) this.#options.view.flushLater(session)
   }
 
@@ -103,10 +105,12 @@ export class SyncRounds implements Rounds {
   }
 
   #publishedZxid(): Zxid | undefined {
-    const { view, published, status } = this.#options
+    const { view, published, status, hasOtherWrites } = this.#options
     const { leader, voters } = status() ?? {}
     if (leader === undefined || voters?.length !== 1 || view.isGone) return undefined
-    const found = published?.read(leader)
+    // The leader's answer also covers the writes that this thread has sent before.
+    if (hasOtherWrites()) return undefined
+    const found = published?.readPublished(leader)
     // The directory's path may lead to a copy by now, which is another ensemble.
     const known = view.localState.tree.members.get(leader)?.incarnation.incarnationKey
     return found?.incarnationKey === known ? found?.zxid : undefined

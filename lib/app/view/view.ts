@@ -136,6 +136,7 @@ export class View implements SessionHost {
       view: this,
       published: options.published,
       status: () => this.#status,
+      hasOtherWrites: () => this.bytesInFlight > 0 && this.sessionCount > 1,
       ask: (round) => this.#outbox.push({ kind: 'sync', round }),
       onError: (error) => this.#failWith(error),
     })

@@ -275,7 +275,7 @@ export class Pipeline {
       return this.flights.finish(flight, { kind: 'ok', zxid, result })
     }
     const failure = failureOf(reply)
-    // If a sync was sent as a `check`, it is a txn also if an ACL refuses that.
+    // A sync that was sent as a `check` succeeds even if an ACL refuses the check.
     const isSynced = body.kind === 'sync' && failure?.err === WIRE_ERROR.NO_AUTH
     if (failure !== undefined && !isSynced)
       this.flights.finish(flight, refusedOutcome(body, failure.err, failure.index, zxid))

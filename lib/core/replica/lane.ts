@@ -17,6 +17,8 @@
  *   createSession has no predecessor. If a duplicate createSession arrives after its session has ended, the leader
  *   opens an unused session, which expires.
  *
+ * The question of a sync travels with the REQUESTS, so that its answer covers those that were sent before it.
+ *
  * REQUESTS may overtake LARGE ones. Only requests of the same session are ordered. A request that overtook an earlier
  * one of its session would be ignored forever. So after a large request, the session's later requests use the LARGE
  * lane too, until all of those are settled (`Forwards`).
@@ -35,6 +37,8 @@ export function laneOf(message: Message): 0 | 1 | 2 | 3 {
     case 'report':
     case 'lease':
       return URGENT
+    case 'sync':
+      return REQUESTS
     case 'forward':
       return message.isLarge === true ? LARGE : REQUESTS
     default:

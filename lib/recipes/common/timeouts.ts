@@ -63,18 +63,26 @@ export class SharingCall<T> extends Deferred<T> {
   readonly isTimed: boolean
   /** The request that carries the call; `undefined` until that is submitted. */
   request: SharedRequest | undefined
-  readonly #stopTimer: (() => void) | undefined
+  #stopTimer: (() => void) | undefined
   readonly #stopListening: (() => void) | undefined
   readonly #onDrop: () => void
   #hasLeft = false
 
-  /** @param onDrop Called if the call ends before it has a request. */
-  constructor(place: Place, { signal, timeout = Infinity }: TimeoutOptions, onDrop: () => void) {
+  /**
+   * @param onDrop Called if the call ends before it has a request.
+   * @param start The timeout counts from when this resolves. Default: from now.
+   */
+  constructor(
+    place: Place,
+    { signal, timeout = Infinity }: TimeoutOptions,
+    onDrop: () => void,
+    start?: Promise<void>,
+  ) {
     super()
     this.#onDrop = onDrop
     this.isTimed = timeout !== Infinity || isWithdrawal(signal)
-    if (timeout !== Infinity)
-      this.#stopTimer = startTimer(place, timeout, (error) => this.#leave(error))
+    if (timeout !== Infinity && start === undefined) this.#startTimer(place, timeout)
+    else if (timeout !== Infinity) void start?.then(() => this.#startTimer(place, timeout))
     this.#stopListening = signal && onAbort(signal, () => this.#leave(signal.reason))
   }
 
@@ -86,6 +94,10 @@ export class SharingCall<T> extends Deferred<T> {
   override reject(error: unknown): void {
     this.#stop()
     super.reject(error)
+  }
+
+  #startTimer(place: Place, timeoutMs: number): void {
+    if (this.isOpen) this.#stopTimer = startTimer(place, timeoutMs, (error) => this.#leave(error))
   }
 
   #leave(reason: unknown): void {

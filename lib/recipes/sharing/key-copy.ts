@@ -46,7 +46,7 @@ const ANSWER_TIMEOUTS = 4
 const SLICE_KEYS = 1000
 /** Parsing this many bytes counts as one key. */
 const PARSED_BYTES = 256
-/** A compaction makes a reading begin again. After this many times it is done at once. */
+/** A compaction or an unusual event makes a reading begin again. After this many times, or a failure, it is done at once. */
 const INTERRUPTIONS_MAX = 2
 
 /** A reading of all znodes that is under way. */
@@ -119,22 +119,22 @@ export class KeyCopy {
   }
 
   /**
-   * Like `tryRead`, but lets the event loop run between slices. Listeners and the writer of a batch need each batch when it
-   * is applied, so nothing is put off for them.
+   * Like `tryRead`, but lets the event loop run between slices. With listeners, or a batch on its way, it reads all keys
+   * at once, because they need each batch when it is applied.
    *
    * @returns `undefined` if the reading has ended at once. The promise never rejects.
    */
   load(): Promise<void> | undefined {
     if (this.#loading !== undefined && this.#reading !== undefined && this.#maySlice)
       return this.#loading
-    return this.#trySlice() ? undefined : (this.#loading ??= this.#loadRest())
+    return this.#readSlice() === 'over' ? undefined : (this.#loading ??= this.#loadRest())
   }
 
   async #loadRest(): Promise<void> {
     do {
       await new Promise<void>((resolve) => this.#clock.afterTurn(resolve))
       await this.#place.folder?.whenExact()
-    } while (!this.#trySlice())
+    } while (this.#readSlice() === 'more')
     this.#loading = undefined
   }
 
@@ -145,12 +145,12 @@ export class KeyCopy {
     return this.#interruptions < INTERRUPTIONS_MAX
   }
 
-  /** @returns true if the reading has ended or failed. */
-  #trySlice(): boolean {
+  /** A reading that has failed is over too. */
+  #readSlice(): 'more' | 'over' {
     try {
-      return this.#readUpTo(this.#maySlice ? SLICE_KEYS : Infinity)
+      return this.#readUpTo(this.#maySlice ? SLICE_KEYS : Infinity) ? 'over' : 'more'
     } catch {
-      return true
+      return 'over'
     }
   }
 

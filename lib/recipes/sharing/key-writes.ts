@@ -96,7 +96,9 @@ export class KeyWrites {
   submit<T>(command: Command, convert: Convert<T>, options: CallOptions = {}): Promise<T> {
     const { signal } = options
     if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
-    const answer = new SharingCall<unknown>(this.#place, options, this.#onDrop)
+    // A replica's reading of its keys needs no other process, and so is no reason to give up.
+    const loading = this.#place.folder === undefined ? this.#copy.load() : undefined
+    const answer = new SharingCall<unknown>(this.#place, options, this.#onDrop, loading)
     const evicts = options.evicts === true || roomOf(command) < 0
     const call: Call = { command, convert, answer, evicts }
     this.#waiting.push(call)
@@ -130,7 +132,8 @@ export class KeyWrites {
     const { clock } = this.#place.session
     if (isTick) await this.#send([], true)
     while (this.#waiting.length > 0 || this.#early !== undefined) {
-      // The requests of one turn, such as those that a sync has just let through, then share a txn.
+      // The requests of one turn, such as those that a sync has just let through, then share a txn. A sync waits for
+      // the end of the turn by itself, so a batch that ends with one does not.
       const isWriting = this.#waiting.length > 0 && this.#waiting.last?.command !== SYNC
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
       const preparing = this.#prepare()

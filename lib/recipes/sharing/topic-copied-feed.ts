@@ -172,7 +172,7 @@ export class CopiedFeed {
     let stat = await this.#ask()
     for (let round = 0; round < START_ROUNDS_MAX && !this.#isStopped; round++) {
       const version = stat?.version
-      ;[, stat] = await Promise.all([this.#session.sync(), this.#ask()])
+      ;[, stat] = await Promise.all([this.#session.scope.syncByTxn(), this.#ask()])
       if (stat?.version === version) break
     }
     return stat

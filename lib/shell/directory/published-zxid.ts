@@ -5,21 +5,12 @@
  *
  * A voter that is killed leaves its last zxid behind, and the next one may have a release that publishes nothing. But every
  * release replaces the slot's socket before it commits. So the file names the socket of its writer, and counts only while
- * that socket is there.
+ * that socket is there. It names its own inode too, because nobody would update a copy of it.
  */
 import { Buffer } from 'node:buffer'
-import {
-  closeSync,
-  constants,
-  ftruncateSync,
-  openSync,
-  readSync,
-  statSync,
-  writeSync,
-} from 'node:fs'
-import { open, statfs } from 'node:fs/promises'
-import type { FileHandle } from 'node:fs/promises'
+import fs from 'node:fs'
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
 import zlib from 'node:zlib'
 import createDebug from 'debug'
 import type { Zxid } from '../../core/protocol/zxid.js'
@@ -33,9 +24,10 @@ const log = createDebug('vivarium:slots')
 const ZXID = 0
 const SOCKET_INODE = 8
 const SOCKET_TIME = 16
-const INCARNATION_KEY = 24
-const CHECKSUM = 28
-const BYTES = 32
+const FILE_INODE = 24
+const INCARNATION_KEY = 32
+const CHECKSUM = 36
+const BYTES = 40
 
 /**
  * ext4, btrfs, tmpfs and overlayfs. There all processes see one cached copy of the file, and a read of it takes no lock. On XFS
@@ -77,16 +69,16 @@ export class ZxidWriter {
     this.#bytes.writeDoubleLE(zxid ?? Number.NaN, ZXID)
     this.#bytes.writeUInt32LE(zlib.crc32(this.#checked), CHECKSUM)
     try {
-      if (writeSync(file, this.#bytes, 0, BYTES, 0) === BYTES) return
+      if (fs.writeSync(file, this.#bytes, 0, BYTES, 0) === BYTES) return
     } catch (error) {
       log('the zxid cannot be published: %o', error)
     }
-    ftruncateSync(file)
+    fs.ftruncateSync(file)
     this.close()
   }
 
   close(): void {
-    if (typeof this.#file === 'number') closeSync(this.#file)
+    if (typeof this.#file === 'number') fs.closeSync(this.#file)
     this.#file = null
   }
 
@@ -95,16 +87,26 @@ export class ZxidWriter {
     try {
       const { id, lockPath, listen } = this.#slot
       const file = pathOf(dirname(lockPath), id)
-      const { ino, mtimeMs } = statSync(listen.slice('unix:'.length))
+      const { ino, mtimeMs } = fs.statSync(listen.slice('unix:'.length))
       this.#bytes.writeDoubleLE(ino, SOCKET_INODE)
       this.#bytes.writeDoubleLE(mtimeMs, SOCKET_TIME)
       createFile(file)
-      return openSync(file, constants.O_WRONLY | constants.O_NOFOLLOW)
+      const descriptor = fs.openSync(file, fs.constants.O_WRONLY | fs.constants.O_NOFOLLOW)
+      this.#bytes.writeDoubleLE(fs.fstatSync(descriptor).ino, FILE_INODE)
+      return descriptor
     } catch (error) {
       log('the zxid cannot be published: %o', error)
       return null
     }
   }
+}
+
+interface OpenFile {
+  readonly voter: number
+  readonly descriptor: number
+  readonly inode: number
+  /** The path of the voter's socket. */
+  readonly socket: string
 }
 
 /**
@@ -115,77 +117,78 @@ export class ZxidReader {
   readonly #dir: string
   readonly #bytes = Buffer.alloc(BYTES)
   readonly #checked = this.#bytes.subarray(0, CHECKSUM)
-  #opened:
-    | { readonly voter: number; readonly file: FileHandle; readonly socket: string }
-    | undefined
-  #opening: Promise<void> | undefined
+  #file: OpenFile | undefined
   #readAt = -Infinity
+  /** `Infinity` while the file is being opened, and after `close`. */
   #retryAt = -Infinity
+  #isClosed = false
 
   constructor(dir: string) {
     this.#dir = dir
   }
 
-  read(voter: number): { readonly zxid: Zxid; readonly incarnationKey: number } | undefined {
+  readPublished(
+    voter: number,
+  ): { readonly zxid: Zxid; readonly incarnationKey: number } | undefined {
     const now = performance.now()
-    const opened = this.#opened
-    const bytes = this.#bytes
-    try {
-      if (opened?.voter === voter && now - this.#readAt < CACHED_MS) {
-        this.#readAt = now
-        if (
-          readSync(opened.file.fd, bytes, 0, BYTES, 0) === BYTES &&
-          this.#isValid(opened.socket)
-        ) {
-          const zxid = bytes.readDoubleLE(ZXID)
-          const incarnationKey = bytes.readUInt32LE(INCARNATION_KEY)
-          return Number.isNaN(zxid) ? undefined : { zxid, incarnationKey }
-        }
-      }
-    } catch (error) {
-      log('the published zxid cannot be read: %o', error)
+    const file = this.#file
+    if (file?.voter === voter && now - this.#readAt < CACHED_MS && this.#readValid(file)) {
+      this.#readAt = now
+      const zxid = this.#bytes.readDoubleLE(ZXID)
+      const incarnationKey = this.#bytes.readUInt32LE(INCARNATION_KEY)
+      return Number.isNaN(zxid) ? undefined : { zxid, incarnationKey }
     }
     // The file may have been replaced.
-    if (now >= this.#retryAt && this.#opening === undefined) {
-      this.#retryAt = now + RETRY_MS
-      this.#opening = this.#open(voter).finally(() => (this.#opening = undefined))
-    }
+    if (now >= this.#retryAt) void this.#open(voter)
     return undefined
   }
 
-  /** Idempotent. Never rejects. */
-  async close(): Promise<void> {
+  /** Idempotent. It does not wait for an opening, because the application's work may fill the thread pool for long. */
+  close(): void {
+    this.#isClosed = true
     this.#retryAt = Infinity
-    await this.#opening
-    await this.#closeFile()
+    if (this.#file !== undefined) fs.closeSync(this.#file.descriptor)
+    this.#file = undefined
   }
 
-  #isValid(socket: string): boolean {
+  #readValid({ descriptor, inode, socket }: OpenFile): boolean {
     const bytes = this.#bytes
-    if (bytes.readUInt32LE(CHECKSUM) !== zlib.crc32(this.#checked)) return false
-    const { ino, mtimeMs } = statSync(socket)
-    return ino === bytes.readDoubleLE(SOCKET_INODE) && mtimeMs === bytes.readDoubleLE(SOCKET_TIME)
+    try {
+      if (fs.readSync(descriptor, bytes, 0, BYTES, 0) !== BYTES) return false
+      if (bytes.readUInt32LE(CHECKSUM) !== zlib.crc32(this.#checked)) return false
+      if (bytes.readDoubleLE(FILE_INODE) !== inode) return false
+      const { ino, mtimeMs } = fs.statSync(socket)
+      return ino === bytes.readDoubleLE(SOCKET_INODE) && mtimeMs === bytes.readDoubleLE(SOCKET_TIME)
+    } catch (error) {
+      log('the published zxid cannot be read: %o', error)
+      return false
+    }
   }
 
   /** Never rejects. Only the owner of the file may read it without an access time, so other users use messages. */
   async #open(voter: number): Promise<void> {
-    await this.#closeFile()
-    let file: FileHandle | undefined
+    const dir = this.#dir
+    if (this.#file !== undefined) fs.close(this.#file.descriptor, () => undefined)
+    this.#file = undefined
+    this.#retryAt = Infinity
+    let unused: number | undefined
     try {
-      if (process.platform !== 'linux' || !FILE_SYSTEMS.has((await statfs(this.#dir)).type)) return
-      file = await open(pathOf(this.#dir, voter), constants.O_RDONLY | constants.O_NOATIME)
-      await file.read(Buffer.alloc(BYTES), 0, BYTES, 0)
-      this.#opened = { voter, file, socket: join(this.#dir, `${voter}.sock`) }
+      if (process.platform !== 'linux' || !FILE_SYSTEMS.has((await fs.promises.statfs(dir)).type))
+        return
+      const flags = fs.constants.O_RDONLY | fs.constants.O_NOATIME
+      const descriptor = await promisify(fs.open)(pathOf(dir, voter), flags)
+      unused = descriptor
+      const { ino: inode } = await promisify(fs.fstat)(descriptor)
+      await promisify(fs.read)(descriptor, Buffer.alloc(BYTES), 0, BYTES, 0)
+      if (this.#isClosed) return
+      this.#file = { voter, descriptor, inode, socket: join(dir, `${voter}.sock`) }
       this.#readAt = performance.now()
+      unused = undefined
     } catch (error) {
       log('the published zxid cannot be opened: %o', error)
-      await file?.close().catch(() => undefined)
+    } finally {
+      if (unused !== undefined) fs.close(unused, () => undefined)
+      if (!this.#isClosed) this.#retryAt = performance.now() + RETRY_MS
     }
-  }
-
-  async #closeFile(): Promise<void> {
-    const file = this.#opened?.file
-    this.#opened = undefined
-    await file?.close().catch(() => undefined)
   }
 }

@@ -25,29 +25,45 @@ async function start(t: ExecutionContext) {
   const [writer, reader] = [await voterOf(t, dir, 7), new ZxidReader(dir)]
   t.teardown(() => reader.close())
   writer.write(5)
-  t.is(reader.read(1), undefined, 'the first read must not wait for the file')
-  await eventually('the file is open', () => reader.read(1) !== undefined)
+  t.is(reader.readPublished(1), undefined, 'the first read must not wait for the file')
+  await eventually('the file is open', () => reader.readPublished(1) !== undefined)
   return { dir, writer, reader }
+}
+
+/** A new reader gets no zxid either. */
+async function checkUnread(t: ExecutionContext, dir: string): Promise<void> {
+  const reader = new ZxidReader(dir)
+  t.teardown(() => reader.close())
+  for (let tries = 0; tries < 20; tries++) {
+    t.is(reader.readPublished(1), undefined)
+    await pause(5)
+  }
 }
 
 test('a reader sees each zxid at once, and its withdrawal', async (t) => {
   const { writer, reader } = await start(t)
   writer.write(2 ** 52 + 1)
-  t.deepEqual(reader.read(1), { zxid: 2 ** 52 + 1, incarnationKey: 7 })
+  t.deepEqual(reader.readPublished(1), { zxid: 2 ** 52 + 1, incarnationKey: 7 })
   writer.write(undefined)
-  t.is(reader.read(1), undefined)
+  t.is(reader.readPublished(1), undefined)
 })
 
 test('a zxid counts only until another voter has taken the slot', async (t) => {
   const { dir, reader } = await start(t)
   const next = await voterOf(t, dir, 8)
-  t.is(reader.read(1), undefined)
-  const late = new ZxidReader(dir)
-  t.teardown(() => late.close())
-  for (let tries = 0; tries < 20; tries++) t.is(await pause(5).then(() => late.read(1)), undefined)
+  t.is(reader.readPublished(1), undefined)
+  await checkUnread(t, dir)
   rmSync(`${dir}/1.zxid`)
   next.write(6)
-  await eventually('the new file is open', () => reader.read(1)?.zxid === 6)
+  await eventually('the new file is open', () => reader.readPublished(1)?.zxid === 6)
+})
+
+test('a copy of the file is no zxid, because nobody updates it', async (t) => {
+  const { dir } = await start(t)
+  const bytes = readFileSync(`${dir}/1.zxid`)
+  rmSync(`${dir}/1.zxid`)
+  writeFileSync(`${dir}/1.zxid`, bytes)
+  await checkUnread(t, dir)
 })
 
 test('a torn or short file is no zxid', async (t) => {
@@ -55,7 +71,7 @@ test('a torn or short file is no zxid', async (t) => {
   const bytes = readFileSync(`${dir}/1.zxid`)
   for (const wrong of [bytes.with(6, 0), bytes.subarray(0, 8), '']) {
     writeFileSync(`${dir}/1.zxid`, wrong)
-    t.is(reader.read(1), undefined)
+    t.is(reader.readPublished(1), undefined)
   }
 })
 
@@ -64,12 +80,13 @@ test('a reader leaves no access time, and no open file', async (t) => {
   const before = statSync(`${dir}/1.zxid`).atimeMs
   await pause(20)
   writer.write(6)
-  t.is(reader.read(1)?.zxid, 6)
+  t.is(reader.readPublished(1)?.zxid, 6)
   t.is(statSync(`${dir}/1.zxid`).atimeMs, before)
   const opening = new ZxidReader(dir)
-  opening.read(1)
+  opening.readPublished(1)
   writer.close()
-  await Promise.all([reader.close(), opening.close()])
+  for (const each of [reader, opening]) each.close()
+  await pause(200)
   const targetOf = (name: string): string => {
     try {
       return readlinkSync(`/proc/self/fd/${name}`)

@@ -79,6 +79,31 @@ test('a sync is a txn while the leader has an earlier release, and no longer aft
   t.deepEqual(bodiesOf(replica), ['create', 'sync', 'sync', 'delete'])
 })
 
+test('with a leader of an earlier release, newer syncs do not keep a sync waiting', async (t) => {
+  const { replica, session } = await openScene()
+  replica.holdsRequests = true
+  void session.sync()
+  await turn()
+  void session.sync()
+  replica.give({ kind: 'synced', round: 1, zxid: undefined })
+  await turn()
+  t.deepEqual(bodiesOf(replica), ['sync'])
+})
+
+test('a sync that needs a txn gets it when the lapsed lease is back', async (t) => {
+  const { replica, session, clock } = await openScene({}, { resume: true, timeout: 1000 })
+  replica.holdsRequests = replica.isOld = true
+  void session.sync()
+  await turn()
+  clock.advance(2000)
+  replica.answerSyncs()
+  await turn()
+  t.deepEqual(bodiesOf(replica), [])
+  replica.confirm([session.id])
+  await turn()
+  t.deepEqual(bodiesOf(replica), ['sync'])
+})
+
 test('a sync waits for the repair of a View that has diverged', async (t) => {
   const { replica, session } = await openScene()
   replica.holdsTxns = true
@@ -101,13 +126,13 @@ test('a sync rejects if its session had expired before the call', async (t) => {
 /** A View that can read what `published` has. */
 async function publishingScene() {
   const published = { zxid: 0, incarnationKey: INCARNATION_KEY }
-  const scene = await openScene({ published: { read: (): Published => published } })
-  const { replica, clock, session } = scene
+  const scene = await openScene({ published: { readPublished: (): Published => published } })
+  const { replica, clock, session, handle } = scene
   replica.register()
   replica.deliver()
   published.zxid = replica.tree.lastZxid
   const endTurn = (): Promise<void> => turn().then(() => clock.advance(0))
-  return { replica, session, published, endTurn }
+  return { replica, session, handle, published, endTurn }
 }
 
 test('a View that has the published txn asks nobody, but lets the event loop run', async (t) => {
@@ -127,6 +152,16 @@ test('a View that lacks the published txn asks, and needs only that txn', async 
   t.deepEqual([await isSettled(syncing), roundsOf(replica)], [false, 1])
   replica.deliver()
   t.true(await isSettled(syncing))
+})
+
+test('a sync asks the leader while another session of its thread has an unsettled write', async (t) => {
+  const { replica, session, handle, endTurn } = await publishingScene()
+  const other = await handle.openSession()
+  replica.holdsRequests = true
+  void other.create('/a')
+  const syncing = session.sync()
+  await endTurn()
+  t.deepEqual([await isSettled(syncing), roundsOf(replica)], [false, 1])
 })
 
 test('the zxid of a voter of another ensemble does not count', async (t) => {

@@ -180,12 +180,13 @@ test('one signal aborts all the writes that it was given to', async (t) => {
 test('with too many unsettled requests, a write is refused before it has a cxid', async (t) => {
   const { replica, session } = await openScene()
   replica.holdsRequests = true
-  const all = Array.from({ length: 16_384 }, () => session.sync())
+  const all = Array.from({ length: 16_384 }, () => session.multi([]))
+  await t.throwsAsync(session.multi([]), { code: 'OVERLOADED' })
   await t.throwsAsync(session.sync(), { code: 'OVERLOADED' })
   replica.holdsRequests = false
   replica.lead()
   await Promise.all(all)
-  await session.sync()
+  await session.multi([])
   const last = replica.requests.at(-1)
   t.is(last?.kind === 'request' ? last.cxid : 0, 16_385)
 })

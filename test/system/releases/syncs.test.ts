@@ -38,11 +38,11 @@ for (const build of canPublish ? RELEASED : []) {
     const voter = await Remote.join(t, { dir })
     const reader = new ZxidReader(dir)
     t.teardown(() => reader.close())
-    await eventually('the zxid is read', () => reader.read(1) !== undefined)
+    await eventually('the zxid is read', () => reader.readPublished(1) !== undefined)
     await voter.kill()
     const zk = await start(build, dir)
     t.teardown(() => zk.close())
     t.is(zk.replica.status().id, 1)
-    t.is(reader.read(1), undefined)
+    t.is(reader.readPublished(1), undefined)
   })
 }

@@ -5,24 +5,23 @@
 import type { Zxid } from '../../protocol/zxid.js'
 import type { Effect } from '../effect.js'
 
-/** The number of zxids that are published after a question. */
-const ZXIDS_MAX = 64
+const PUBLICATIONS_PER_QUESTION = 64
 
 export class Publication {
   /** `null` before the first effect. */
   #published: Zxid | undefined | null = null
-  #left = ZXIDS_MAX
+  #publicationsLeft = PUBLICATIONS_PER_QUESTION
 
   onQuestion(): void {
-    this.#left = ZXIDS_MAX
+    this.#publicationsLeft = PUBLICATIONS_PER_QUESTION
   }
 
   /** @param committed `undefined` unless this replica is the established leader and the only voter. */
   take(committed: Zxid | undefined): Effect | undefined {
-    const zxid = this.#left > 0 || committed === this.#published ? committed : undefined
+    const zxid = this.#publicationsLeft > 0 || committed === this.#published ? committed : undefined
     if (zxid === this.#published) return undefined
     this.#published = zxid
-    this.#left -= 1
+    this.#publicationsLeft -= 1
     return { kind: 'publish', zxid }
   }
 }

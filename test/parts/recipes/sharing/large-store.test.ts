@@ -64,6 +64,25 @@ test('a client reads a large store in slices', async (t) => {
   t.true((await largestSlice(client, () => new Store(client, '/s').ready())) <= 2000)
 })
 
+test('the time of a slow reading does not count towards a timeout', async (t) => {
+  const { sessions } = await scene(t)
+  const [zk, reader] = sessions
+  await fill(zk)
+  await reader.sync()
+  reader.clock.afterTurn = (run) => void reader.clock.setTimer(30, run)
+  t.is(await new Store(reader, '/s').add('new', 1, { timeout: 100 }), 1)
+})
+
+test('a limit that is used up refuses from a large store while its process is cut off', async (t) => {
+  const { world, sessions } = await scene(t)
+  await fill(sessions[0])
+  await sessions[1].sync()
+  await world.partition([2])
+  const hits = new RateLimitStore(sessions[1], '/s')
+  hits.init({ windowMs: 1000, limit: 5 })
+  t.like(await hits.increment('key 5'), { totalHits: 6 })
+})
+
 test('a read between two slices shows all keys', async (t) => {
   const { sessions } = await scene(t)
   await fill(sessions[0])
