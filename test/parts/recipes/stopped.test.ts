@@ -4,7 +4,8 @@ import { PROCESSES, Service } from './service.js'
 import type { Fact } from './service.js'
 import { IS_SHORT } from '../../thorough.js'
 
-const long = IS_SHORT ? test.skip : test
+// Other tests of this process would keep it from stopping the owner in time.
+const long = IS_SHORT ? test.skip : test.serial
 
 long(
   'after a long pause, a process has its objects again, and never does a job at the same time as the new owner',
