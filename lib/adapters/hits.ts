@@ -6,10 +6,9 @@ import { createHash } from 'node:crypto'
 import type { Store } from '../recipes/sharing/store.js'
 import { checkBoolean, checkOptions } from '../app/api/arguments.js'
 import { Backend, storeTtlOf } from './backend.js'
-import type { BackendOptions } from './backend.js'
+import type { BackendOptions, Opened } from './backend.js'
 import type { SessionSource } from './place.js'
 import { SharedKeys } from '../recipes/sharing/shared-keys.js'
-import type { Coordinator } from '../app/session/coordinator.js'
 
 export interface HitsOptions extends BackendOptions {
   /** At `maxKeys` or at the limit of memory, the oldest keys are forgotten. Default: a new key gets an error. */
@@ -46,10 +45,10 @@ export class Hits {
 
   /** @param ceiling From this count on, further hits change nothing for the caller. They are answered from memory. */
   add(key: string, windowMs: number, ceiling: number): Promise<Window> {
-    return this.#backend.run(({ session, store }) => {
+    return this.#backend.run((opened) => {
       const own = storedKeyOf(key)
-      const add = (): Promise<Window> => this.#add(store, own, windowMs, ceiling)
-      const barrier = this.#barrierOf(own) ?? this.#loading(session, store)
+      const add = (): Promise<Window> => this.#add(opened, own, windowMs, ceiling)
+      const barrier = this.#barrierOf(own)
       if (barrier === undefined) return add()
       this.#delayedWindowMs = windowMs
       return barrier.then(() => counted(this.#delayed, own, add))
@@ -57,12 +56,14 @@ export class Hits {
   }
 
   async #add(
-    store: Store<number>,
+    { session, store }: Opened<number>,
     key: string,
     windowMs: number,
     ceiling: number,
   ): Promise<Window> {
-    const known = windowOf(store, key)
+    // A read would make a large store read all its keys at once. A write waits for its slices.
+    const isLoading = SharedKeys.of(session, store.path, 'store').copy.loadInSlices() !== undefined
+    const known = isLoading ? undefined : windowOf(store, key)
     const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
     if (known !== undefined && known.count >= ceiling && !isLowered)
       return { ...known, count: known.count + 1 }
@@ -123,12 +124,6 @@ export class Hits {
       this.#subtractions.clear()
       await store.clear()
     })
-  }
-
-  /** A read would make a large store read all its keys at once. So the calls wait while it does that in slices. */
-  #loading(session: Coordinator, { path }: Store<number>): Promise<unknown> | undefined {
-    const loading = SharedKeys.of(session, path, 'store').copy.load()
-    return loading && this.#setBarrier(undefined, loading)
   }
 
   #barrierOf(key: string): Promise<unknown> | undefined {

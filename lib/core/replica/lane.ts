@@ -17,7 +17,7 @@
  *   createSession has no predecessor. If a duplicate createSession arrives after its session has ended, the leader
  *   opens an unused session, which expires.
  *
- * The question of a sync travels with the REQUESTS, so that its answer covers those that were sent before it.
+ * The question of a sync travels with the REQUESTS, so that its answer covers the small ones that were sent before it.
  *
  * REQUESTS may overtake LARGE ones. Only requests of the same session are ordered. A request that overtook an earlier
  * one of its session would be ignored forever. So after a large request, the session's later requests use the LARGE

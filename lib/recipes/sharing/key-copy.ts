@@ -130,6 +130,11 @@ export class KeyCopy {
     return this.#readSlice() === 'over' ? undefined : (this.#loading ??= this.#loadRest())
   }
 
+  /** Like `load`, but does nothing if it would have to read all keys at once. */
+  loadInSlices(): Promise<void> | undefined {
+    return this.#maySlice ? this.load() : undefined
+  }
+
   async #loadRest(): Promise<void> {
     do {
       await new Promise<void>((resolve) => this.#clock.afterTurn(resolve))

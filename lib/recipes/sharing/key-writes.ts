@@ -97,7 +97,7 @@ export class KeyWrites {
     const { signal } = options
     if (signal?.aborted === true) return handled(Promise.reject(signal.reason))
     // A replica's reading of its keys needs no other process, and so is no reason to give up.
-    const loading = this.#place.folder === undefined ? this.#copy.load() : undefined
+    const loading = this.#place.folder === undefined ? this.#copy.loadInSlices() : undefined
     const answer = new SharingCall<unknown>(this.#place, options, this.#onDrop, loading)
     const evicts = options.evicts === true || roomOf(command) < 0
     const call: Call = { command, convert, answer, evicts }
@@ -110,7 +110,7 @@ export class KeyWrites {
 
   /** Returns the refusal of a `take` if memory shows that its points do not fit. */
   refusalOf(command: Command): Consumption | undefined {
-    if (command[0] !== 'take' || this.#copy.load() !== undefined) return undefined
+    if (command[0] !== 'take' || this.#copy.loadInSlices() !== undefined) return undefined
     const { 1: key, 2: count, 3: limit, 4: intervalMs } = command
     const points = this.#copy.tryRead()?.pointsOf(key)
     if (points === undefined || points.length === 0 || this.#refunds.has(key)) return undefined
@@ -172,7 +172,7 @@ export class KeyWrites {
   readonly #sendInOrder = (): void => {
     if (this.#repeating > 0) return
     // Only a write needs the keys at once.
-    const isReading = this.#copy.load() !== undefined
+    const isReading = this.#copy.loadInSlices() !== undefined
     if (isReading && this.#waiting.toArray().every(({ command }) => command === SYNC))
       this.#sendAll()
     else if (!this.#copy.isMisplaced && this.#isKnown) this.#sendAll()

@@ -6,7 +6,7 @@ import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { compact } from '../../../../lib/recipes/sharing/key-compaction.js'
 import { SharedKeys } from '../../../../lib/recipes/sharing/shared-keys.js'
 import { simulated } from '../../client/simulated.js'
-import { codeOf, scene } from '../support.js'
+import { codeOf, countReads, scene } from '../support.js'
 
 const KEYS = 12_000
 
@@ -73,14 +73,15 @@ test('the time of a slow reading does not count towards a timeout', async (t) =>
   t.is(await new Store(reader, '/s').add('new', 1, { timeout: 100 }), 1)
 })
 
-test('a limit that is used up refuses from a large store while its process is cut off', async (t) => {
-  const { world, sessions } = await scene(t)
-  await fill(sessions[0])
+test('a hit during the reading keeps its place, and a drain waits for it', async (t) => {
+  const { sessions } = await scene(t)
+  const store = await fill(sessions[0])
   await sessions[1].sync()
-  await world.partition([2])
   const hits = new RateLimitStore(sessions[1], '/s')
-  hits.init({ windowMs: 1000, limit: 5 })
-  t.like(await hits.increment('key 5'), { totalHits: 6 })
+  const calls = Promise.all([hits.increment('key 5'), hits.get('key 5')])
+  await sessions[1].drain()
+  t.like(await calls, [{ totalHits: 6 }, { totalHits: 6 }])
+  t.is((await store.ready()).get('key 5'), 6)
 })
 
 test('a read between two slices shows all keys', async (t) => {
@@ -120,7 +121,12 @@ test('a large store with a damaged batch reports that', async (t) => {
   const { sessions } = await scene(t)
   await fill(sessions[0])
   await sessions[1].create('/s/store-batch-', 'damaged', { sequential: true })
-  t.is(await codeOf(new Store(sessions[1], '/s').set('new', 1)), 'BAD_DATA')
+  const store = new Store(sessions[1], '/s')
+  t.is(await codeOf(store.set('new', 1)), 'BAD_DATA')
+  const reads = countReads(sessions[1])
+  const calls = Array.from({ length: 20 }, () => codeOf(store.set('new', 1)))
+  t.is(reads.stop(), 0, 'a call must not read all keys again')
+  t.deepEqual(new Set(await Promise.all(calls)), new Set(['BAD_DATA']))
 })
 
 test('a checkpoint has the keys of its moment, although they change while it is written', async (t) => {
