@@ -90,6 +90,8 @@ export interface SimOptions extends WorldOptions {
   /** Mean ms between two bursts of one View. */
   readonly burstEveryMs: number
   readonly burstMax: number
+  /** The mean time between two syncs of each View's reader; 0 for none. */
+  readonly syncEveryMs: number
   readonly dataBytesMax: number
   /** A session with more unsettled requests than this makes no new ones. */
   readonly pipelineMax: number
@@ -156,6 +158,7 @@ export function drawOptions(seed: number): SimOptions {
     areViewsWaiting: seed % 3 > 0,
     burstEveryMs: random.pick([10, 30, 100]),
     burstMax: random.pick([3, 10]),
+    syncEveryMs: random.fork('syncs').pick([0, 0, 20, 200]),
     dataBytesMax: random.pick([20, 200, 600]),
     // With one proposal at a time, further requests would only wait.
     pipelineMax: bounds.outstandingProposalsMax === 1 ? 5 : random.pick([10, 30, 60]),

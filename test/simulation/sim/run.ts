@@ -4,7 +4,7 @@
  *   --seeds N [--from K]     seeds K … K+N−1 on all cores, and what they saw; `--until-red` ends with the first violation
  *   --minutes M [--from K]   fresh seeds for so long
  *   --brisk                  selects only short runs with many faults
- *   --needs KIND,KIND        selects only those with these kinds of faults, or `voterChanges`
+ *   --needs KIND,KIND        selects only those with these kinds of faults, or `voterChanges`, `slots`, `reader`, `publishing`
  *   --seed N [--quiet]       one seed, twice, with its trace
  *   --case FILE [--quiet]    a case that was written down, likewise
  *   --shrink N [--keep STORY] [--budget MINUTES]
@@ -135,15 +135,18 @@ function isWanted(options: SimOptions): boolean {
     ...options.faults,
     loseMajority,
     voterChanges,
+    slots: options.canVotersChange ? Infinity : 0,
+    reader: options.syncEveryMs > 0 ? 0 : Infinity,
+    publishing: options.size === 1 && options.publishes ? 0 : Infinity,
   }
   if (!needs.every((kind) => (faults[kind] ?? Infinity) !== Infinity)) return false
-  return !values.brisk || isBrisk(options)
+  return !values.brisk || (isBrisk(options) && (options.size > 1 || needs.includes('publishing')))
 }
 
 /** True for a short run of a small ensemble with several kinds of faults. */
 function isBrisk({ faults, faultMs, size, throughWire }: SimOptions): boolean {
   const kinds = Object.values(faults).filter((meanMs) => meanMs !== Infinity).length
-  return kinds > 3 && faultMs <= 8000 && size > 1 && size <= 5 && !throughWire
+  return kinds > 3 && faultMs <= 8000 && size <= 5 && !throughWire
 }
 
 function taskOf(seed: number): Task {

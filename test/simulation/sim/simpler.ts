@@ -111,6 +111,7 @@ function worlds(options: SimOptions): Simplification[] {
     ...off(options, 'throughWire'),
     ...off(options, 'sameMachine'),
     ...off(options, 'publishes'),
+    ...lower(options, 'syncEveryMs', 0),
     ...lower(options, 'drift', 0),
     ...lower(options, 'voterChanges', 0),
     ...lower(options, 'networkLatencyMs', 1),

@@ -17,6 +17,7 @@ import type { Experiment } from '../experiment.js'
 import type { Act } from '../options.js'
 import { drawPerson } from './identities.js'
 import { drawContainerStep, drawQuotaStep } from './request-bodies.js'
+import { Reader } from './reader.js'
 
 // The workload never uses the replica's handle.
 const NO_HANDLE = {} as ReplicaHandle
@@ -51,6 +52,7 @@ export class Client implements Application {
       Array.from({ length: weight }, () => act as Act),
     )
     this.#scheduleBurst()
+    new Reader(this).start()
   }
 
   /** Requests and openings that are not settled. */

@@ -140,9 +140,9 @@ export class RemoteConnection implements RemoteClient {
     const where = { view: this.#view, session: this.#number, afterCxid: this.#asked }
     experiment.observe({ kind: 'syncing', at: experiment.now, request, ...where })
     this.#lastSync = request
-    session.request({ kind: 'sync' }, ({ zxid: position }) => {
+    session.request({ kind: 'sync' }, () => {
       if (this.#lastSync === request) this.#lastSync = undefined
-      experiment.observe({ kind: 'synced', request, position })
+      experiment.observe({ kind: 'synced', request, position: this.host.position })
     })
   }
 

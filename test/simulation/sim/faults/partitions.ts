@@ -83,6 +83,14 @@ export const isolateLeader: Inject = (context) => {
         ],
   )
   apply(context, 'leader alone', cuts)
+  if (!context.random.chance(0.3)) return
+  // The others learn at once that their links are dead. They can then elect a leader while the old one still leads.
+  const lateMs = context.silenceMs * 4
+  for (const { number, members } of context.world.network.whole) {
+    if (!members.includes(leader.id) || !members.every((id) => others.includes(id))) continue
+    context.tell(`link ${number} is dead, and ${leader.id} is not told`)
+    context.world.network.break(number, members[0] === leader.id ? [lateMs, 0] : [0, lateMs])
+  }
 }
 
 function isLeading({ replica }: Process): boolean {

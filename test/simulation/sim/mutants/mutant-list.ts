@@ -18,7 +18,14 @@ export interface Mutant {
   /** Each edit has a text that occurs once in the built file, and its replacement. */
   readonly edits: readonly (readonly [from: string, to: string])[]
   /** The kinds of faults that the bug needs to show. */
-  readonly needs?: readonly (FaultKind | 'loseMajority' | 'voterChanges')[]
+  readonly needs?: readonly (
+    | FaultKind
+    | 'loseMajority'
+    | 'voterChanges'
+    | 'slots'
+    | 'reader'
+    | 'publishing'
+  )[]
   /** Edits of another file. They disable a second safeguard, or an assertion that would detect the bug first. */
   readonly also?: Pick<Mutant, 'file' | 'edits'>
 }

@@ -4,12 +4,18 @@ import type { Mutant } from './mutant-list.js'
 export const SYNC_MUTANTS: readonly Mutant[] = [
   {
     name: 'sync-answered-alone',
+    needs: ['reader', 'isolateLeader', 'slots'],
     bug: 'a leader answers a sync without a quorum, and so also after it was deposed',
     file: 'core/replica/leader/sync-questions.js',
-    edits: [['const isConfirmed = leading', 'const isConfirmed = true || leading']],
+    edits: [
+      ['const isConfirmed = leading', 'const isConfirmed = true || leading'],
+      // Its undecided proposals would hold the answer back. Among slots this edit alone is harmless: no follower commits first.
+      ['question.zxid = this.#history.lastZxid;', 'question.zxid = this.#history.committed;'],
+    ],
   },
   {
     name: 'published-late',
+    needs: ['publishing'],
     bug: 'the only voter publishes a zxid one turn after it has committed it',
     file: 'core/replica/leader/leader-state.js',
     edits: [
@@ -21,6 +27,7 @@ export const SYNC_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'published-for-ever',
+    needs: ['publishing'],
     bug: 'a voter that stops publishing leaves its last zxid behind',
     file: 'core/replica/leader/publication.js',
     edits: [
@@ -29,6 +36,7 @@ export const SYNC_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'sync-misses-early-commit',
+    needs: ['reader'],
     bug: 'a leader’s answer to a sync leaves out the txns that a follower may commit by itself',
     file: 'core/replica/leader/sync-questions.js',
     edits: [
