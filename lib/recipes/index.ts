@@ -54,7 +54,8 @@ export type {
   PersistentEphemeralOptions,
 } from './groups/persistent-ephemeral.js'
 export { Queue } from './queue/queue.js'
-export type { ConsumeOptions, PutOptions, QueueOptions } from './queue/queue.js'
+export type { ConsumeOptions, PutOnceOptions, PutOptions, QueueOptions } from './queue/queue.js'
+export type { QueueCounts } from './queue/queue-counts.js'
 export type { Consumer } from './queue/queue-consumption.js'
 export type { DeadLetter } from './queue/dead-letter.js'
 export type { QueueItem, RequeueOptions } from './queue/queue-item.js'

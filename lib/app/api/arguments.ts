@@ -120,6 +120,12 @@ export function checkBoolean(name: string, value: unknown): asserts value is boo
   throw badArguments(`option '${name}' must be a boolean, not ${describe(value)}`)
 }
 
+/** @param what The subject of the error message, such as "option 'validate'". */
+export function checkFunction(what: string, value: unknown): void {
+  if (typeof value === 'function') return
+  throw badArguments(`${what} must be a function, not ${describe(value)}`)
+}
+
 export function checkSignal(signal: unknown): asserts signal is AbortSignal | undefined {
   if (signal === undefined || isSignal(signal)) return
   throw badArguments(`option 'signal' must be an AbortSignal, not ${describe(signal)}`)

@@ -8,6 +8,8 @@ const MIB = 1024 * KIB
 export const DATA_BYTES_MAX: number = MIB
 /** Bytes (UTF-8) of one path. */
 export const PATH_BYTES_MAX: number = 4 * KIB
+/** Longest key of a store or a limiter, id or key of a queue's item, and name of `open`, in UTF-16 code units. */
+export const KEY_UNITS_MAX = 1024
 /**
  * Total length of the paths of one session's ephemerals. It is limited because the txn that closes the session lists
  * them.

@@ -15,6 +15,7 @@ import type { Extent, Mirror } from '../../app/session/mirror.js'
 import { codeOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Stat } from './persistent-watch.js'
+import type { ErrorCode } from '../../core/protocol/error-code.js'
 
 /** Runs an asynchronous function with a mirror. */
 export async function mirrored<T>(
@@ -119,12 +120,28 @@ export async function fetchTexts(
   if (session.hasWholeTree) return paths.map((path) => textOf(session, path))
   const reads = paths.map((path) => op.getData(path, { encoding: 'utf8' }))
   const results = await session.patient.multiRead(reads, { signal })
-  return results.map((result, index) => {
-    if (result.kind !== 'error') return result
-    if (result.code === 'NO_NODE') return undefined
-    const path = paths[index]
-    throw new ZooKeeperError(result.code, `cannot read ${path}: ${result.code}`, { path })
-  })
+  return results.map((result, index) =>
+    result.kind === 'error' ? unlessMissing(result.code, paths[index]) : result,
+  )
+}
+
+/** Lists folders at one moment. One that does not exist has no names. */
+export async function fetchListings(
+  session: Coordinator,
+  paths: readonly string[],
+  signal?: AbortSignal,
+): Promise<(readonly string[])[]> {
+  if (session.hasWholeTree) return paths.map((path) => childrenOf(session, path))
+  const reads = paths.map((path) => op.getChildren(path))
+  const results = await session.patient.multiRead(reads, { signal })
+  return results.map((result, index) =>
+    result.kind === 'error' ? (unlessMissing(result.code, paths[index]) ?? []) : result.children,
+  )
+}
+
+function unlessMissing(code: ErrorCode, path: string | undefined): undefined {
+  if (code === 'NO_NODE') return undefined
+  throw new ZooKeeperError(code, `cannot read ${path}: ${code}`, { path })
 }
 
 export function unlessGone(error: unknown): undefined {

@@ -2,6 +2,7 @@
  * The names of the recipes' znodes. All Vivarium releases share them, and the console recognizes recipes by them
  * (lib/admin/console/recipe-znodes.ts).
  */
+import { shortName } from '../../app/api/short-name.js'
 
 /** For each recipe, the text that comes right before the sequence number in the names of its znodes. */
 export const LABEL = {
@@ -22,7 +23,7 @@ export const MESSAGES = 'topic-messages'
 
 /** The child of a queue's znode that holds the items. It is never deleted (queue-folders.ts). */
 export const ITEMS = 'items'
-/** Holds the items that were put with the option `temporary`. */
+/** Holds the items that were put with the option `temporary`, and the tags of all items. It goes away when it is empty. */
 export const TEMPORARY_ITEMS = 'temporary'
 /** Holds one ephemeral lock per item in use. A lock has the name of its item. */
 export const LOCKS = 'locks'
@@ -34,12 +35,23 @@ export const DEAD_LETTERS = 'dead'
 export const ITEM_START = 'item-'
 
 /**
- * An item's name is `item-<priority>-<id>`, and `item-<priority>-after-<ms>-<id>` during its delay. The id is a sequence
- * number, or `<zxid>.<number>` for a temporary item. Releases without delays and temporary items ignore such names.
+ * An item's name is `item-<priority>-<tags><number>`, and `item-<priority>-after-<ms>-<tags><number>` during its delay. The
+ * number is a sequence number, or `<zxid>.<count>` for a temporary item. The tags are `id=<id>,` and
+ * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (queue-tags.ts). A release ignores names with a part that it lacks.
  */
-const ITEM_NAME = /^item-(\d{1,4})-(?:after-(\d+)-)?(?:(\d{10,})|\d+\.\d+)$/
+const ITEM_NAME =
+  /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(\d{10,})|\d+\.\d+)$/
+/** A longer id or key appears as its hash. */
+const TAG_TEXT_BYTES_MAX = 64
+const TAG_NAME = /^(?:id=[^,@]+|key=[^,@]+,\d+\.\d+),$/
 
-export interface ItemName {
+/** An item's tags. Each is also the name of a znode in the folder of the temporary items. */
+export interface Tags {
+  readonly idTag?: string | undefined
+  readonly keyTag?: string | undefined
+}
+
+export interface ItemName extends Tags {
   readonly name: string
   readonly priority: number
   /** The item is due this long after its znode was created. 0 if it can be taken. */
@@ -49,19 +61,54 @@ export interface ItemName {
   readonly isTemporary: boolean
 }
 
-/** Returns the part of an item's name before its id. */
-export function itemLabel(priority: number, delayMs: number): string {
+/** Returns the part of an item's name before its number. */
+export function itemLabel(priority: number, delayMs: number, tags: Tags): string {
   const label = `${ITEM_START}${String(priority).padStart(4, '0')}-`
-  return delayMs === 0 ? label : `${label}after-${delayMs}-`
+  return (delayMs === 0 ? label : `${label}after-${delayMs}-`) + tagsOf(tags).join('')
 }
 
 /** @returns `undefined` if the name is not that of an item. */
 export function parseItemName(name: string): ItemName | undefined {
-  const [, priority, delayMs = 0, digits] = ITEM_NAME.exec(name) ?? []
+  const [, priority, delayMs = 0, idTag, keyTag, digits] = ITEM_NAME.exec(name) ?? []
   if (priority === undefined) return undefined
   const sequence = digits === undefined ? undefined : Number(digits)
   const isTemporary = sequence === undefined
-  return { name, priority: Number(priority), delayMs: Number(delayMs), sequence, isTemporary }
+  return {
+    name,
+    priority: Number(priority),
+    delayMs: Number(delayMs),
+    sequence,
+    isTemporary,
+    idTag,
+    keyTag,
+  }
+}
+
+export function tagsOf({ idTag, keyTag }: Tags): string[] {
+  return [idTag, keyTag].filter((tag) => tag !== undefined)
+}
+
+export function isTag(name: string): boolean {
+  return TAG_NAME.test(name)
+}
+
+export function idTagOf(id: string): string {
+  return `id=${tagText(id)},`
+}
+
+/** Returns the beginning that the tags of all items with that key share. */
+export function keyStartOf(key: string): string {
+  return `key=${tagText(key)},`
+}
+
+/** Like `keyStartOf`, for a tag. Returns `undefined` for the tag of an id. */
+export function keyStartIn(tag: string): string | undefined {
+  return tag.startsWith('key=') ? tag.slice(0, tag.indexOf(',') + 1) : undefined
+}
+
+/** A comma ends the text, and an `@` ends the item's name in that of a mark. */
+function tagText(text: string): string {
+  return shortName(text, TAG_TEXT_BYTES_MAX).replaceAll(',', '%2C').replaceAll('@', '%40')
 }
 
 /** Returns the name of the queue's child that holds such an item. */

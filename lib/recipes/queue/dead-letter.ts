@@ -3,17 +3,18 @@
  * item. Its child `failure` has the error as JSON.
  */
 import { assert } from '../../core/base/assert.js'
+import { codeOf } from '../../core/base/kind.js'
 import { explain } from '../../core/base/explanation.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
+import { itemCreation, multiInFolders, pathIn, tagCreations } from './queue-folders.js'
 import { fetchChildren, fetchZnode, withZnode } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { dateOf } from '../common/date.js'
-import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
+import { DEAD_LETTERS, keyStartIn, parseItemName } from '../common/znode-names.js'
 
 interface Failure {
   readonly error: string
@@ -51,9 +52,10 @@ export class DeadLetter {
   }
 
   /**
-   * Puts the item back into the queue, behind all others of its priority. Its attempts are counted from the start
-   * again.
+   * Puts the item back into the queue, behind all others of its priority and of its key. Its attempts are counted from
+   * the start again.
    *
+   * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue. The dead letter then stays.
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   async retry(): Promise<void> {
@@ -63,8 +65,19 @@ export class DeadLetter {
     const { path } = this
     await withZnode(this.#session, path, undefined, (found) => {
       if (found === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
-      const anew = itemCreation(this.#queue, item, found.data, found.stat.czxid)
-      return multiInFolders(this.#session, [...this.#removal(), anew], item.isTemporary)
+      const { czxid } = found.stat
+      const keyTag = item.keyTag && `${keyStartIn(item.keyTag)}${czxid}.0,`
+      const anew = { ...item, keyTag }
+      const ops = [
+        ...this.#removal(),
+        ...tagCreations(this.#queue, anew),
+        itemCreation(this.#queue, anew, found.data, czxid),
+      ]
+      return multiInFolders(this.#session, ops, item.isTemporary)
+    }).catch((error: unknown) => {
+      if (item.idTag === undefined || codeOf(error) !== 'NODE_EXISTS') throw error
+      const message = `the dead letter ${path} stays, because another item with its id is in the queue`
+      throw new ZooKeeperError('NODE_EXISTS', message, { path })
     })
   }
 

@@ -8,7 +8,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { isLostWithSession } from '../common/session-life.js'
 import { withTimeout } from '../common/timeouts.js'
-import { multiInFolders } from './queue-folders.js'
+import { multiInFolders, tagDeletions } from './queue-folders.js'
 import type { LockedPlace } from './queue-item.js'
 import { noteSurvival } from './queue-mark.js'
 
@@ -87,13 +87,14 @@ async function inOwnSession(
 /** @returns false if another process holds the item, or has failed with it. */
 async function removeUnlessTaken(
   session: Coordinator,
-  { claim: { item }, lock, czxid, failures }: LockedPlace,
+  { claim: { queue, item }, lock, czxid, failures }: LockedPlace,
 ): Promise<boolean> {
   const ops = [
     checkSameZnode(item.path, czxid),
     op.create(lock, '', { ephemeral: true }),
     op.delete(lock),
     op.delete(item.path, failures),
+    ...tagDeletions(queue, item),
   ]
   try {
     await multiInFolders(session, ops, item.isTemporary)

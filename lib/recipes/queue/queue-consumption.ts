@@ -46,6 +46,8 @@ export interface ConsumePlan {
   readonly concurrency: number
   readonly timeoutMs: number | undefined
   readonly rules: RetryRules | undefined
+  /** Must not throw. */
+  readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
   readonly late: LateResults
   /** True if the call goes on in the next session. */
   readonly resumes: boolean
@@ -74,7 +76,7 @@ export class ConsumeLoop {
     this.#session = session
     this.#plan = plan
     this.#running = running
-    this.#retries = plan.rules && new Retries(session, plan.rules)
+    this.#retries = plan.rules && new Retries(session, plan.rules, plan.onError)
   }
 
   /** Rejects after the running items have ended, unless the call goes on in the next session. */
@@ -134,7 +136,7 @@ export class ConsumeLoop {
       const item = await taking.locking
       const isProcessed = item !== undefined && (await this.#process(item, taking.isAlone))
       const removal = isProcessed && item.held ? item.done() : undefined
-      taking = this.#lockNext(taking.claim, admission)
+      taking = this.#lockNext(taking.claim, removal !== undefined, admission)
       try {
         await removal
       } catch (error) {
@@ -152,9 +154,9 @@ export class ConsumeLoop {
     }
   }
 
-  #lockNext(last: Claim, admission: Admission): Taking | undefined {
+  #lockNext(last: Claim, isLeaving: boolean, admission: Admission): Taking | undefined {
     if (this.#ending.signal.aborted || admission.isReserved) return undefined
-    const claim = last.next()
+    const claim = last.next(isLeaving)
     if (claim === undefined) return undefined
     const step = this.#retries?.stepBeforeLock(claim)
     if (step !== 'runAlone') return this.#lock(claim, step, admission)
@@ -185,7 +187,9 @@ export class ConsumeLoop {
       if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
       return true
     } catch (error) {
-      if (item.lapse() !== undefined) await this.#unlessEnding(late.onFailure(item.place))
+      const hasLapsed = item.lapse() !== undefined
+      this.#plan.onError(error, item)
+      if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))
       if (retries !== undefined) {
         await retries.fail(item, error)
         return false

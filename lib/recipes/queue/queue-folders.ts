@@ -14,8 +14,16 @@ import type { Op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { failedOp } from '../common/multis.js'
 import { createParent, prepareParents, withParents } from '../common/parents.js'
-import { ITEMS, folderOf, itemLabel } from '../common/znode-names.js'
-import type { ItemName } from '../common/znode-names.js'
+import {
+  ITEMS,
+  TEMPORARY_ITEMS,
+  folderOf,
+  itemLabel,
+  parseItemName,
+  tagsOf,
+} from '../common/znode-names.js'
+import type { ItemName, Tags } from '../common/znode-names.js'
+import { fetchListings } from '../common/reads.js'
 
 /** Returns the path of a znode in a folder of the queue. */
 export function pathIn(queue: string, folder: string, name: string): string {
@@ -23,7 +31,7 @@ export function pathIn(queue: string, folder: string, name: string): string {
 }
 
 /**
- * Returns the operation that puts an item again, behind all others of its priority.
+ * Returns the operation that puts an item again, behind all others of its priority. It keeps its tags.
  *
  * @param zxid The czxid of a znode that the same transaction deletes. So no other item gets a name from it.
  */
@@ -34,9 +42,32 @@ export function itemCreation(
   zxid: number,
   delayMs: number = 0,
 ): Op {
-  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, delayMs))
+  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, delayMs, item))
   if (item.isTemporary) return op.create(`${stem}${zxid}.0`, data)
   return op.create(stem, data, { sequential: true })
+}
+
+export function tagPathsOf(queue: string, tags: Tags): string[] {
+  return tagsOf(tags).map((tag) => pathIn(queue, TEMPORARY_ITEMS, tag))
+}
+
+export function tagCreations(queue: string, tags: Tags): Op[] {
+  return tagPathsOf(queue, tags).map((path) => op.create(path, ''))
+}
+
+export function tagDeletions(queue: string, tags: Tags): Op[] {
+  return tagPathsOf(queue, tags).map((path) => op.delete(path))
+}
+
+/** Lists the items of both folders, as of one moment. */
+export async function fetchItems(
+  session: Coordinator,
+  queue: string,
+  signal?: AbortSignal,
+): Promise<ItemName[]> {
+  const folders = [ITEMS, TEMPORARY_ITEMS].map((folder) => joinPath(queue, folder))
+  const listings = await fetchListings(session, folders, signal)
+  return listings.flat().flatMap((name) => parseItemName(name) ?? [])
 }
 
 /** Sends a multi, and creates the folders that it needs. */
@@ -44,12 +75,14 @@ export function multiInFolders(
   session: Coordinator,
   ops: readonly Op[],
   isTemporary: boolean,
+  signal?: AbortSignal,
 ): Promise<OperationResult<Coordinator['id']>[]> {
-  const create = isTemporary ? createParent : createLasting
+  const create = (path: string): Promise<unknown>[] =>
+    (isTemporary || nameOf(path) === TEMPORARY_ITEMS ? createParent : createLasting)(session, path)
   return withParents(
-    () => prepareParents(session, () => foldersOf(ops).flatMap((path) => create(session, path))),
-    () => session.patient.multi(ops),
-    undefined,
+    () => prepareParents(session, () => foldersOf(ops).flatMap(create)),
+    () => session.patient.multi(ops, { signal }),
+    signal,
     (error) => failedOp(ops, error)?.kind === 'create',
   )
 }

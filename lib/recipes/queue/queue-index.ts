@@ -1,6 +1,6 @@
 /**
  * The items of a queue as one session sees them: which exist, which are locked, which this session is using, and their
- * order. The list of items may be long, so it is read once, and events keep it up to date (queue-names.ts). A client waits after it has lost a race for an item (queue-backoff.ts).
+ * order. An item behind another of its key is not free (queue-tags.ts). The list of items may be long, so it is read once, and events keep it up to date (queue-names.ts). A client waits after it has lost a race for an item (queue-backoff.ts).
  *
  * All `Queue` objects of a session and path share one index. It closes itself when nobody has used it for a while. So a
  * dropped `Queue` leaves nothing behind.
@@ -22,10 +22,12 @@ import {
   MARKS,
   TEMPORARY_ITEMS,
   folderOf,
+  isTag,
   parseItemName,
 } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
-import { followCopy, followTree, UNKNOWN } from './queue-names.js'
+import { followNames, UNKNOWN } from './queue-names.js'
+import { QueueTags } from './queue-tags.js'
 
 /** An unused index is closed after this time. */
 const IDLE_MS = 5000
@@ -51,8 +53,14 @@ export interface Claim {
   readonly report: (hasWon: boolean) => void
   /** Ends the claim. Call it once, also if the item was processed or could not be locked. */
   readonly giveBack: () => void
-  /** Claims another item, if one is free at once. */
-  readonly next: () => Claim | undefined
+  /** False if an item of its key comes before this one. A claim can be early, so ask before the item is given out. */
+  readonly hasTurn: () => boolean
+  /**
+   * Claims another item, if one is free at once.
+   *
+   * @param isLeaving The removal of this item was sent. So the next item of its key counts as free.
+   */
+  readonly next: (isLeaving: boolean) => Claim | undefined
   /** True if a free item comes before this one by now. */
   readonly isOvertaken: () => boolean
 }
@@ -100,6 +108,7 @@ class QueueIndex {
   /** The names of the marks, by the name of their item. */
   readonly #marks = new Map<string, Set<string>>()
   readonly #free = new SortedSet<Item>(compare)
+  readonly #tags: QueueTags
   /** In the order of the calls. */
   readonly #waiters = new SortedSet<Waiter>(() => 0)
   /** Only a client has one. */
@@ -114,15 +123,21 @@ class QueueIndex {
     this.#session = session
     this.#queue = queue
     this.#backoff = hasWholeTree ? undefined : new Backoff(session, () => this.#serve(true))
+    this.#tags = new QueueTags(session, queue, {
+      onItem: (name) => this.#place(name),
+      onUpdate: () => this.#serve(),
+    })
     this.#users = new Users(session, () => {
       forget()
       stop()
+      this.#tags.close()
       this.#backoff?.cancel()
     })
-    const stop = (hasWholeTree ? followTree : followCopy)(session, queue, {
+    const stop = followNames(session, queue, {
       onName: (folder, name, czxid) => this.#record(folder, name, czxid),
       known: () => [
         ...Array.from(this.#existing.values(), (item) => [folderOf(item), item.name] as const),
+        ...this.#tags.known(),
         ...Array.from(this.#locked, (name) => [LOCKS, name] as const),
         ...[...this.#marks.values()].flatMap((names) =>
           Array.from(names, (name) => [MARKS, name] as const),
@@ -172,6 +187,7 @@ class QueueIndex {
     if (folder === LOCKS) this.#setLocked(name, czxid !== undefined)
     else if (folder === MARKS) this.#setMarked(name, czxid !== undefined)
     else if (folder !== ITEMS && folder !== TEMPORARY_ITEMS) return
+    else if (folder === TEMPORARY_ITEMS && isTag(name)) this.#tags.onTag(name, czxid)
     else if (czxid === undefined) this.#remove(name)
     else if (!this.#existing.has(name)) this.#add(folder, name, czxid)
   }
@@ -179,6 +195,7 @@ class QueueIndex {
   #add(folder: string, name: string, czxid: number): void {
     const item = parseItemName(name)
     if (item === undefined || folderOf(item) !== folder) return
+    this.#tags.onItem(item, true)
     if (item.delayMs > 0) return awaitDelay(this.#session, this.#queue, item)
     const path = pathIn(this.#queue, folder, name)
     const added = Object.assign(item, { path, order: item.sequence ?? czxid })
@@ -212,11 +229,14 @@ class QueueIndex {
         sweep(this.#session, this.#queue, mark).catch(() => undefined)
     }
     this.#doubtful.clear()
+    this.#tags.onUpdate()
     this.#serve()
   }
 
   #remove(name: string): void {
     const item = this.#existing.get(name)
+    const parsed = item ?? parseItemName(name)
+    if (parsed !== undefined) this.#tags.onItem(parsed, false)
     if (item === undefined) return forgetDelay(this.#session, this.#queue, name)
     this.#existing.delete(name)
     this.#free.delete(item)
@@ -248,8 +268,13 @@ class QueueIndex {
   #place(name: string): void {
     const item = this.#existing.get(name)
     if (item === undefined) return
-    if (this.#locked.has(name) || this.#claimed.has(name)) this.#free.delete(item)
-    else this.#free.add(item)
+    const mayBeFirst = this.#tags.admits(item) || this.#tags.isUndecided(item)
+    if (mayBeFirst && !this.#isInUse(name)) this.#free.add(item)
+    else this.#free.delete(item)
+  }
+
+  #isInUse(name: string): boolean {
+    return this.#locked.has(name) || this.#claimed.has(name)
   }
 
   /** Gives the first free items to the waiting claims. The claim that has waited longest comes first. */
@@ -267,8 +292,14 @@ class QueueIndex {
   }
 
   #claimFirst(): Claim | undefined {
-    const item = this.#free.first()?.isEstimate === true ? undefined : this.#free.shift()
-    if (item === undefined) return undefined
+    const item = this.#free.first()
+    // A client waits until its server has told the item's place.
+    if (item === undefined || item.isEstimate === true || !this.#tags.admits(item)) return undefined
+    this.#free.shift()
+    return this.#claim(item)
+  }
+
+  #claim(item: Item): Claim {
     this.#claimed.add(item.name)
     this.#backoff?.onAttempt()
     const release = this.#users.add()
@@ -284,7 +315,8 @@ class QueueIndex {
         this.#serve()
         release()
       },
-      next: this.#next,
+      hasTurn: () => this.#tags.admits(item),
+      next: (isLeaving) => this.#next(isLeaving ? item : undefined),
       isOvertaken: () => this.#isOvertaken(item),
     }
   }
@@ -297,8 +329,15 @@ class QueueIndex {
   }
 
   /** This takes no item from a waiting call, because calls wait only while no item is free. */
-  readonly #next = (): Claim | undefined =>
-    this.#users.isOver || this.#backoff?.isNeeded === true ? undefined : this.#claimFirst()
+  #next(leaving: Item | undefined): Claim | undefined {
+    if (this.#users.isOver || this.#backoff?.isNeeded === true) return undefined
+    const name = leaving && this.#tags.successorOf(leaving)
+    const successor =
+      name === undefined || this.#isInUse(name) ? undefined : this.#existing.get(name)
+    if (successor === undefined || successor.isEstimate === true) return this.#claimFirst()
+    const first = this.#free.first()
+    return first && compare(first, successor) <= 0 ? this.#claimFirst() : this.#claim(successor)
+  }
 
   readonly #report = (hasWon: boolean): void => {
     if (this.#backoff === undefined) return

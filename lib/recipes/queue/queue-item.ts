@@ -10,7 +10,7 @@ import { deadLetterOps } from './dead-letter.js'
 import { leave } from '../common/entry.js'
 import { Ownership } from '../common/ownership.js'
 import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
-import { itemCreation, multiInFolders, pathIn } from './queue-folders.js'
+import { itemCreation, multiInFolders, pathIn, tagDeletions } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import type { Mark } from './queue-mark.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
@@ -147,13 +147,15 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    * @throws ZooKeeperError if `held` is false. If the lock was lost, another process has the item or will get it.
    */
   async done(): Promise<void> {
-    await this.#settle([])
+    const { queue, item } = this.place.claim
+    await this.#settle(tagDeletions(queue, item))
   }
 
   /**
    * Unlocks the item, so that any process can take it. Has no effect if the item is not held any more.
    *
-   * With `atEnd` or `delay`, one transaction replaces it by a new item, which has no failures and no deaths.
+   * With `atEnd` or `delay`, one transaction replaces it by a new item, which has no failures and no deaths. It keeps its
+   * id, and its place among the items of its key.
    */
   async requeue(options?: RequeueOptions): Promise<void> {
     const delayMs = requeueDelayMs(options)
@@ -176,7 +178,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     const { queue, item } = this.place.claim
     if (!this.held) throw this.#ownership.whyNotHeld()
     const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
-    await this.#settle(deadLetterOps(path, this.storedData(), error, this.attempt))
+    const burial = deadLetterOps(path, this.storedData(), error, this.attempt)
+    await this.#settle([...tagDeletions(queue, item), ...burial])
   }
 
   /** Unlocks the item, unless `done` was called. */
@@ -195,11 +198,11 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Deletes the item, its lock and its mark, and applies `creations`, in one transaction.
+   * Deletes the item, its lock and its mark, and applies `others`, in one transaction.
    *
    * @returns The path of the last creation.
    */
-  async #settle(creations: readonly Op[]): Promise<string | undefined> {
+  async #settle(others: readonly Op[]): Promise<string | undefined> {
     const { claim, lock, mark } = this.place
     const { session, item } = claim
     if (!this.held) throw this.#ownership.whyNotHeld()
@@ -212,7 +215,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
           op.delete(item.path),
           op.delete(lock),
           ...unmarking,
-          ...creations,
+          ...others,
         ]
         const answer = multiInFolders(session, ops, item.isTemporary)
         this.#ownership.surrender()

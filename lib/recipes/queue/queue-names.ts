@@ -30,8 +30,16 @@ export interface NamesListener {
   readonly onEnd: (error: Error) => void
 }
 
-/** Follows the names in the tree of a replica. Returns the function that removes the watch. */
-export function followTree(
+/** @returns The function that removes the watches. */
+export function followNames(
+  session: Coordinator,
+  queue: string,
+  listener: NamesListener,
+): () => void {
+  return (session.hasWholeTree ? followTree : followCopy)(session, queue, listener)
+}
+
+function followTree(
   session: Coordinator,
   queue: string,
   { onName, known, onUpdate, onEnd }: NamesListener,
@@ -61,8 +69,7 @@ export function followTree(
   return observe(session, queue, 'subtree', { onEvent, onState: load, onEnd })
 }
 
-/** Like `followTree`, for a client. */
-export function followCopy(
+function followCopy(
   session: Coordinator,
   queue: string,
   { onName, onUpdate, onEnd }: NamesListener,

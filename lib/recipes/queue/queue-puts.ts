@@ -3,23 +3,35 @@
  *
  * A session's requests keep their order, but a put that misses its folder is sent again. So all puts wait here until the
  * folder exists. The leader may delete the folder of temporary items whenever it is empty. An ephemeral child, the
- * anchor, prevents that until the puts are answered. The anchor's czxid also makes the names of the items unique.
+ * anchor, prevents that until the puts are answered. The anchor's czxid also makes the names of the items unique. Tags are
+ * in that folder too, so every item with an id or a key needs the anchor.
  *
  * A client does not know whether the folder exists. So its further puts wait until one has succeeded, or it has asked.
  */
+import { assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
-import { PerPath } from '../common/per-path.js'
+import { PerPath, Users } from '../common/per-path.js'
 import { fetchStat, peekStat } from '../common/reads.js'
-import { multiInFolders } from './queue-folders.js'
-import { ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
+import { multiInFolders, pathIn, tagCreations } from './queue-folders.js'
+import {
+  ITEMS,
+  TEMPORARY_ITEMS,
+  folderOf,
+  itemLabel,
+  parseItemName,
+} from '../common/znode-names.js'
 
 export interface NewItem {
-  readonly label: string
+  readonly priority: number
+  readonly delayMs: number
+  readonly idTag: string | undefined
+  /** The result of `keyStartOf`. */
+  readonly keyStart: string | undefined
   readonly data: Data
   readonly isTemporary: boolean
   readonly signal: AbortSignal | undefined
@@ -28,7 +40,7 @@ export interface NewItem {
 interface Put {
   readonly item: NewItem
   readonly number: number
-  readonly resolve: (path: string) => void
+  readonly resolve: (path: string | undefined) => void
   readonly reject: (error: unknown) => void
 }
 
@@ -38,16 +50,23 @@ interface Put {
  */
 const SEQUENCE_MAX = 2 ** 31 - 2 ** 27
 
+/** The anchor stays this long after the last put. So a steady producer pays nothing for it. */
+const ANCHOR_MS = 1000
+
 const all = new PerPath<Puts>('namespace')
 /** For each origin, the folders that have reached that limit, as paths in the whole tree. */
 const usedUp = new WeakMap<object, Set<string>>()
 
-/** @returns The path of the item. */
-export function putItem(session: Coordinator, queue: string, item: NewItem): Promise<string> {
+/** @returns The path of the item; `undefined` if an item with its id is in the queue. */
+export function putItem(
+  session: Coordinator,
+  queue: string,
+  item: NewItem,
+): Promise<string | undefined> {
   item.signal?.throwIfAborted()
   const isTemporary = item.isTemporary || isUsedUp(session, joinPath(queue, ITEMS))
   const folder = joinPath(queue, folderOf({ isTemporary }))
-  const make = (forget: () => void): Puts => new Puts(session, folder, isTemporary, forget)
+  const make = (forget: () => void): Puts => new Puts(session, queue, isTemporary, forget)
   return all.ensure(session, folder, make).add(item)
 }
 
@@ -63,59 +82,111 @@ function noteSequence(session: Coordinator, folder: string, path: string): void 
   usedUp.set(identity, folders.add(session.scope.toTreePath(folder)))
 }
 
+function needsAnchor({ idTag, keyStart }: NewItem): boolean {
+  return idTag !== undefined || keyStart !== undefined
+}
+
+interface Anchor {
+  readonly path: string
+  readonly czxid: number
+}
+
 class Puts {
   readonly #session: Coordinator
+  readonly #queue: string
   readonly #folder: string
   readonly #isTemporary: boolean
-  readonly #forget: () => void
-  readonly #endJob: () => void
+  readonly #users: Users
+  /** Set while a put is waiting or unanswered. */
+  #endBusy: (() => void) | undefined
   #calls = 0
   #unanswered = 0
   #isFolderKnown = false
-  #anchor: { readonly path: string; readonly czxid: number } | undefined
+  #anchor: Anchor | undefined
   /** The puts that wait for the folder, each with the function that stops listening to its signal. */
   #waiting: Map<Put, (() => void) | undefined> | undefined
 
-  constructor(session: Coordinator, folder: string, isTemporary: boolean, forget: () => void) {
+  constructor(session: Coordinator, queue: string, isTemporary: boolean, forget: () => void) {
     this.#session = session.patient
-    this.#folder = folder
+    this.#queue = queue
+    this.#folder = joinPath(queue, folderOf({ isTemporary }))
     this.#isTemporary = isTemporary
-    this.#forget = forget
-    this.#endJob = session.jobs.begin({ name: `a put into ${folder}` })
+    this.#users = new Users(session, () => {
+      forget()
+      session.off('state', this.#onState)
+      this.#dropAnchor()
+    })
+    session.on('state', this.#onState)
   }
 
-  add(item: NewItem): Promise<string> {
+  add(item: NewItem): Promise<string | undefined> {
     return new Promise((resolve, reject) => {
+      this.#endBusy ??= this.#beginBusy()
       this.#calls += 1
-      const put = { item, number: this.#calls, resolve, reject }
-      if (this.#waiting === undefined && this.#hasFolder()) void this.#send(put)
-      else this.#hold(put)
+      this.#sendOrHold({ item, number: this.#calls, resolve, reject })
     })
   }
 
-  #hasFolder(): boolean {
-    if (this.#isTemporary) return this.#anchor !== undefined
+  readonly #onState = (): void => {
+    if (this.#session.endReason !== undefined) this.#users.end()
+  }
+
+  #beginBusy(): () => void {
+    const endUse = this.#users.add()
+    const endJob = this.#session.jobs.begin({ name: `a put into ${this.#folder}` })
+    return () => {
+      const lingers = this.#anchor !== undefined && this.#session.endReason === undefined
+      this.#users.lingerMs = lingers ? ANCHOR_MS : 0
+      endUse()
+      endJob()
+    }
+  }
+
+  #sendOrHold(put: Put): void {
+    if (this.#waiting === undefined && this.#hasFolders(put.item)) void this.#send(put)
+    else this.#hold(put)
+  }
+
+  #hasFolders(item: NewItem): boolean {
+    if (this.#anchor === undefined && (this.#isTemporary || needsAnchor(item))) return false
     if (this.#isFolderKnown) return true
     const stat = peekStat(this.#session, this.#folder)
     return stat === undefined ? this.#unanswered === 0 : stat !== null
   }
 
   async #send(put: Put): Promise<void> {
-    const { label, data, signal } = put.item
-    const id = this.#anchor === undefined ? '' : `${this.#anchor.czxid}.${put.number}`
-    const options = { sequential: !this.#isTemporary, signal }
     this.#unanswered += 1
     try {
-      const path = await this.#session.create(`${this.#folder}/${label}${id}`, data, options)
+      const path = await this.#create(put)
       this.#isFolderKnown = true
       noteSequence(this.#session, this.#folder, path)
       put.resolve(path)
     } catch (error) {
-      if (codeOf(error) === 'NO_NODE') this.#hold(put)
+      const code = codeOf(error)
+      if (code === 'NO_NODE') this.#hold(put)
+      else if (code === 'NODE_EXISTS' && put.item.idTag !== undefined) put.resolve(undefined)
       else put.reject(error)
     }
     this.#unanswered -= 1
     this.#endIfIdle()
+  }
+
+  async #create({ item, number }: Put): Promise<string> {
+    const { priority, delayMs, idTag, keyStart, data, signal } = item
+    const anchor = this.#anchor
+    const unique = `${anchor?.czxid}.${number}`
+    const tags = { idTag, keyTag: keyStart && `${keyStart}${unique},` }
+    const stem = `${this.#folder}/${itemLabel(priority, delayMs, tags)}`
+    if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
+    // After an expiry the folder may come and go. The check lets all puts on their way fail alike, so none overtakes.
+    const ops = [
+      op.check(anchor.path),
+      ...tagCreations(this.#queue, tags),
+      op.create(this.#isTemporary ? stem + unique : stem, data, { sequential: !this.#isTemporary }),
+    ]
+    const made = (await this.#session.multi(ops, { signal })).at(-1)
+    assert(made?.kind === 'create', 'the result of a create must have its kind')
+    return made.path
   }
 
   #hold(put: Put): void {
@@ -131,10 +202,14 @@ class Puts {
   }
 
   async #open(waiting: ReadonlyMap<Put, (() => void) | undefined>): Promise<void> {
-    let proceed = (put: Put): void => void this.#send(put)
+    let proceed = (put: Put): void => this.#sendOrHold(put)
     try {
-      if (this.#isTemporary) await this.#createAnchor()
-      else if (await this.#isFolderMissing()) await this.#session.createPath(this.#folder, '')
+      if (!this.#isTemporary && (await this.#isFolderMissing()))
+        await this.#session.createPath(this.#folder, '')
+      // The puts that are still on their way fail before a new anchor is answered.
+      const isNeeded = this.#isTemporary || this.#anchor !== undefined
+      if (isNeeded || [...waiting.keys()].some(({ item }) => needsAnchor(item)))
+        await this.#createAnchor()
       this.#isFolderKnown = true
     } catch (error) {
       proceed = (put) => put.reject(error)
@@ -153,17 +228,26 @@ class Puts {
   }
 
   async #createAnchor(): Promise<void> {
-    this.#anchor = undefined
-    const stem = `${this.#folder}/anchor-${this.#session.id}-`
-    const ops = [op.create(stem, '', { ephemeral: true, sequential: true })]
+    this.#dropAnchor()
+    const path = pathIn(
+      this.#queue,
+      TEMPORARY_ITEMS,
+      `anchor-${this.#session.uniqueId().join('-')}`,
+    )
+    const ops = [op.create(path, '', { ephemeral: true })]
     const [made] = await multiInFolders(this.#session, ops, true)
     if (made?.kind === 'create') this.#anchor = { path: made.path, czxid: made.stat.czxid }
   }
 
+  #dropAnchor(): void {
+    if (this.#anchor !== undefined) leave(this.#session, this.#anchor.path).catch(() => undefined)
+    this.#anchor = undefined
+  }
+
   #endIfIdle(): void {
     if (this.#unanswered > 0 || this.#waiting !== undefined) return
-    if (this.#anchor !== undefined) leave(this.#session, this.#anchor.path).catch(() => undefined)
-    this.#forget()
-    this.#endJob()
+    const endBusy = this.#endBusy
+    this.#endBusy = undefined
+    endBusy?.()
   }
 }

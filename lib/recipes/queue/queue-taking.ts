@@ -5,7 +5,7 @@ import { failedOp } from '../common/multis.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import { leave } from '../common/entry.js'
-import { multiInFolders, pathIn } from './queue-folders.js'
+import { multiInFolders, pathIn, tagDeletions } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
 import { QueueItem } from './queue-item.js'
 import { Mark } from './queue-mark.js'
@@ -28,13 +28,15 @@ interface Locked {
  * @returns The item's data; `undefined` if another process has taken the item.
  */
 export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buffer | undefined> {
-  const { session, item } = claim
+  const { session, queue, item } = claim
   try {
     return await withZnode(session, item.path, signal, async (found) => {
+      if (!claim.hasTurn()) return undefined
       if (found !== undefined)
         await session.patient.multi([
           checkSameZnode(item.path, found.stat.czxid),
           op.delete(item.path),
+          ...tagDeletions(queue, item),
         ])
       claim.report(found !== undefined)
       return found?.data
@@ -110,7 +112,8 @@ async function lockAndFetch(
   try {
     const found = await fetchZnode(session, item.path)
     // An item that is newer than the lock belongs to a queue that was deleted and made anew.
-    fetched = found !== undefined && found.stat.czxid < locked.stat.czxid ? found : undefined
+    const isSame = found !== undefined && found.stat.czxid < locked.stat.czxid
+    fetched = isSame && claim.hasTurn() ? found : undefined
     return fetched && { stat: locked.stat, found: fetched }
   } finally {
     if (fetched === undefined) {

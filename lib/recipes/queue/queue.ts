@@ -10,6 +10,7 @@ import {
   badArguments,
   checkBoolean,
   checkDuration,
+  checkFunction,
   checkOptions,
   checkRequestOptions,
   copyData,
@@ -27,7 +28,7 @@ import { checkPlace, endless, quiet, untilDrain, writing } from '../common/endin
 import { inSessions } from '../common/session-life.js'
 import { LateResults } from './late-results.js'
 import { ConsumeLoop, RunningItems } from './queue-consumption.js'
-import type { Consumer } from './queue-consumption.js'
+import type { ConsumePlan, Consumer } from './queue-consumption.js'
 import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
 import { claimItem, releaseIndex } from './queue-index.js'
 import type { Claim } from './queue-index.js'
@@ -36,13 +37,29 @@ import { putItem } from './queue-puts.js'
 import { deleteItem, lockItem } from './queue-taking.js'
 import { checkCount, retryRules } from './retries.js'
 import type { RetryOptions } from './retries.js'
-import { itemLabel, parseItemName } from '../common/znode-names.js'
+import { idTagOf, keyStartOf, parseItemName } from '../common/znode-names.js'
+import { checkText } from '../../app/api/short-name.js'
+import { rethrowLater } from '../../app/api/listeners.js'
+import { abortable } from '../common/requests.js'
+import { cancelItem } from './queue-cancel.js'
+import { fetchCounts } from './queue-counts.js'
+import { cancelInOrder, putInOrder } from './queue-order.js'
+import type { QueueCounts } from './queue-counts.js'
 
 const PRIORITY_DEFAULT = 100
 const PRIORITY_MAX = 9999
 const DAY_MS = 86_400_000
 /** A timer of Node.js cannot wait longer. */
 const TIMEOUT_MS_MAX = 24 * DAY_MS
+const CONSUME_OPTIONS = [
+  'signal',
+  'attempts',
+  'retryDelay',
+  'deaths',
+  'concurrency',
+  'timeout',
+  'onError',
+]
 
 export interface QueueOptions {
   /**
@@ -57,6 +74,13 @@ export interface PutOptions extends TimeoutOptions {
   readonly priority?: number | undefined
   /** The time in ms before the item can be taken. It then goes behind all others of its priority. Default: 0. */
   readonly delay?: number | undefined
+  /** Items with one key are taken one at a time, in the order of their `put`. Any string of up to 1,024 characters. */
+  readonly key?: string | undefined
+}
+
+export interface PutOnceOptions extends PutOptions {
+  /** While an item with this id is in the queue, the call does nothing. Any string of up to 1,024 characters. */
+  readonly id: string | undefined
 }
 
 export interface ConsumeOptions extends RequestOptions, RetryOptions {
@@ -64,6 +88,8 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
   readonly concurrency?: number | undefined
   /** The time in ms after which `item.signal` is aborted and the attempt has failed. Default: no limit. */
   readonly timeout?: number | undefined
+  /** Called for each attempt that has failed, and when deaths have made an item a dead letter. */
+  readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
 }
 
 /**
@@ -79,7 +105,8 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
  * All consumers of one queue should use the same way: `take` may delete an item whose lock this process does not know
  * yet.
  *
- * Items are taken by priority, then in the order in which they were put. An item that is unlocked keeps its place. If
+ * Items are taken by priority, then in the order in which they were put. An item with a key also waits until the earlier
+ * ones of that key have left the queue. An item that is unlocked keeps its place. If
  * two items are taken at the same time, either may be finished first.
  *
  * Each consumer tries to take the first free item that it sees. If several try the same one, one gets it and the others
@@ -108,35 +135,89 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   /**
+   * Adds an item, unless one with that id is in the queue: waiting, delayed or running. A dead letter does not count.
+   *
+   * @returns The path of the item; `undefined` if the call has done nothing.
+   */
+  put(data: Data, options: PutOnceOptions): Promise<string | undefined>
+  /**
    * Adds an item. Resolves when the item is on the disks of a majority. Any number of calls may be made at once; they
    * take effect in their order.
    *
    * @returns The path of the item. A delayed item gets another path when it is due.
    */
-  put(data: Data, options?: PutOptions): Promise<string> {
+  put(data: Data, options?: PutOptions): Promise<string>
+  put(data: Data, options?: Partial<PutOnceOptions>): Promise<string | undefined> {
     return attempt(() => {
-      checkTimeoutOptions(options, ['priority', 'delay', 'signal', 'timeout'])
-      const [session, path] = [this.#session, this.path]
-      return withTimeout({ session, path }, options, (signal) =>
-        writing(session, path, signal, this.#put(data, { ...options, signal })),
-      )
+      checkTimeoutOptions(options, ['priority', 'delay', 'id', 'key', 'signal', 'timeout'])
+      return this.#write(options, (signal) => this.#put(data, { ...options, signal }))
     })
   }
 
-  async #put(data: Data, options: PutOptions): Promise<string> {
-    const { priority = PRIORITY_DEFAULT, delay = 0, signal } = options
+  async #put(data: Data, options: Partial<PutOnceOptions>): Promise<string | undefined> {
+    const { priority = PRIORITY_DEFAULT, delay = 0, id, key, signal } = options
     checkPriority(priority)
     checkDuration('delay', delay, 0, DELAY_MS_MAX)
-    const path = await putItem(this.#session, this.path, {
-      label: itemLabel(priority, Math.ceil(delay)),
+    if (id !== undefined) checkText("option 'id'", id)
+    if (key !== undefined) checkText("option 'key'", key)
+    const [session, queue] = [this.#session, this.path]
+    const item = {
+      priority,
+      delayMs: Math.ceil(delay),
+      idTag: id === undefined ? undefined : idTagOf(id),
+      keyStart: key === undefined ? undefined : keyStartOf(key),
       // The item may be sent later, and the caller may change its bytes meanwhile.
       data: typeof data === 'string' || data === undefined ? data : copyData(data),
       isTemporary: this.#isTemporary,
       signal,
-    })
-    const delayed = delay === 0 ? undefined : parseItemName(nameOf(path))
-    if (delayed !== undefined) awaitDelay(this.#session.current, this.path, delayed)
+    }
+    const place = { session, queue, idTag: item.idTag, signal }
+    const path = await putInOrder(place, () => putItem(session, queue, item))
+    const delayed = delay === 0 || path === undefined ? undefined : parseItemName(nameOf(path))
+    if (delayed !== undefined) awaitDelay(session.current, queue, delayed)
     return path
+  }
+
+  /**
+   * Removes the item with that id, unless it is running. It may be due, delayed, or await a retry.
+   *
+   * @returns true if this call has removed the item.
+   */
+  cancel(id: string, options?: TimeoutOptions): Promise<boolean> {
+    return attempt(() => {
+      checkText('the id of an item', id)
+      checkTimeoutOptions(options)
+      const [session, queue, idTag] = [this.#session, this.path, idTagOf(id)]
+      return this.#write(options, (signal) =>
+        cancelInOrder({ session, queue, idTag, signal }, () =>
+          cancelItem(session, queue, idTag, signal),
+        ),
+      )
+    })
+  }
+
+  /** Counts the items and the dead letters. The counts include everything that was committed before the call. */
+  counts(options?: TimeoutOptions): Promise<QueueCounts> {
+    return attempt(() => {
+      checkTimeoutOptions(options)
+      const [session, path] = [this.#session, this.path]
+      return withTimeout({ session, path }, options, (signal) => {
+        const counting = session.patient
+          .sync(path, { signal })
+          .then(() => abortable(fetchCounts(session, path), signal))
+        return quiet(session, signal, counting)
+      })
+    })
+  }
+
+  #write<T>(
+    options: TimeoutOptions | undefined,
+    write: (signal: AbortSignal | undefined) => Promise<T>,
+  ): Promise<T> {
+    const [session, path] = [this.#session, this.path]
+    return withTimeout({ session, path }, options, (signal) =>
+      writing(session, path, signal, write(signal)),
+    )
   }
 
   /**
@@ -191,29 +272,12 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   consume(consumer: Consumer<S>, options?: ConsumeOptions): Promise<never> {
     const name = `the consumer of ${this.path}`
     return endless(this.#session, name, options?.signal, async (stop) => {
-      checkOptions(options, [
-        'signal',
-        'attempts',
-        'retryDelay',
-        'deaths',
-        'concurrency',
-        'timeout',
-      ])
-      if (typeof consumer !== 'function') {
-        throw badArguments(`a consumer must be a function, not ${describe(consumer)}`)
-      }
-      const { concurrency = 1, timeout: timeoutMs } = options ?? {}
-      checkCount('concurrency', concurrency)
-      if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMEOUT_MS_MAX)
-      const rules = retryRules(options)
+      const checked = checkConsume(consumer, options)
       const signals = [this.#closing.signal, stop]
       const { resumes } = this.#session
       const plan = {
         queue: this.path,
-        consumer: consumer as Consumer<Coordinator>,
-        concurrency,
-        timeoutMs,
-        rules,
+        ...checked,
         late: new LateResults(this.#session),
         resumes,
         signals,
@@ -286,6 +350,32 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       this.#taker = session
       return run(session)
     })
+  }
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if an argument of `consume` is invalid. */
+export function checkConsume(
+  consumer: unknown,
+  options: ConsumeOptions | undefined,
+): Pick<ConsumePlan, 'consumer' | 'concurrency' | 'timeoutMs' | 'rules' | 'onError'> {
+  checkOptions(options, CONSUME_OPTIONS)
+  checkFunction('a consumer', consumer)
+  const { concurrency = 1, timeout: timeoutMs, onError } = options ?? {}
+  checkCount('concurrency', concurrency)
+  if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMEOUT_MS_MAX)
+  if (onError !== undefined) checkFunction("option 'onError'", onError)
+  return {
+    consumer: consumer as Consumer<Coordinator>,
+    concurrency,
+    timeoutMs,
+    rules: retryRules(options),
+    onError: (error, item) => {
+      try {
+        onError?.(error, item)
+      } catch (thrown) {
+        rethrowLater(thrown)
+      }
+    },
   }
 }
 

@@ -5,7 +5,7 @@
  * Each failure writes the item's data again. So the item's version is the number of failures, and its mtime is the time
  * of the latest one.
  *
- * During the delay the process keeps the lock of the item. If the process dies, the next one that locks the item waits
+ * During the delay the process keeps the lock of the item, and writes that lock's data once (`isKept`). If the process dies, the next one that locks the item waits
  * for the rest of the delay. A process that runs an earlier release of Vivarium sees an ordinary locked item.
  *
  * An item also becomes a dead letter when too many processes have died on it (queue-mark.ts). A death leaves a mark on
@@ -47,6 +47,9 @@ export interface RetryRules {
 /** What must happen next with an item. */
 export type Step = 'run' | 'runAlone' | 'wait' | 'bury'
 
+/** Called when deaths have made an item a dead letter. */
+type OnDeadly = (error: Error, item: QueueItem<Coordinator>) => void
+
 interface KeptLock {
   readonly path: string
   readonly czxid: number
@@ -73,6 +76,11 @@ export function retryRules(options: RetryOptions | undefined): RetryRules | unde
   return { attempts, delayMs: retryDelay ?? DELAY_MS, deaths: deaths ?? DEATHS }
 }
 
+/** True for the lock of an item that awaits a retry. The item of any other lock is running. */
+export function isKept(lock: Pick<Stat, 'version'>): boolean {
+  return lock.version > 0
+}
+
 export function checkCount(name: string, value: number): void {
   if (Number.isInteger(value) && value >= 1) return
   throw badArguments(`option '${name}' must be a positive integer, not ${describe(value)}`)
@@ -81,10 +89,12 @@ export function checkCount(name: string, value: number): void {
 export class Retries {
   readonly #session: Coordinator
   readonly #rules: RetryRules
+  readonly #onDeadly: OnDeadly
   /** The locks of the items that await a retry, each with the timer that deletes it. */
   readonly #kept = new Map<KeptLock, TimerHandle>()
 
-  constructor(session: Coordinator, rules: RetryRules) {
+  constructor(session: Coordinator, rules: RetryRules, onDeadly: OnDeadly) {
+    this.#onDeadly = onDeadly
     this.#session = session
     this.#rules = rules
   }
@@ -127,7 +137,7 @@ export class Retries {
       return true
     }
     mark.remove()
-    if (step === 'wait') this.#keep(item, this.#restMs(place))
+    if (step === 'wait') this.#awaitRest(item)
     else if (step === 'bury') await this.#buryDeadly(item, deaths)
     else await item.requeue()
     return false
@@ -151,7 +161,17 @@ export class Retries {
 
   async #buryDeadly(item: QueueItem<Coordinator>, marks: readonly string[]): Promise<void> {
     const survivors = await countSurvivors(this.#session, marks)
-    if (item.held) await this.#orRequeue(item, item.bury(deadly(marks.length, survivors)))
+    if (!item.held) return
+    const reason = deadly(marks.length, survivors)
+    const burying = item.bury(reason).then(() => this.#onDeadly(new Error(reason), item))
+    await this.#orRequeue(item, burying)
+  }
+
+  #awaitRest(item: QueueItem<Coordinator>): void {
+    const { lock, token } = item.place
+    const ops = [checkSameZnode(lock, token), op.setData(lock, '')]
+    this.#session.patient.multi(ops).catch(() => undefined)
+    this.#keep(item, this.#restMs(item.place))
   }
 
   /** @param deaths The marks that other sessions have left. */
@@ -177,6 +197,7 @@ export class Retries {
       this.#session.patient.multi([
         checkSameZnode(lock, item.place.token),
         op.setData(item.path, data),
+        op.setData(lock, ''),
         ...unmarking,
       ]),
     )

@@ -50,8 +50,6 @@ export type Result = boolean | number | Consumption | 'full' | 'no number' | 'un
 
 export type OnChange = (before: Row | undefined, after: Row | undefined) => void
 
-/** The greatest length of a caller's key, in UTF-16 units. */
-export const KEY_UNITS_MAX = 1024
 /** The approximate bytes of a row in a checkpoint, without its key and value. */
 const ROW_BYTES = 40
 /** The same in the heap, with its version and its place in the map. An expiry takes further bytes. */

@@ -6,6 +6,7 @@ import {
   badArguments,
   checkBoolean,
   checkDuration,
+  checkFunction,
   checkInteger,
   checkOptions,
   checkSignal,
@@ -434,9 +435,4 @@ function conditionOf(options: StoreSetOptions | undefined): Condition {
   throw badArguments(
     `option 'ifVersion' must be a version from entry(), not ${describe(ifVersion)}`,
   )
-}
-
-function checkFunction(what: string, value: unknown): void {
-  if (typeof value === 'function') return
-  throw badArguments(`${what} must be a function, not ${describe(value)}`)
 }
