@@ -18,6 +18,7 @@ const PARTS = [
   'session',
   'view',
   'recipes',
+  'open',
   'link',
   'copy',
 ]

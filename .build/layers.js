@@ -23,6 +23,10 @@ export const LAYERS = {
     packages: [NODE, 'debug'],
     only: ['admin', 'client', 'gateway', 'recipes', 'app', 'shell/tls', 'shell/jute', ...COMMON],
   },
+  open: {
+    packages: [NODE],
+    only: ['client', 'recipes', 'app', 'shell/transport', ...COMMON],
+  },
   adapters: {
     packages: [NODE, ...PEERS],
     onlyTypes: PEERS,

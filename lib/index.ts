@@ -1,5 +1,16 @@
 /// <reference types="node" preserve="true" />
-/** The public API of vivarium: `join`, sessions, and their types. */
+/** The public API of vivarium: `open`, `join`, sessions, and their types. */
+export { open } from './open/open.js'
+export type { OpenOptions } from './open/open-options.js'
+export type { ErrorContext } from './app/session/service.js'
+export type { Shared } from './open/shared.js'
+export type { Running } from './open/background.js'
+export type { SharedLimit, SharedLimitOptions } from './open/shared-limit.js'
+export type { SharedDeadLetter, SharedQueue, WorkOptions } from './open/shared-queue.js'
+export type { SettingsOptions, SharedSettings } from './open/shared-settings.js'
+export type { SharedStore, SharedStoreOptions } from './open/shared-store.js'
+export type { RunningSubscription, SharedTopic } from './open/shared-topic.js'
+export type { StandardSchema, ValidateOptions, Validator } from './open/validation.js'
 export type { PeerStatus, ReplicaRole, StalledVoter } from './core/replica/view-message.js'
 export { join } from './app/join/join.js'
 export type { ReplicaMessage } from './app/join/join.js'

@@ -1,9 +1,12 @@
 /**
- * One worker of an Express service with logins, a limit per user, a cache and a chat. The workers share all four.
+ * One worker of an Express service with logins, a limit per user, a cache, orders and a chat. The workers share all of them.
+ * The variables of `open` decide where they keep them: in a directory, on listed members, or at other servers.
  *
  *     node dist/examples/shop/start.js
  *     curl -c cookies -d name=ada 127.0.0.1:8080/login
  *     curl -b cookies -i 127.0.0.1:8080/prices/tea
+ *     curl -b cookies -X PUT 127.0.0.1:8080/orders/tea
+ *     curl -b cookies 127.0.0.1:8080/orders
  */
 import { createServer } from 'node:http'
 import express from 'express'
@@ -11,7 +14,7 @@ import { rateLimit } from 'express-rate-limit'
 import session from 'express-session'
 import { Keyv } from 'keyv'
 import { Server } from 'socket.io'
-import { join } from 'vivarium'
+import { open } from 'vivarium'
 import { RateLimitStore } from 'vivarium/adapters/express-rate-limit'
 import { SessionStore } from 'vivarium/adapters/express-session'
 import { KeyvStore } from 'vivarium/adapters/keyv'
@@ -23,32 +26,47 @@ declare module 'express-session' {
   }
 }
 
-const { VIVARIUM_DIR: dir = './data', PORT: port = '8080', COOKIE_SECRET: secret } = process.env
+interface Order {
+  readonly name: string
+  readonly product: string
+}
+
+const { PORT: port = '8080', COOKIE_SECRET: secret } = process.env
 if (secret === undefined) throw new Error('all workers need the same COOKIE_SECRET')
 
-const zk = await join({ dir, resume: true })
+const shared = await open()
 // A failed replica does not recover. So the process exits, and its supervisor starts a new one.
-zk.on('state', (state, error) => {
+shared.zk.on('state', (state, error) => {
   if (state === 'failed') throw error
 })
 
 const logins = session({
-  store: new SessionStore(zk, '/shop/logins'),
+  store: new SessionStore(shared, 'logins'),
   secret,
   resave: false,
   saveUninitialized: false,
   cookie: { maxAge: 3_600_000, sameSite: 'strict' },
 })
 const limit = rateLimit({
-  store: new RateLimitStore(zk, '/shop/limits'),
+  store: new RateLimitStore(shared, 'limits'),
   limit: 20,
   windowMs: 60_000,
   keyGenerator: (request) => request.session.name ?? '',
 })
 const prices = new Keyv<number>({
-  store: new KeyvStore(zk, '/shop/prices', { maxKeys: 1000 }),
+  store: new KeyvStore(shared, 'prices', { maxKeys: 1000 }),
   ttl: 10_000,
 })
+
+const orders = shared.queue<Order>('orders')
+const bought = shared.store<readonly string[]>('bought', { ttl: 3_600_000 })
+
+// An order may come twice after a crash. So this job is safe to repeat.
+orders.work(
+  ({ name, product }) =>
+    bought.update(name, (products = []) => [...new Set([...products, product])].slice(-100)),
+  { concurrency: 4 },
+)
 
 const app = express()
 app.use(logins)
@@ -83,10 +101,31 @@ app.get('/prices/:product', limit, async (request, response) => {
   response.json({ price, isCached: cached !== undefined })
 })
 
+// The id swallows a double click, and the key keeps the orders of a user in their order.
+app.put('/orders/:product', limit, async (request, response) => {
+  const order = {
+    name: request.session.name!,
+    product: String(request.params['product']).slice(0, 100),
+  }
+  const isNew = await orders.put(order, { id: `${order.name} ${order.product}`, key: order.name })
+  response.status(202).json({ isNew })
+})
+
+app.get('/orders', async (request, response) => {
+  response.json((await bought.get(request.session.name!)) ?? [])
+})
+
+const unavailable: express.ErrorRequestHandler = (error, _request, response, next) => {
+  const isOutage = error?.name === 'TimeoutError' || error?.code === 'OUTCOME_UNKNOWN'
+  if (isOutage && !response.headersSent) response.sendStatus(503)
+  else next(error)
+}
+app.use(unavailable)
+
 const server = createServer(app)
 // Long polling would need a balancer that sends all requests of a client to one worker.
 const io = new Server(server, {
-  adapter: createAdapter(zk, '/shop/chat'),
+  adapter: createAdapter(shared, 'chat'),
   transports: ['websocket'],
 })
 io.engine.use(logins)
@@ -101,6 +140,6 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => 
 
 async function leave(): Promise<void> {
   await io.close()
-  await zk.drain()
+  await shared.drain()
   process.exit()
 }

@@ -2,12 +2,12 @@
 import { randomBytes } from 'node:crypto'
 import { startWorkers } from 'vivarium/cluster'
 
-const { VIVARIUM_DIR: dir = './data', PORT: port = '8080' } = process.env
+const { PORT: port = '8080' } = process.env
 // Without a fixed secret, logins end with this process.
 const { COOKIE_SECRET = randomBytes(32).toString('hex') } = process.env
 const exec = new URL('./service.js', import.meta.url)
 
-const workers = await startWorkers({ workers: 4, dir, exec, env: { COOKIE_SECRET } })
+const workers = await startWorkers({ workers: 4, exec, env: { COOKIE_SECRET } })
 console.log(`4 workers serve http://127.0.0.1:${port}`)
 
 process.on('SIGHUP', () => void workers.restart().catch(console.error))

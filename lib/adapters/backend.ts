@@ -6,19 +6,21 @@ import { checkDuration, checkInteger } from '../app/api/arguments.js'
 import { attempt, handled } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { warn } from '../app/api/warning.js'
-import { checkPlace, isPending } from './place.js'
-import type { SessionSource } from './place.js'
+import { checkPlace, isPending, placeOf } from './place.js'
+import type { SessionSource, Source } from './place.js'
 
 export interface BackendOptions {
   /** The most keys. Default: as many as fit into memory. */
   readonly maxKeys?: number | undefined
-  /** ms after which a call rejects with a `TimeoutError`. A write that has not left by then is never sent. Default: 10,000. */
+  /** ms after which a call rejects with a `TimeoutError`. A write that has not left by then is never sent. Default: 10,000, or that of `open`. */
   readonly timeout?: number | undefined
 }
 
 export interface Opened<T> {
   readonly session: Coordinator
   readonly store: Store<T>
+  /** Throws during a long outage, if the adapter was given the result of `open`. */
+  readonly checkEnsemble: () => void
 }
 
 const TIMEOUT_MS = 10_000
@@ -31,28 +33,38 @@ export class Backend<T> {
   /** The calls that wait for that, in their order. */
   readonly #early = new Set<() => void>()
 
+  /** @param evict `inServices`: only if the adapter was given the result of `open`. */
   constructor(
     source: SessionSource,
-    path: string,
-    { maxKeys, timeout = TIMEOUT_MS }: BackendOptions = {},
-    evict = false,
+    given: string,
+    { maxKeys, timeout: timeoutMs }: BackendOptions = {},
+    evict: boolean | 'inServices' = false,
   ) {
-    checkPlace(source, path)
-    checkDuration('timeout', timeout, 1, TIMER_MS_MAX)
+    checkPlace(source, given)
+    if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMER_MS_MAX)
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
-    const open = (session: Coordinator): Opened<T> => {
-      return { session, store: new Store<T>(session, path, { maxKeys, evict, timeout }) }
+    const open = (settled: Source): Opened<T> => {
+      const { session, path, service } = placeOf(settled, given)
+      const timeout = timeoutMs ?? service?.timeoutMs ?? TIMEOUT_MS
+      const evicts = evict === 'inServices' ? service !== undefined : evict
+      const store = new Store<T>(session, path, { maxKeys, evict: evicts, timeout })
+      return { session, store, checkEnsemble: () => service?.checkEnsemble(path, timeout) }
     }
     this.opening = handled(
       isPending(source) ? Promise.resolve(source).then(open) : Promise.resolve(open(source)),
     )
   }
 
-  /** Calls `work` as soon as the store is open. Calls keep their order. */
-  async run<R>(work: (opened: Opened<T>) => R | Promise<R>): Promise<R> {
+  /**
+   * Calls `work` as soon as the store is open. Calls keep their order.
+   *
+   * @param mayBeLocal `work` can answer from memory, so it also runs during an outage.
+   */
+  async run<R>(work: (opened: Opened<T>) => R | Promise<R>, mayBeLocal = false): Promise<R> {
     const opened = await this.opening
     try {
       const isReadable = this.#isLoaded || opened.session.hasWholeTree
+      if (!mayBeLocal || !isReadable) opened.checkEnsemble()
       return await (isReadable ? work(opened) : this.#whenLoaded(opened, work))
     } catch (error) {
       // The libraries cannot use the difference between a write that has left and one that has not.

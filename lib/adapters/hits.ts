@@ -11,7 +11,7 @@ import type { SessionSource } from './place.js'
 import { SharedKeys } from '../recipes/sharing/shared-keys.js'
 
 export interface HitsOptions extends BackendOptions {
-  /** At `maxKeys` or at the limit of memory, the oldest keys are forgotten. Default: a new key gets an error. */
+  /** At `maxKeys` or at the limit of memory, the oldest keys are forgotten. Default: false; true for the result of `open`. */
   readonly evict?: boolean | undefined
 }
 
@@ -40,7 +40,7 @@ export class Hits {
   constructor(session: SessionSource, path: string, options: HitsOptions | undefined) {
     checkOptions(options, ['maxKeys', 'timeout', 'evict'])
     checkBoolean('evict', options?.evict)
-    this.#backend = new Backend(session, path, options, options?.evict)
+    this.#backend = new Backend(session, path, options, options?.evict ?? 'inServices')
   }
 
   /** @param ceiling From this count on, further hits change nothing for the caller. They are answered from memory. */
@@ -52,11 +52,11 @@ export class Hits {
       if (barrier === undefined) return add()
       this.#delayedWindowMs = windowMs
       return barrier.then(() => counted(this.#delayed, own, add))
-    })
+    }, true)
   }
 
   async #add(
-    { session, store }: Opened<number>,
+    { session, store, checkEnsemble }: Opened<number>,
     key: string,
     windowMs: number,
     ceiling: number,
@@ -67,6 +67,7 @@ export class Hits {
     const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
     if (known !== undefined && known.count >= ceiling && !isLowered)
       return { ...known, count: known.count + 1 }
+    checkEnsemble()
     const count = await store.add(key, 1, { ttl: storeTtlOf(windowMs) })
     return { count: Math.max(count, 1), leftMs: windowOf(store, key)?.leftMs ?? 0 }
   }

@@ -15,7 +15,6 @@ const RETRY_MS = 100
 const WARNING_PAUSE_MS = 60_000
 
 export class KeyvCache {
-  readonly #source: SessionSource
   readonly #path: string
   readonly #backend: Backend<unknown>
   readonly #isFresh: boolean
@@ -35,7 +34,6 @@ export class KeyvCache {
   ) {
     this.#backend = new Backend(source, path, options, options.evict)
     void handled(this.#backend.opening.then(({ store }) => (this.#store = store)))
-    this.#source = source
     this.#path = path
     this.#isFresh = options.sync
   }
@@ -96,7 +94,7 @@ export class KeyvCache {
 
   #read<R>(work: (store: Store<unknown>) => R): Promise<R> {
     const run = ({ store }: Opened<unknown>): R => work(store)
-    return this.#isFresh ? this.#backend.runFresh(run) : this.#backend.run(run)
+    return this.#isFresh ? this.#backend.runFresh(run) : this.#backend.run(run, true)
   }
 
   /** Reads the local copy without waiting. A client may have none. */
@@ -141,7 +139,7 @@ export class KeyvCache {
   /** Tries until the outage or the session has ended. */
   async #deleteStale(): Promise<void> {
     this.#isDeleting = true
-    const session = await this.#source
+    const { session } = await this.#backend.opening
     while (this.#stale.size > 0) {
       // After the end of the session, each deletion fails for good.
       await sleep(session, RETRY_MS).catch(() => undefined)

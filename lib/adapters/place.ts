@@ -1,17 +1,42 @@
-/** The first two arguments of every adapter: a session and a path. */
+/** The first two arguments of every adapter: a session and a path, or the result of `open` and a name or a path. */
 import { checkSession } from '../recipes/common/endings.js'
+import { namedPath } from '../recipes/common/named-paths.js'
 import { checkPath } from '../app/api/arguments.js'
 import type { Coordinator } from '../app/session/coordinator.js'
+import { serviceOf } from '../app/session/service.js'
+import type { Service, SharedSource } from '../app/session/service.js'
 
-/** A session, or the promise of `join` in a program that cannot await it first. */
-export type SessionSource = Coordinator | PromiseLike<Coordinator>
+export type Source = Coordinator | SharedSource
 
-export function isPending(source: SessionSource): source is PromiseLike<Coordinator> {
-  return typeof (source as Partial<PromiseLike<Coordinator>> | undefined)?.then === 'function'
+/** A session or the result of `open`. A program that cannot await it first may pass the promise. */
+export type SessionSource = Source | PromiseLike<Source>
+
+export interface Place {
+  readonly session: Coordinator
+  readonly path: string
+  /** Set for the result of `open`. */
+  readonly service: Service | undefined
+}
+
+export function isPending(source: SessionSource): source is PromiseLike<Source> {
+  return typeof (source as Partial<PromiseLike<Source>> | undefined)?.then === 'function'
 }
 
 /** @throws TypeError (`BAD_ARGUMENTS`) if an argument is invalid. */
 export function checkPlace(source: SessionSource, path: string): void {
-  if (!isPending(source)) checkSession(source)
+  if (!isPending(source)) placeOf(source, path)
+  else if (!isName(path)) checkPath(path)
+}
+
+export function placeOf(source: Source, given: string): Place {
+  const service = serviceOf(source)
+  const session = service?.session ?? source
+  const path = service !== undefined && isName(given) ? namedPath('adapters', given) : given
+  checkSession(session)
   checkPath(path)
+  return { session: session as Coordinator, path, service }
+}
+
+function isName(given: unknown): boolean {
+  return typeof given === 'string' && !given.startsWith('/')
 }

@@ -15,12 +15,13 @@ import type { Subscription } from '../recipes/sharing/topic-subscription.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { fromText, toText, TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
-import { isPending } from './place.js'
+import { isPending, placeOf } from './place.js'
 import type { SessionSource } from './place.js'
 import { Outbox } from './socket-outbox.js'
 import { divide, PartJoiner } from './socket-parts.js'
 import type { Part } from './socket-parts.js'
 import { Requests } from './socket-requests.js'
+import type { Service } from '../app/session/service.js'
 
 /** The adapter of one namespace. */
 export interface Receiver {
@@ -51,7 +52,9 @@ const isOld = (uid: string): boolean => !uid.includes('-')
 
 export class SocketServers {
   readonly onError: (error: unknown) => void
+  /** The path or the name, as the program has given it. */
   readonly #path: string
+  #service: Service | undefined
   /** The ids of this server's adapters and requests begin with it. */
   readonly #prefix = `${randomBytes(8).toString('hex')}-`
   readonly #closing = new AbortController()
@@ -71,9 +74,13 @@ export class SocketServers {
   #ids = 0
   #users = 0
 
-  constructor(source: SessionSource, path: string, onError: (error: unknown) => void) {
+  constructor(
+    source: SessionSource,
+    path: string,
+    onError: (error: unknown, service: Service | undefined) => void,
+  ) {
     this.#path = path
-    this.onError = onError
+    this.onError = (error) => onError(error, this.#service)
     void this.#start(source)
   }
 
@@ -148,9 +155,13 @@ export class SocketServers {
   async #start(source: SessionSource): Promise<void> {
     try {
       // A session that is there is used in this turn, because `close` or `drain` may follow in it.
-      const session = isPending(source) ? await source : source
-      const topic = new Topic<string>(session, joinPath(this.#path, 'packets'))
-      const group = new GroupMembership(session, joinPath(this.#path, 'servers'), {
+      const { session, path, service } = placeOf(
+        isPending(source) ? await source : source,
+        this.#path,
+      )
+      this.#service = service
+      const topic = new Topic<string>(session, joinPath(path, 'packets'))
+      const group = new GroupMembership(session, joinPath(path, 'servers'), {
         temporary: true,
       })
       group.on('join', (member) => this.#onMember(member, true))

@@ -3,7 +3,7 @@
 import type { Namespace, Server } from 'socket.io'
 import type * as Peer from 'socket.io-adapter'
 import { codeOf, reasonOf } from '../core/base/kind.js'
-import { badArguments, checkOptions, describe } from '../app/api/arguments.js'
+import { checkFunction, checkOptions } from '../app/api/arguments.js'
 import { warn } from '../app/api/warning.js'
 import { isExpected } from '../recipes/common/endings.js'
 import { checkPlace } from './place.js'
@@ -13,11 +13,12 @@ import { loadPeer } from './peer.js'
 import type { Foreign } from './peer.js'
 import { SharedNamespace } from './socket-namespace.js'
 import { SocketServers } from './socket-servers.js'
+import type { Service } from '../app/session/service.js'
 
 export interface AdapterOptions {
   /**
    * Called if a message could not be sent, if this server has missed some, or if a listener for `serverSideEmit` has
-   * thrown. Default: `process.emitWarning`.
+   * thrown. Default: the `onError` of `open`, or a warning.
    */
   readonly onError?: ((error: unknown) => void) | undefined
 }
@@ -84,13 +85,14 @@ const { Adapter, SessionAwareAdapter } = loadPeer('socket.io', 'socket.io-adapte
 const PlainAdapter = extend(Adapter)
 const RecoveringAdapter = extend(SessionAwareAdapter)
 
-/** Without a session each message fails in the same way. One warning is enough for them. */
-function warner(path: string): (error: unknown) => void {
+/** Without a session each message fails in the same way. One report is enough for them. */
+function reporter(path: string): (error: unknown, service: Service | undefined) => void {
   let last: unknown
-  return (error) => {
+  return (error, service) => {
     const isEnd = isExpected(undefined, undefined, error)
     if (error === last || (isEnd && codeOf(error) === codeOf(last))) return
     last = error
+    if (service !== undefined) return service.report(error, { kind: 'adapter', name: path })
     const loss = isEnd ? ' drops its messages for other servers' : ''
     warn(`the socket.io adapter at ${path}${loss}: ${reasonOf(error)}`)
   }
@@ -108,9 +110,9 @@ export function createAdapter(
 ): (namespace: Foreign) => Foreign {
   checkPlace(session, path)
   checkOptions(options, ['onError'])
-  const onError = options?.onError ?? warner(path)
-  if (typeof onError !== 'function')
-    throw badArguments(`option 'onError' must be a function, not ${describe(onError)}`)
+  const given = options?.onError ?? undefined
+  if (given !== undefined) checkFunction("option 'onError'", given)
+  const onError = given === undefined ? reporter(path) : (error: unknown) => given(error)
   const connections = new WeakMap<Server, SocketServers>()
   // socket.io calls it with `new`, which an arrow function refuses.
   return function (namespace: Namespace) {

@@ -13,8 +13,11 @@ import {
 export interface WorkersOptions {
   /** The number of processes. Default: `size`. The first start of an ensemble needs `size` processes in total. */
   readonly workers?: number | undefined
-  /** The directory that the program joins. The program gets its absolute path in `VIVARIUM_DIR`. */
-  readonly dir: string
+  /**
+   * The directory that the program joins. The program gets its absolute path in `VIVARIUM_DIR`. Leave it out for a program that
+   * calls `open`, and whose variables decide.
+   */
+  readonly dir?: string | undefined
   /** The number of voters, as in `join`. Default: 1. The program gets it in `VIVARIUM_SIZE`. */
   readonly size?: number | undefined
   /** The program that each worker runs: a path or a `file:` URL. Each new process reads the file again. */
@@ -101,8 +104,8 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
       execArgv: checkWords('execArgv', given.execArgv ?? withoutInlineCode(process.execArgv)),
       env: {
         ...checkEnv(given.env ?? {}),
-        VIVARIUM_DIR: resolve(checkText('dir', given.dir)),
-        VIVARIUM_SIZE: String(size),
+        ...(given.dir !== undefined && { VIVARIUM_DIR: resolve(checkText('dir', given.dir)) }),
+        ...((given.dir ?? given.size) !== undefined && { VIVARIUM_SIZE: String(size) }),
       },
       stopMs: Number(stopMs),
     },

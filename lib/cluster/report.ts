@@ -14,7 +14,7 @@ export interface Report {
   readonly votes: readonly number[]
   /** True if the ensemble's leader is in this process. */
   readonly leads: boolean
-  /** True if the replica is in sync with an established leader, or is that leader. */
+  /** True if the replica is in sync with an established leader, or is that leader. Also true for a connected client. */
   readonly inSync: boolean
   /** The number of voters of the ensemble. */
   readonly voters: number

@@ -7,14 +7,21 @@ import type { Session } from '../app/session/session.js'
 import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
 import { messageOf, NO_REPLICA, reportOf } from './report.js'
+import type { Coordinator } from '../app/session/coordinator.js'
 
 /** After SIGTERM, the worker waits at most this long for its pending writes. */
 const SETTLE_MS_MAX = 2000
+
+/** The message of `vivarium:client`: `open` has made this process a client. */
+export interface ClientMessage {
+  readonly session: Coordinator
+}
 
 export class WorkerReporter {
   readonly #worker: Worker
   readonly #drainMs: number
   #sessions: Session[] = []
+  #clients: Coordinator[] = []
   #failure: string | undefined
   #serves: true | undefined
   #reported = JSON.stringify(messageOf(NO_REPLICA))
@@ -40,6 +47,11 @@ export class WorkerReporter {
     this.report()
   }
 
+  connected({ session }: ClientMessage): void {
+    this.#clients.push(session)
+    this.report()
+  }
+
   readonly #onQuorum = (): void => this.report()
 
   /** The program has called `ready`. */
@@ -51,7 +63,11 @@ export class WorkerReporter {
   report(): void {
     this.#sessions = this.#sessions.filter(({ state }) => state !== 'closed' && state !== 'failed')
     const newest = this.#sessions.at(-1)
-    const report = newest === undefined ? NO_REPLICA : reportOf(newest.replica.status())
+    this.#clients = this.#clients.filter(({ endReason }) => endReason === undefined)
+    const report =
+      newest === undefined
+        ? { ...NO_REPLICA, inSync: this.#clients.at(-1)?.state === 'connected' }
+        : reportOf(newest.replica.status())
     const message = messageOf({ ...report, failure: this.#failure, serves: this.#serves })
     const text = JSON.stringify(message)
     if (text === this.#reported || !process.connected) return
@@ -82,12 +98,13 @@ export class WorkerReporter {
    * resumes, its jobs are drained meanwhile.
    *
    * Sessions are not closed, because the program would get errors from them. They end with the process, which the other
-   * members notice at once.
+   * members notice at once. Nobody would notice the end of a client, so its session is closed last.
    */
   async #leave(): Promise<void> {
     const disconnected = once(this.#worker, 'disconnect')
     this.#worker.disconnect()
-    const drained = this.#sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
+    const sessions = [...this.#sessions, ...this.#clients]
+    const drained = sessions.filter(({ resumes }) => resumes).map(({ jobs }) => jobs.all)
     // This drain is never over, so that no call of the program rejects.
     for (const jobs of drained) jobs.drain(new Promise(() => undefined))
     let hasJobs = true
@@ -99,10 +116,12 @@ export class WorkerReporter {
       )
     }
     // The end is orderly, so a queue must not count it as a death.
-    for (const { jobs } of this.#sessions) jobs.all.close()
+    for (const { jobs } of sessions) jobs.all.close()
     // A sync settles after all earlier requests of its session.
     const connected = this.#sessions.filter(({ state }) => state === 'connected')
-    await within(SETTLE_MS_MAX, Promise.allSettled(connected.map((session) => session.sync())))
+    const syncs = connected.map((session) => session.sync())
+    const closings = this.#clients.map((client) => client.close())
+    await within(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
     process.off('SIGTERM', this.onTerminate)
     process.kill(process.pid, 'SIGTERM')
   }

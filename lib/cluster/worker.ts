@@ -9,6 +9,7 @@ import { subscribe } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
 import { setInterval } from '../shell/time/real-time.js'
 import { WorkerReporter } from './worker-reporter.js'
+import type { ClientMessage } from './worker-reporter.js'
 
 /** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */
 const REPORT_MS = 200
@@ -19,6 +20,7 @@ if (cluster.worker !== undefined) {
   const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
   const reporter = new WorkerReporter(cluster.worker, drainMs)
   subscribe('vivarium:replica', (message) => reporter.joined(message as ReplicaMessage))
+  subscribe('vivarium:client', (message) => reporter.connected(message as ClientMessage))
   subscribe('vivarium:ready', () => reporter.serves())
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', reporter.onTerminate)

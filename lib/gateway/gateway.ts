@@ -4,7 +4,7 @@ import cluster from 'node:cluster'
 import { createServer } from 'node:net'
 import type { AddressInfo, Server, Socket } from 'node:net'
 import { countGateway } from '../app/view/gateway-count.js'
-import type { ReplicaHandle } from '../app/session/session.js'
+import type { ReplicaHandle, Session } from '../app/session/session.js'
 import type { Clock, TimerHandle } from '../app/session/port.js'
 import { remoteSessions } from '../app/view/gateway-sessions.js'
 import type { RemoteSessions } from '../app/view/gateway-port.js'
@@ -21,6 +21,9 @@ import { checkOptions } from './options.js'
 import type { CheckedOptions, GatewayOptions } from './options.js'
 import { snapshotOf } from './report.js'
 import type { ConnectionReport, GatewayReport } from './report.js'
+import { badArguments } from '../app/api/arguments.js'
+import { serviceOf } from '../app/session/service.js'
+import type { SharedSource } from '../app/session/service.js'
 
 const log = createDebug('vivarium:gateway')
 
@@ -268,10 +271,29 @@ function withSharingHint(error: NodeJS.ErrnoException): Error {
  * Serves ZooKeeper's client protocol for a replica of this process. Resolves when the gateway listens, by default on
  * loopback. The caller must close the gateway first and then the replica.
  *
+ * With the result of `open`, the workers of `node:cluster` share the port by default, and the gateway closes with it.
+ *
  * @throws TypeError (`BAD_ARGUMENTS`) for wrong arguments.
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  */
-export async function serve(replica: ReplicaHandle, options?: GatewayOptions): Promise<Gateway> {
+export async function serve(
+  from: ReplicaHandle | SharedSource,
+  options?: GatewayOptions,
+): Promise<Gateway> {
+  const session = serviceOf(from)?.session
+  if (session === undefined) return serveReplica(from as ReplicaHandle, options)
+  if (!session.hasWholeTree)
+    throw badArguments('a gateway needs a replica, but open has made this process a client')
+  checkOptions(options)
+  const { replica } = session as Session
+  const gateway = await serveReplica(replica, { ...options, sharePort: options?.sharePort ?? true })
+  const closeAtEnd = (): void => void (session.endReason && gateway.close())
+  session.on('lapse', closeAtEnd).on('state', closeAtEnd)
+  closeAtEnd()
+  return gateway
+}
+
+async function serveReplica(replica: ReplicaHandle, options?: GatewayOptions): Promise<Gateway> {
   const sessions = remoteSessions(replica)
   const uncount = countGateway(replica)
   try {

@@ -26,9 +26,15 @@ function loadedWith(entry: string, withDynamic: boolean): string[] {
 
 const lib = rootPath('dist/lib')
 
-test('importing and using vivarium loads nothing of gateway, command line, recipes, cluster or testing', (t) => {
-  const files = loadedWith(resolve(lib, 'index.js'), true)
-  t.true(files.includes('app/join/join.js'))
+test('importing vivarium and calling join loads nothing of gateway, command line, recipes, cluster or testing', (t) => {
+  const files = [
+    ...loadedWith(resolve(lib, 'index.js'), false),
+    ...loadedWith(resolve(lib, 'app/join/join.js'), true),
+  ]
+  t.deepEqual(
+    files.filter((file) => /^(open|client)\//.test(file)),
+    ['open/open.js'],
+  )
   t.true(files.includes('shell/thread/replica-thread.js'))
   t.deepEqual(
     files.filter((file) => /^(gateway|cli|recipes|cluster|testing)\//.test(file)),

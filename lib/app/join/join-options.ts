@@ -84,7 +84,7 @@ export interface JoinOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const NAMES: readonly string[] = [
+export const JOIN_OPTIONS: readonly string[] = [
   'dir',
   'size',
   'id',
@@ -136,7 +136,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
   if (typeof options !== 'object' || options === null) {
     throw badArguments(`join needs an options object, not ${describe(options)}`)
   }
-  checkOptions(options, NAMES)
+  checkOptions(options, JOIN_OPTIONS)
   const given: Given = options
   if (typeof given.dir !== 'string' || given.dir === '' || given.dir.includes('\0')) {
     throw badArguments(`option 'dir' must be a path, not ${describe(given.dir)}`)
@@ -280,7 +280,7 @@ export function isAttaching(options: unknown): options is GivenToAttach {
 export function checkAttachOptions(options: GivenToAttach): CheckedAttach {
   for (const [name, value] of Object.entries(options)) {
     if (value === undefined || ATTACH_NAMES.includes(name)) continue
-    const isKnown = NAMES.includes(name)
+    const isKnown = JOIN_OPTIONS.includes(name)
     throw badArguments(
       isKnown
         ? `option '${name}' is for starting a replica, but 'port' attaches to one that is running`

@@ -154,16 +154,16 @@ export class SharedRequest {
   }
 }
 
+export function timeoutError(path: string, timeoutMs: number): Error {
+  return new DOMException(`a call to ${path} got no answer within ${timeoutMs} ms`, 'TimeoutError')
+}
+
 /** @returns The function that stops the timer. */
 function startTimer(
   { session: { clock }, path }: Place,
   timeoutMs: number,
   fire: (error: Error) => void,
 ): () => void {
-  const timer = clock.setTimer(Math.ceil(timeoutMs), () =>
-    fire(
-      new DOMException(`a call to ${path} got no answer within ${timeoutMs} ms`, 'TimeoutError'),
-    ),
-  )
+  const timer = clock.setTimer(Math.ceil(timeoutMs), () => fire(timeoutError(path, timeoutMs)))
   return () => clock.clearTimer(timer)
 }

@@ -9,7 +9,7 @@
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import { badArguments, checkOptions, describe } from '../../app/api/arguments.js'
+import { badArguments, checkFunction, checkOptions, describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -103,25 +103,36 @@ export function schedule<S extends Coordinator = DefaultSession>(
   options?: ScheduleOptions<S>,
 ): Promise<never> {
   return endless(session, `the schedule ${describe(name)}`, options?.signal, async (stop) => {
-    checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
-    const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
-    checkJob("a schedule's name", name, job)
-    if (missed !== 'once' && missed !== 'skip') {
-      throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
-    }
-    if (typeof onError !== 'function') {
-      throw badArguments(`option 'onError' must be a function, not ${describe(onError)}`)
-    }
-    const cron = new Cron(expression, timeZone, session.clock.wall())
+    const checked = checkSchedule(session, name, expression, job, options)
+    const { cron } = checked
     for (const warning of cron.warnings) warn(`the schedule ${describe(name)}: ${warning}`)
     const path = `/schedules/${name}`
-    const plan = { path, cron, job, missed, onError, signal } as Plan
+    const plan = { path, ...checked }
     if (!session.hasWholeTree) await createState(session, path, stop)
     return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
       stop,
       resume: true,
     })
   })
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if an argument of `schedule` is invalid. */
+export function checkSchedule<S extends Coordinator>(
+  session: S,
+  name: string,
+  expression: string,
+  job: ScheduledJob<S>,
+  options: ScheduleOptions<S> | undefined,
+): Omit<Plan, 'path'> {
+  checkOptions(options, ['signal', 'timeZone', 'missed', 'onError'])
+  const { signal, timeZone = 'UTC', missed = 'once', onError = warnOfFailure } = options ?? {}
+  checkJob("a schedule's name", name, job)
+  if (missed !== 'once' && missed !== 'skip') {
+    throw badArguments(`option 'missed' must be 'once' or 'skip', not ${describe(missed)}`)
+  }
+  checkFunction("option 'onError'", onError)
+  const cron = new Cron(expression, timeZone, session.clock.wall())
+  return { cron, job, missed, onError, signal } as Omit<Plan, 'path'>
 }
 
 /** The election would create the znode as a container. Apache ZooKeeper deletes an empty one, although it has data. */

@@ -85,13 +85,17 @@ export function shards<S extends Coordinator = DefaultSession>(
 ): Promise<never> {
   return endless(session, `the shards ${describe(name)}`, options?.signal, async (stop) => {
     checkOptions(options, ['signal'])
-    checkJob('the name of shards', name, job)
-    if (!Number.isInteger(count) || count < 1 || count > SHARDS_MAX) {
-      const expected = `an integer from 1 to ${SHARDS_MAX}`
-      throw badArguments(`the number of shards must be ${expected}, not ${describe(count)}`)
-    }
+    checkShards(name, count, job)
     return start(session, `/shards/${name}`, count, job as ShardJob<Coordinator>, stop)
   })
+}
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if an argument of `shards` is invalid. */
+export function checkShards(name: string, count: number, job: unknown): void {
+  checkJob('the name of shards', name, job)
+  if (Number.isInteger(count) && count >= 1 && count <= SHARDS_MAX) return
+  const expected = `an integer from 1 to ${SHARDS_MAX}`
+  throw badArguments(`the number of shards must be ${expected}, not ${describe(count)}`)
 }
 
 async function start(

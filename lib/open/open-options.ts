@@ -1,0 +1,120 @@
+/** The options of `open`, and how they and the variables together choose a deployment. */
+import { badArguments, checkFunction, checkOptions, describe } from '../app/api/arguments.js'
+import { JOIN_OPTIONS } from '../app/join/join-options.js'
+import type { AttachOptions, JoinOptions } from '../app/join/join-options.js'
+import { isCoordinator } from '../app/session/coordinator.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import type { ErrorContext } from '../app/session/service.js'
+import type { ConnectOptions } from '../client/index.js'
+import { checkTimeout } from '../recipes/common/timeouts.js'
+import type { Variables } from './variables.js'
+
+/** A death is known at once on one machine. So a long timeout costs little there, and bears a job that blocks for 20 s. */
+const ONE_MACHINE_SESSION_TIMEOUT_MS = 30_000
+const DIR = './data'
+
+export interface OpenOptions
+  extends
+    Partial<Omit<JoinOptions, 'tls' | 'resume' | 'sessionTimeout'>>,
+    Partial<Pick<AttachOptions, 'port'>>,
+    Pick<ConnectOptions, 'auth' | 'tls' | 'maxRequestBytes'> {
+  /** `host:port,host:port/chroot` of gateways or of Apache ZooKeeper. The process then is a client, and needs no directory. */
+  readonly connect?: string | undefined
+  /** A session to use instead of opening one. Open it with `resume: true`. `close` and `drain` end it. */
+  readonly session?: Coordinator | undefined
+  /** In ms. Default: 30,000 for the processes of one directory, and otherwise 10,000. */
+  readonly sessionTimeout?: number | undefined
+  /** The ms after which a call rejects that the ensemble has not answered. Default: 5,000. */
+  readonly timeout?: number | undefined
+  /** Gets each error of background work. Default: a `VivariumWarning`. */
+  readonly onError?: ((error: unknown, context: ErrorContext) => unknown) | undefined
+  /** The session always resumes. */
+  readonly resume?: true | undefined
+}
+
+export type Deployment =
+  | { readonly kind: 'session'; readonly session: Coordinator }
+  | { readonly kind: 'client'; readonly servers: string; readonly options: ConnectOptions }
+  | { readonly kind: 'replica'; readonly options: JoinOptions }
+  | { readonly kind: 'thread'; readonly options: AttachOptions }
+
+const OWN = ['timeout', 'onError', 'resume']
+/** These make the process a replica. Its other options have no effect in a client, so that one program can be both. */
+const OF_REPLICAS = ['dir', 'size', 'id', 'listen', 'peers', 'observer', 'port'] as const
+const NAMES = [...JOIN_OPTIONS, ...OWN, 'port', 'connect', 'session', 'auth', 'maxRequestBytes']
+
+export function checkOpenOptions(options: OpenOptions): void {
+  if (isCoordinator(options)) throw badArguments('open takes a session as an option: { session }')
+  checkOptions(options, NAMES)
+  checkTimeout(options.timeout)
+  if (options.onError !== undefined) checkFunction("option 'onError'", options.onError)
+  if (options.resume !== undefined && options.resume !== true)
+    throw badArguments(`option 'resume' of open must be true, not ${describe(options.resume)}`)
+}
+
+export function deploymentOf(options: OpenOptions, variables: Variables): Deployment {
+  const { session, connect, auth, maxRequestBytes, timeout: _, onError: __, ...others } = options
+  if (session !== undefined) return withSession(session, options)
+  const replicaOption = OF_REPLICAS.find((name) => options[name] !== undefined)
+  const servers = connect ?? variables.connect()
+  if (servers === undefined) {
+    const common = { ...others, resume: true }
+    if (options.port !== undefined) return { kind: 'thread', options: common as AttachOptions }
+    return { kind: 'replica', options: replicaOptionsOf(common as Partial<JoinOptions>, variables) }
+  }
+  const variable = connect === undefined ? variables.ofReplicas() : undefined
+  if (replicaOption !== undefined || variable !== undefined) {
+    const one = connect === undefined ? 'VIVARIUM_CONNECT' : "option 'connect'"
+    const other = replicaOption === undefined ? variable : `option '${replicaOption}'`
+    throw badArguments(
+      `${one} makes this process a client, but ${other} makes it a replica. Leave out one of them`,
+    )
+  }
+  const { sessionTimeout, signal, tls = variables.clientTls() } = options
+  const given = { sessionTimeout, signal, tls, auth: auth ?? variables.auth(), maxRequestBytes }
+  return { kind: 'client', servers, options: { ...given, resume: true } }
+}
+
+function withSession(session: Coordinator, options: OpenOptions): Deployment {
+  if (!isCoordinator(session))
+    throw badArguments(`option 'session' must be a session, not ${describe(session)}`)
+  for (const [name, value] of Object.entries(options)) {
+    if (value !== undefined && name !== 'session' && !OWN.includes(name))
+      throw badArguments(`option '${name}' is for opening a session, but option 'session' has one`)
+  }
+  return { kind: 'session', session }
+}
+
+function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): JoinOptions {
+  const {
+    dir = variables.dir() ?? DIR,
+    secret = variables.secret(),
+    tls = variables.memberTls(),
+    peers = variables.peers(),
+    id = variables.id(),
+    listen = variables.listen(),
+    size = variables.size(),
+  } = options
+  const common = { ...options, dir, secret, tls }
+  const source = (name: string): string => variables.sourceOf(name)
+  if (peers === undefined) {
+    const lone = id === undefined ? listen && 'listen' : 'id'
+    if (lone) throw badArguments(`${source(lone)} is for listed members, and needs VIVARIUM_PEERS`)
+    const { sessionTimeout = ONE_MACHINE_SESSION_TIMEOUT_MS } = options
+    return { ...common, size, sessionTimeout }
+  }
+  if (id === undefined)
+    throw badArguments(`${source('peers')} needs the id of this member in VIVARIUM_ID`)
+  // `startWorkers` sets VIVARIUM_SIZE to 1 for listed members too.
+  if (options.size !== undefined || (size ?? 1) !== 1)
+    throw badArguments(
+      `${source('size')} is for one directory, but ${source('peers')} lists members`,
+    )
+  const own = listen ?? peers?.[id]
+  if (options.observer !== true && peers?.[id] === undefined)
+    throw badArguments(
+      `${source('id')} is ${describe(id)}, but ${source('peers')} has no such member`,
+    )
+  const { strictAddresses = true } = options
+  return { ...common, id, peers, listen: own, strictAddresses }
+}

@@ -1,0 +1,140 @@
+/** The rules that all objects of one `open` share: how long a call may take, and where errors go. */
+import { escaped } from '../core/base/brief.js'
+import { explain } from '../core/base/explanation.js'
+import { codeOf, isError } from '../core/base/kind.js'
+import { checkSignal, describe } from '../app/api/arguments.js'
+import { attempt, handled } from '../app/api/deferred.js'
+import { warn } from '../app/api/warning.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import type { TimerHandle } from '../app/session/port.js'
+import type { ErrorContext, Service } from '../app/session/service.js'
+import { isExpected } from '../recipes/common/endings.js'
+import { checkTimeout, checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
+import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import type { OpenOptions } from './open-options.js'
+
+const TIMEOUT_MS = 5000
+
+interface Settings extends Pick<OpenOptions, 'timeout' | 'onError'> {
+  /** The directory or the connect string. */
+  readonly name: string
+  readonly token: string | undefined
+}
+
+export class OpenService implements Service {
+  readonly session: Coordinator
+  readonly timeoutMs: number
+  readonly token: string | undefined
+  readonly #onError: NonNullable<OpenOptions['onError']>
+  readonly #context: ErrorContext
+  readonly #onOutage = new Set<(error: Error) => void>()
+  /** Since when the session has been suspended, by the monotonic clock. */
+  #awaySince: number | undefined
+  #timer: TimerHandle
+
+  constructor(session: Coordinator, { name, timeout, onError, token }: Settings) {
+    this.session = session
+    this.timeoutMs = timeout ?? TIMEOUT_MS
+    this.token = token
+    this.#onError = onError ?? warnOf
+    this.#context = { kind: 'session', name }
+    session.on('state', this.#onState)
+    this.#onState(session.state)
+  }
+
+  checkEnsemble(path: string, timeoutMs: number): void {
+    if (this.#awaySince === undefined) return
+    const awayMs = this.session.clock.mono() - this.#awaySince
+    if (awayMs >= timeoutMs) throw outageError(awayMs, `a call to ${path} was not sent`)
+  }
+
+  /** Calls `listener` when the ensemble has been away for the timeout. Returns the function that removes it. */
+  onOutage(listener: (error: Error) => void): () => void {
+    this.#onOutage.add(listener)
+    return () => this.#onOutage.delete(listener)
+  }
+
+  report(error: unknown, context: ErrorContext): void {
+    attempt(async () => this.#onError(error, context)).catch((thrown: unknown) => {
+      warnOf(error, context)
+      warn(`the option 'onError' of open has thrown: ${explain(thrown)}`)
+    })
+  }
+
+  /** Calls a function of the program, and reports its error. Never rejects. */
+  async guard(context: ErrorContext, run: () => unknown): Promise<void> {
+    try {
+      await run()
+    } catch (error) {
+      this.report(error, context)
+    }
+  }
+
+  /**
+   * Makes a call of a recipe that has the option `timeout`. A timeout, an abort and the end of the session cause no unhandled
+   * rejection.
+   */
+  call<Options extends TimeoutOptions, T>(
+    path: string,
+    options: Options | undefined,
+    run: (options: Options) => Promise<T>,
+  ): Promise<T> {
+    const result = attempt(() => {
+      const timeout = options?.timeout ?? this.timeoutMs
+      checkTimeout(timeout)
+      checkSignal(options?.signal)
+      this.checkEnsemble(path, timeout)
+      // The recipe refuses options that are no object.
+      const isObject = options === undefined || (typeof options === 'object' && options !== null)
+      return run(isObject ? ({ ...options, timeout } as Options) : options)
+    }).catch((error: unknown) => {
+      if (isLate(error) || isExpected(this.session, options?.signal, error)) void handled(result)
+      throw error
+    })
+    return result
+  }
+
+  /** Like `call`, for one that has only the option `signal`. */
+  callWithSignal<T>(
+    path: string,
+    options: TimeoutOptions | undefined,
+    run: (signal: AbortSignal | undefined) => Promise<T>,
+  ): Promise<T> {
+    return this.call(path, options, (limits) => {
+      checkTimeoutOptions(limits)
+      return withTimeout({ session: this.session, path }, limits, run)
+    })
+  }
+
+  readonly #onState = (state: Coordinator['state'], error?: Error): void => {
+    const { clock } = this.session
+    if (this.#timer !== undefined) clock.clearTimer(this.#timer)
+    this.#timer = undefined
+    this.#awaySince = state === 'suspended' ? clock.mono() : undefined
+    if (error !== undefined) this.report(error, this.#context)
+    if (state === 'suspended' && this.timeoutMs !== Infinity)
+      this.#timer = clock.setTimer(Math.ceil(this.timeoutMs), () => this.#beginOutage())
+  }
+
+  #beginOutage(): void {
+    const error = outageError(this.timeoutMs, 'calls fail until it is back')
+    for (const listener of this.#onOutage) listener(error)
+    this.report(error, this.#context)
+  }
+}
+
+function outageError(awayMs: number, result: string): Error {
+  const message = `the ensemble has not answered for ${Math.round(awayMs)} ms, so ${result}`
+  return new DOMException(message, 'TimeoutError')
+}
+
+function isLate(error: unknown): boolean {
+  return codeOf(error) === 'OUTCOME_UNKNOWN' || (isError(error) && error.name === 'TimeoutError')
+}
+
+function warnOf(error: unknown, { kind, name }: ErrorContext): void {
+  if (kind === 'session') return warn(explain(error))
+  const [, place] = /^\s+(at .*)$/m.exec((isError(error) && error.stack) || '') ?? []
+  const where = place === undefined ? '' : ` (${escaped(place)})`
+  warn(`an error in the ${kind} ${describe(name)}: ${explain(error)}${where}`)
+}

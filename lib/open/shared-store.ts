@@ -1,0 +1,107 @@
+/** A `Store` whose reads are asynchronous. So they show all earlier writes, and are the same on replicas and on clients. */
+import { checkFunction } from '../app/api/arguments.js'
+import type { ErrorContext } from '../app/session/service.js'
+import { namedPath } from '../recipes/common/named-paths.js'
+import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { Store } from '../recipes/sharing/store.js'
+import type {
+  StoreChange,
+  StoreDeleteOptions,
+  StoreEntry,
+  StoreOptions,
+  StoreSetOptions,
+  StoreWriteOptions,
+} from '../recipes/sharing/store.js'
+import { stoppable } from './background.js'
+import type { Running } from './background.js'
+import type { Check } from './named-objects.js'
+import type { OpenService } from './open-service.js'
+import type { ValidateOptions } from './validation.js'
+
+export interface SharedStoreOptions<T = unknown>
+  extends Pick<StoreOptions, 'ttl' | 'maxKeys' | 'evict'>, ValidateOptions<T> {}
+
+export class SharedStore<T = unknown> {
+  readonly path: string
+  readonly #service: OpenService
+  readonly #context: ErrorContext
+  readonly #store: Store<T>
+
+  /** Called only by `Shared`. */
+  constructor(service: OpenService, name: string, options: SharedStoreOptions<T>, check: Check<T>) {
+    this.path = namedPath('stores', name)
+    this.#service = service
+    this.#context = { kind: 'store', name }
+    const validate = options.validate && check
+    this.#store = new Store(service.session, this.path, { ...options, validate })
+    this.#store.on('invalid', (error) => service.report(error, this.#context))
+  }
+
+  /** A JSON value is deeply frozen. */
+  get(key: string, options?: TimeoutOptions): Promise<T | undefined> {
+    return this.#read(options, (store) => store.get(key))
+  }
+
+  has(key: string, options?: TimeoutOptions): Promise<boolean> {
+    return this.#read(options, (store) => store.has(key))
+  }
+
+  /** Like `get`, with the version and the remaining time to live. */
+  entry(key: string, options?: TimeoutOptions): Promise<StoreEntry<T> | undefined> {
+    return this.#read(options, (store) => store.entry(key))
+  }
+
+  keys(options?: TimeoutOptions): Promise<string[]> {
+    return this.#read(options, (store) => [...store.keys()])
+  }
+
+  entries(options?: TimeoutOptions): Promise<[string, T][]> {
+    return this.#read(options, (store) => [...store.entries()])
+  }
+
+  /** @returns false if `ifAbsent` or `ifVersion` has prevented the write. */
+  set(key: string, value: T, options?: StoreSetOptions): Promise<boolean> {
+    return this.#service.call(this.path, options, (given) => this.#store.set(key, value, given))
+  }
+
+  /** Adds an integer to the key's number, and resolves with the sum. */
+  add(key: string, n = 1, options?: StoreWriteOptions): Promise<number> {
+    return this.#service.call(this.path, options, (given) => this.#store.add(key, n, given))
+  }
+
+  /** Replaces the value by the result of `change`; `undefined` deletes the key. `change` may run more than once. */
+  update<Next extends T | undefined>(
+    key: string,
+    change: (value: T | undefined) => Next | PromiseLike<Next>,
+    options?: StoreWriteOptions,
+  ): Promise<Next> {
+    return this.#service.call(this.path, options, (given) => this.#store.update(key, change, given))
+  }
+
+  /** Lets the key's time to live begin anew. Resolves with false if the key is absent. */
+  touch(key: string, options?: StoreWriteOptions): Promise<boolean> {
+    return this.#service.call(this.path, options, (given) => this.#store.touch(key, given))
+  }
+
+  /** @returns false if the key was absent, or `ifVersion` has prevented the deletion. */
+  delete(key: string, options?: StoreDeleteOptions): Promise<boolean> {
+    return this.#service.call(this.path, options, (given) => this.#store.delete(key, given))
+  }
+
+  clear(options?: TimeoutOptions): Promise<void> {
+    return this.#service.call(this.path, options, (given) => this.#store.clear(given))
+  }
+
+  /** Calls `listener` for the writes of all processes, in their order, and after an expiry of a key. */
+  onChange(listener: (change: StoreChange<T>) => unknown): Running {
+    checkFunction('a listener', listener)
+    const guarded = (change: StoreChange<T>): void =>
+      void this.#service.guard(this.#context, () => listener(change))
+    this.#store.on('change', guarded)
+    return stoppable(() => this.#store.off('change', guarded))
+  }
+
+  #read<R>(options: TimeoutOptions | undefined, read: (store: Store<T>) => R): Promise<R> {
+    return this.#service.call(this.path, options, (given) => this.#store.ready(given).then(read))
+  }
+}

@@ -1,0 +1,179 @@
+/** The result of `open`: the recipes by name, with the defaults of a service. */
+import { checkFunction, checkOptions, checkRequestOptions } from '../app/api/arguments.js'
+import type { RequestOptions } from '../app/api/arguments.js'
+import { attempt } from '../app/api/deferred.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import type { DrainOptions } from '../app/session/drain.js'
+import { SERVICE } from '../app/session/service.js'
+import type { CloseOptions } from '../app/session/session-chain.js'
+import { namedPath, znodeNameOf } from '../recipes/common/named-paths.js'
+import type { LockHandle } from '../recipes/common/ownership.js'
+import { checkSchedule, schedule } from '../recipes/jobs/schedule.js'
+import type { ScheduledJob, ScheduleOptions } from '../recipes/jobs/schedule.js'
+import { checkShards, shards } from '../recipes/jobs/shards.js'
+import type { ShardJob } from '../recipes/jobs/shards.js'
+import { singleton } from '../recipes/jobs/singleton.js'
+import type { SingletonJob } from '../recipes/jobs/singleton.js'
+import { inBackground, repeat, reportingAfterAbort, untilAborted } from './background.js'
+import type { Running } from './background.js'
+import { NamedObjects } from './named-objects.js'
+import type { OpenService } from './open-service.js'
+import { SharedLimit } from './shared-limit.js'
+import type { SharedLimitOptions } from './shared-limit.js'
+import { withLock } from './shared-lock.js'
+import { SharedQueue } from './shared-queue.js'
+import { SharedSettings } from './shared-settings.js'
+import type { SettingsOptions } from './shared-settings.js'
+import { SharedStore } from './shared-store.js'
+import type { SharedStoreOptions } from './shared-store.js'
+import { SharedTopic } from './shared-topic.js'
+import type { ValidateOptions } from './validation.js'
+
+/**
+ * A name is any string of up to 1,024 characters. The same name gives the same object, until a call passes other options. A
+ * call without options keeps those that the name has.
+ */
+export class Shared<S extends Coordinator = Coordinator> {
+  /** The session, for the znode API and for the classes of `vivarium/recipes`. */
+  readonly zk: S
+  readonly #service: OpenService
+  readonly #queues: NamedObjects<ValidateOptions<unknown>, SharedQueue>
+  readonly #stores: NamedObjects<SharedStoreOptions, SharedStore>
+  readonly #topics: NamedObjects<ValidateOptions<unknown>, SharedTopic>
+  readonly #limits: NamedObjects<SharedLimitOptions, SharedLimit>
+  readonly #settings: NamedObjects<SettingsOptions<unknown>, SharedSettings>
+
+  /** Called only by `open`. */
+  constructor(service: OpenService) {
+    this.zk = service.session as S
+    this.#service = service
+    Object.defineProperty(this, SERVICE, { value: service })
+    this.#queues = new NamedObjects(['validate'], (name, _, check) => ({
+      object: new SharedQueue(service, name, check),
+    }))
+    this.#stores = new NamedObjects(
+      ['ttl', 'maxKeys', 'evict', 'validate'],
+      (name, options, check) => ({
+        object: new SharedStore(service, name, options ?? {}, check),
+      }),
+    )
+    this.#topics = new NamedObjects(['validate'], (name, options, check) => ({
+      object: new SharedTopic(service, name, options?.validate && check),
+    }))
+    this.#limits = new NamedObjects(['limit', 'interval', 'evict'], (name, options) => ({
+      object: new SharedLimit(service, name, options),
+    }))
+    this.#settings = new NamedObjects(['initial', 'validate'], (name, options, check) =>
+      SharedSettings.make(service, name, options?.initial, check),
+    )
+  }
+
+  /** Background work with retries. */
+  queue<T = unknown>(name: string, options?: ValidateOptions<T>): SharedQueue<T> {
+    return this.#queues.get(name, options) as SharedQueue<T>
+  }
+
+  /** A map with expiry. */
+  store<T = unknown>(name: string, options?: SharedStoreOptions<T>): SharedStore<T> {
+    return this.#stores.get(name, options) as SharedStore<T>
+  }
+
+  /** Messages to all processes. */
+  topic<T = unknown>(name: string, options?: ValidateOptions<T>): SharedTopic<T> {
+    return this.#topics.get(name, options) as SharedTopic<T>
+  }
+
+  /** A limit for each key. The first call for a name needs the options. */
+  limit(name: string, options?: SharedLimitOptions): SharedLimit {
+    return this.#limits.get(name, options)
+  }
+
+  /**
+   * One value that every process has in its memory. The first call for a name needs the options.
+   *
+   * @throws ZooKeeperError `BAD_DATA` if the stored value is invalid.
+   */
+  settings<T = unknown>(name: string, options?: SettingsOptions<T>): Promise<SharedSettings<T>> {
+    return attempt(() =>
+      SharedSettings.load(this.#settings.get(name, options) as SharedSettings<T>),
+    )
+  }
+
+  /**
+   * Waits for the lock, calls `run`, and releases the lock. The timeout does not limit the wait for another holder; `signal` does.
+   * The lock is not re-entrant.
+   */
+  lock<T>(
+    name: string,
+    run: (lock: LockHandle<Coordinator>) => T | Promise<T>,
+    options?: RequestOptions,
+  ): Promise<T> {
+    return attempt(() => {
+      checkFunction('the second argument of lock', run)
+      checkRequestOptions(options)
+      return withLock(this.#service, namedPath('locks', name), run, options?.signal)
+    })
+  }
+
+  /** Runs `job` at the times of a cron expression, each time in one process. A run that throws is not repeated. */
+  schedule(
+    name: string,
+    expression: string,
+    job: ScheduledJob<Coordinator>,
+    options?: Pick<ScheduleOptions, 'timeZone' | 'missed'>,
+  ): Running {
+    checkOptions(options, ['timeZone', 'missed'])
+    const { session } = this.#service
+    const [own, context] = [znodeNameOf(name), { kind: 'schedule', name } as const]
+    const given = { ...options, onError: (error: unknown) => this.#service.report(error, context) }
+    checkSchedule(session, own, expression, job, given)
+    const reporting = reportingAfterAbort(this.#service, context, job)
+    return inBackground(this.#service, context, (signal) =>
+      schedule(session, own, expression, reporting, { ...given, signal }),
+    )
+  }
+
+  /**
+   * Runs `job` in one process. That process keeps its turn when `job` returns. If `job` throws, another process takes over,
+   * and this one lines up again after a delay.
+   */
+  singleton(name: string, job: SingletonJob<unknown, Coordinator>): Running {
+    checkFunction('a job', job)
+    const service = this.#service
+    const [own, context] = [znodeNameOf(name), { kind: 'singleton', name } as const]
+    const reporting = reportingAfterAbort(service, context, job)
+    const lasting: typeof job = async (signal, run) => {
+      await reporting(signal, run)
+      await untilAborted(signal)
+    }
+    return inBackground(service, context, (signal) =>
+      singleton<unknown, Coordinator>(service.session, own, lasting, { signal }),
+    )
+  }
+
+  /** Spreads `count` shards over the processes, and runs `job` for each. A job that throws starts again after a delay. */
+  shards(name: string, count: number, job: ShardJob<Coordinator>): Running {
+    const service = this.#service
+    const [own, context] = [znodeNameOf(name), { kind: 'shards', name } as const]
+    checkShards(own, count, job)
+    const repeated: typeof job = (signal, run) =>
+      repeat(service, context, signal, async () => job(signal, run))
+    return inBackground(service, context, (signal) =>
+      shards(service.session, own, count, repeated, { signal }),
+    )
+  }
+
+  /** Takes no new work, lets running jobs finish, and closes. Resolves with false if the timeout was not enough for them. */
+  drain(options?: DrainOptions): Promise<boolean> {
+    return this.zk.drain(options)
+  }
+
+  /** Ends all work at once. Other processes take over. */
+  close(options?: CloseOptions): Promise<void> {
+    return this.zk.close(options)
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close()
+  }
+}

@@ -1,0 +1,54 @@
+/** Opens the session of `open`. */
+import { channel } from 'node:diagnostics_channel'
+import { join } from '../app/join/join.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import { checkOpenOptions, deploymentOf } from './open-options.js'
+import type { Deployment, OpenOptions } from './open-options.js'
+import { OpenService } from './open-service.js'
+import { Shared } from './shared.js'
+import { Variables } from './variables.js'
+
+/** Publishes each session that `open` has connected. `vivarium/cluster` learns from it that a worker is ready. */
+const connected = channel('vivarium:client')
+
+export async function start(
+  options: OpenOptions = {},
+  values: Readonly<Record<string, string | undefined>>,
+): Promise<Shared> {
+  checkOpenOptions(options)
+  const variables = new Variables(values)
+  const deployment = deploymentOf(options, variables)
+  const session = await sessionOf(deployment, options).catch((error: unknown) => {
+    throw variables.explain(error)
+  })
+  const { timeout, onError } = options
+  const name = nameOf(deployment)
+  return new Shared(new OpenService(session, { name, timeout, onError, token: variables.token() }))
+}
+
+async function sessionOf(deployment: Deployment, { auth }: OpenOptions): Promise<Coordinator> {
+  if (deployment.kind === 'session') return deployment.session
+  if (deployment.kind === 'client') {
+    const { connect } = await import('../client/index.js')
+    const session = await connect(deployment.servers, deployment.options)
+    connected.publish({ session })
+    return session
+  }
+  const { kind, options } = deployment
+  const session = await (kind === 'thread' ? join(options) : join(options))
+  try {
+    for (const one of [auth ?? []].flat())
+      await (typeof one === 'string'
+        ? session.addAuth('digest', one)
+        : session.addAuth(one.scheme, one.auth))
+  } catch (error) {
+    await session.close()
+    throw error
+  }
+  return session
+}
+
+function nameOf(deployment: Deployment): string {
+  if (deployment.kind === 'client') return deployment.servers
+  return deployment.kind === 'replica' ? deployment.options.dir : ''
+}

@@ -1,0 +1,158 @@
+/**
+ * Reads the variables `VIVARIUM_…`. An empty one counts as absent, and the blanks and quotes around a value do not count.
+ * A variable is checked only if it is needed.
+ */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { codeOf, isError, reasonOf } from '../core/base/kind.js'
+import { badArguments, describe } from '../app/api/arguments.js'
+import type { MemberTlsOptions } from '../app/join/join-options.js'
+import { parseConnectString } from '../client/link/connect-string.js'
+import type { ClientTlsOptions } from '../client/link/network.js'
+import { parseAddress } from '../shell/transport/address.js'
+
+const PEERS_EXAMPLE = '{"1":"tcp://10.0.0.1:2888","2":"tcp://10.0.0.2:2888"}'
+const TLS_FILES = { ca: 'ca.crt', cert: 'tls.crt', key: 'tls.key' } as const
+
+export class Variables {
+  readonly #values: Readonly<Record<string, string | undefined>>
+  /** The options whose values have come from variables. */
+  readonly #used = new Set<string>()
+
+  constructor(values: Readonly<Record<string, string | undefined>>) {
+    this.#values = values
+  }
+
+  dir(): string | undefined {
+    return this.#read('dir', (text) => text)
+  }
+
+  connect(): string | undefined {
+    return this.#read('connect', (text) => parseConnectString(text) && text)
+  }
+
+  id(): number | undefined {
+    return this.#read('id', parseCount)
+  }
+
+  size(): number | undefined {
+    return this.#read('size', parseCount)
+  }
+
+  listen(): string | undefined {
+    return this.#read('listen', (text) => parseAddress(text) && text)
+  }
+
+  peers(): Record<number, string> | undefined {
+    return this.#read('peers', parsePeers)
+  }
+
+  /** It is passed on as it is, because a program that reads the variable itself must get the same secret. */
+  secret(): string | undefined {
+    const secret = this.#values['VIVARIUM_SECRET']
+    if (secret?.trim() !== '') return secret
+    throw badArguments('VIVARIUM_SECRET is empty. It must have the secret of all members')
+  }
+
+  auth(): string | undefined {
+    return this.#read('auth', (text) => {
+      if (text.includes(':')) return text
+      throw new Error("expected 'user:password', but it has no colon")
+    })
+  }
+
+  token(): string | undefined {
+    return this.#values['VIVARIUM_TOKEN']?.trim() || undefined
+  }
+
+  memberTls(): MemberTlsOptions | undefined {
+    return this.#read('tls', (dir) => tlsFilesIn(dir, ['ca', 'cert', 'key']) as MemberTlsOptions)
+  }
+
+  clientTls(): ClientTlsOptions | undefined {
+    return this.#read('tls', (dir) => tlsFilesIn(dir, ['ca']))
+  }
+
+  /** Returns the name of a variable that is set and has a meaning only for a replica. */
+  ofReplicas(): string | undefined {
+    const options = ['dir', 'peers', 'id', 'listen', 'size']
+    return options.map(variableOf).find((name) => this.#text(name) !== '')
+  }
+
+  /** Names the option or its variable, for a message. */
+  sourceOf(option: string): string {
+    return this.#used.has(option) ? variableOf(option) : `option '${option}'`
+  }
+
+  /** Adds the names of the variables to an error of `join` or `connect`, which knows only options. */
+  explain(error: unknown): unknown {
+    if (!isError(error)) return error
+    const { message, stack } = error
+    const named = [...this.#used].filter((option) => new RegExp(`'${option}\\b`).test(message))
+    const hints = named.map((option) => `option '${option}' comes from ${variableOf(option)}`)
+    if (codeOf(error) === 'INSECURE') hints.push('open reads VIVARIUM_SECRET and VIVARIUM_TLS')
+    if (hints.length === 0) return error
+    const longer = `${message} (${hints.join('; ')})`
+    return Object.assign(error, { message: longer, stack: stack?.replace(message, () => longer) })
+  }
+
+  #read<T>(option: string, parse: (text: string) => T): T | undefined {
+    const name = variableOf(option)
+    const text = this.#text(name)
+    if (text === '') return undefined
+    this.#used.add(option)
+    try {
+      return parse(text)
+    } catch (error) {
+      throw badArguments(`${name} is invalid: ${reasonOf(error)}`)
+    }
+  }
+
+  /** Docker keeps the quotes of a line in a file of variables. */
+  #text(name: string): string {
+    return (this.#values[name] ?? '')
+      .trim()
+      .replace(/^(['"])(.*)\1$/s, '$2')
+      .trim()
+  }
+}
+
+function variableOf(option: string): string {
+  return `VIVARIUM_${option.toUpperCase()}`
+}
+
+function parseCount(text: string): number {
+  if (/^\d{1,9}$/.test(text) && Number(text) > 0) return Number(text)
+  throw new Error(`expected a whole number from 1 on, not ${describe(text)}`)
+}
+
+function parsePeers(text: string): Record<number, string> {
+  const entries = jsonEntriesOf(text)
+  if (entries.length === 0 || entries.some(([, address]) => typeof address !== 'string'))
+    throw new Error(`expected JSON such as ${PEERS_EXAMPLE}, not ${describe(text)}`)
+  const peers = entries.map(
+    ([id, address]) => [parseCount(id.trim()), String(address).trim()] as const,
+  )
+  for (const [, address] of peers) parseAddress(address)
+  return Object.fromEntries(peers)
+}
+
+/** Returns none unless the text is a JSON object. */
+function jsonEntriesOf(text: string): [string, unknown][] {
+  try {
+    return text.startsWith('{') ? Object.entries(JSON.parse(text) as object) : []
+  } catch {
+    return []
+  }
+}
+
+function tlsFilesIn(dir: string, needed: readonly string[]): ClientTlsOptions {
+  const files: Record<string, string> = {}
+  for (const [option, name] of Object.entries(TLS_FILES)) {
+    const path = join(dir, name)
+    if (existsSync(path)) files[option] = path
+    else if (needed.includes(option))
+      throw new Error(`expected a directory with ${name}, but ${path} cannot be found`)
+  }
+  return files
+}

@@ -1,0 +1,17 @@
+/** The paths of the names that a program gives to the methods of `open`. They are stored, and must never change. */
+import { checkText, shortName } from '../../app/api/short-name.js'
+
+/** The rest of a path's 4 KiB is left for a chroot, and for the recipe's own znodes. */
+const NAME_BYTES_MAX = 2048
+
+export type Folder = 'locks' | 'queues' | 'stores' | 'topics' | 'limits' | 'settings' | 'adapters'
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if the name is no string, or too long. */
+export function znodeNameOf(name: string): string {
+  checkText('a name', name)
+  return shortName(name, NAME_BYTES_MAX)
+}
+
+export function namedPath(folder: Folder, name: string): string {
+  return `/${folder}/${znodeNameOf(name)}`
+}
