@@ -3,7 +3,8 @@
  * this process, and a console.
  *
  * Every client that can reach the server gets health and metrics. The other answers contain names of znodes and
- * members, so a client must send the token. If no token is set, only clients on this machine get them.
+ * members, so a client must send the token. If no token is set, only clients on this machine get them. The
+ * metrics name the queues only to those clients.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
@@ -45,6 +46,7 @@ interface Sources {
   readonly replica: ReplicaHandle
   readonly directory: Directory
   readonly metrics: Metrics
+  readonly token: string | undefined
 }
 
 type Page = (sources: Sources, request: IncomingMessage) => Answer | Promise<Answer>
@@ -54,7 +56,8 @@ const READS = ['GET', 'HEAD']
 const PUBLIC: Readonly<Record<string, Page>> = {
   '/livez': ({ replica }) => health(replica.status().error?.message),
   '/readyz': ({ replica }) => health(obstacleOf(replica)),
-  '/metrics': ({ metrics }, request) => metrics.answerTo(request),
+  '/metrics': ({ metrics, token }, request) =>
+    metrics.answerTo(request, refusedClient(request, token) === undefined),
 }
 
 const PRIVATE: Readonly<Record<string, Page>> = {
@@ -98,7 +101,7 @@ export function admin(
     const refusal =
       refusedMethod(request, READS) ??
       (open === undefined ? refusedClient(request, token) : undefined)
-    return refusal ?? page({ replica, directory, metrics }, request)
+    return refusal ?? page({ replica, directory, metrics, token }, request)
   }
   const handler = (request: IncomingMessage, response: ServerResponse, next?: () => void): void => {
     const [url = ''] = (request.url ?? '').split('?')

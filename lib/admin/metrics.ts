@@ -16,6 +16,9 @@ import { Durations } from './durations.js'
 import { Endpoints } from './endpoints.js'
 import { metricsLines } from './metrics-text.js'
 import type { Figures } from './metrics-text.js'
+import { queueLines, summarize } from './queue-metrics.js'
+import type { QueueSummary } from './queue-metrics.js'
+import { countQueues } from './queue-tally.js'
 
 const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 const NOTE_INTERVAL_MS = 1000
@@ -57,6 +60,7 @@ export class Metrics {
   readonly #timer: Timer
   /** The endpoints that were found shared. They stay so, or the series would change their labels at each restart. */
   readonly #shared = new Set<string>()
+  #counting: Promise<QueueSummary> | undefined
 
   constructor(replica: ReplicaHandle, directory: Directory) {
     this.#replica = replica
@@ -73,17 +77,31 @@ export class Metrics {
     this.#notes?.close()
   }
 
-  answerTo(request: IncomingMessage): Answer | Promise<Answer> {
+  /** @param withPaths True if the client may see the paths of znodes. */
+  async answerTo(request: IncomingMessage, withPaths: boolean): Promise<Answer> {
     const scope = new URLSearchParams(request.url?.split('?')[1]).get('scope')
     if (scope !== null && scope !== 'directory') {
       return { status: 400, body: "the parameter 'scope' must be 'directory', or be left out\n" }
     }
+    const [figures, queues] = await Promise.all([this.#figures(request, scope), this.#queues()])
+    const lines = [...metricsLines(figures), ...queueLines(queues, withPaths)]
+    return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
+  }
+
+  /** Scrapes at the same time share one scan. */
+  #queues(): Promise<QueueSummary> {
+    this.#counting ??= countQueues(this.#replica)
+      .then(summarize)
+      .finally(() => (this.#counting = undefined))
+    return this.#counting
+  }
+
+  async #figures(request: IncomingMessage, scope: 'directory' | null): Promise<readonly Figures[]> {
     const endpoint = this.#endpoints.of(request)
     const isAlone = endpoint === undefined && this.#replica.status().adopted.length === 0
-    if (scope === null && isAlone) return answerOf([this.#own()])
-    return this.#directory.members().then((members) => {
-      return answerOf(scope === null ? this.#behind(endpoint, members) : this.#all(members))
-    })
+    if (scope === null && isAlone) return [this.#own()]
+    const members = await this.#directory.members()
+    return scope === null ? this.#behind(endpoint, members) : this.#all(members)
   }
 
   #own(): Figures {
@@ -122,10 +140,6 @@ export class Metrics {
       histograms: this.#durations.histograms(),
     } satisfies Note)
   }
-}
-
-function answerOf(figures: readonly Figures[]): Answer {
-  return { status: 200, type: PROMETHEUS, body: `${metricsLines(figures).join('\n')}\n` }
 }
 
 function noteOf(status: StatusAnswer | undefined): Note {

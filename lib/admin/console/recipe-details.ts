@@ -8,8 +8,11 @@ import type { KeysKind } from '../../recipes/sharing/key-znodes.js'
 import { keptPath } from '../../recipes/sharing/topic-messages.js'
 import { SettledTimes } from '../../recipes/jobs/settled-times.js'
 import { MESSAGES } from '../../recipes/common/znode-names.js'
+import type { Tags } from '../../recipes/common/znode-names.js'
+import { decodeName } from '../../app/api/names.js'
 import type { Session } from '../../app/session/session.js'
 import type { OwnerReport, Processes } from './processes.js'
+import { parseDeadLetter } from './recipe-znodes.js'
 import type { Contender } from './recipe-znodes.js'
 
 const DATA_UNITS_MAX = 200
@@ -42,7 +45,13 @@ export interface ShardsReport {
   })[]
 }
 
-export interface DeadLetterReport extends Payload {
+/** The id and the key of a queue's item, if it has them. A long one is `%h` and its hash. */
+export interface IdAndKey {
+  readonly id?: string | undefined
+  readonly key?: string | undefined
+}
+
+export interface DeadLetterReport extends Payload, IdAndKey {
   readonly znode: string
   /** The time of the last attempt, in ms since 1970. */
   readonly since: number
@@ -148,7 +157,22 @@ export function deadLetterOf(session: Session, { znode, ctime }: Contender): Dea
     since: ctime,
     error: typeof error === 'string' ? error.slice(0, ERROR_UNITS_MAX) : undefined,
     attempts: numberOf(attempts),
+    ...idAndKeyOf(parseDeadLetter(znode)?.item ?? {}),
     ...payloadOf(session, znode),
+  }
+}
+
+export function idAndKeyOf({ idTag, keyTag }: Tags): IdAndKey {
+  return { id: idTag && textIn(idTag), key: keyTag && textIn(keyTag) }
+}
+
+/** Reverses `tagText` of znode-names.ts. A hash stays as it is. */
+function textIn(tag: string): string {
+  const name = tag.slice(tag.indexOf('=') + 1, tag.indexOf(','))
+  try {
+    return decodeName(name.replaceAll('%2C', ',').replaceAll('%40', '@'))
+  } catch {
+    return name
   }
 }
 

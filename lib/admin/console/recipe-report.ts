@@ -5,15 +5,18 @@
 import { codeOf } from '../../core/base/kind.js'
 import { parseItemName, folderOf } from '../../recipes/common/znode-names.js'
 import { pathIn } from '../../recipes/queue/queue-folders.js'
+import type { QueueCounts } from '../../recipes/queue/queue-counts.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
-import { performance, setImmediate } from '../../shell/time/real-time.js'
+import { QueueTally } from '../queue-tally.js'
+import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
 import type { OwnerReport, Processes } from './processes.js'
 import type { Query } from './query.js'
 import {
   deadLetterOf,
+  idAndKeyOf,
   keysOf,
   payloadOf,
   rateOf,
@@ -23,6 +26,7 @@ import {
 } from './recipe-details.js'
 import type {
   DeadLetterReport,
+  IdAndKey,
   KeysReport,
   Payload,
   RateReport,
@@ -52,7 +56,7 @@ const CONTENDERS_IN_LIST = 10
 const CONTENDERS_MAX = 1000
 
 /** Holders and items have the data of their znode. The holder of an item has that of the item. */
-export interface ContenderReport extends OwnerReport, Payload {
+export interface ContenderReport extends OwnerReport, Payload, IdAndKey {
   readonly znode: string
   readonly role?: Contender['role']
   /** The owner's session. Missing for an item of a queue, which has no owner. */
@@ -78,6 +82,10 @@ export interface RecipeReport {
   readonly holders: readonly ContenderReport[]
   /** The first waiters, in the order of their turns. */
   readonly waiters: readonly ContenderReport[]
+  /** For a queue: the result of its `counts()`. `holding` and `waiting` only tell the locked items from the others. */
+  readonly counts?: QueueCounts
+  /** For a queue: the time since its oldest item became due. Missing if no item is due. */
+  readonly oldestAgeMs?: number | undefined
   /** For a queue: the number of its dead letters, and the newest of them. */
   readonly dead?: number
   readonly deadLetters?: readonly DeadLetterReport[]
@@ -118,7 +126,9 @@ export async function recipesReport(
   // This call throws if the session has ended.
   session.existsSync('/')
   const state = wholeState(session.replica)
-  const groups = await groupsOf(state, path === undefined ? CONTENDERS_IN_LIST : CONTENDERS_MAX, {
+  const queues = new QueueTally(state.znodes, session.clock.wall())
+  const shown = path === undefined ? CONTENDERS_IN_LIST : CONTENDERS_MAX
+  const groups = await groupsOf(state, queues, shown, {
     isWanted: (its) => (path === undefined ? its.includes(filter) : its === path),
     kind,
   })
@@ -134,7 +144,7 @@ export async function recipesReport(
     total += 1
     found.add({ group, contention, data })
   })
-  return { total, recipes: found.all().map((one) => reportOf(session, processes, one)) }
+  return { total, recipes: found.all().map((one) => reportOf(session, processes, queues, one)) }
 }
 
 /** By default only recipes are shown that somebody holds or waits for, or that have dead letters. */
@@ -152,8 +162,10 @@ function isShown(
   return rateOf(session, path) !== undefined || keysOf(session, path, 'limits') !== undefined
 }
 
+/** @param queues Gets the znodes of the wanted queues. */
 async function groupsOf(
   { znodes }: WholeState,
+  queues: QueueTally,
   shown: number,
   wanted: { readonly isWanted: (path: string) => boolean; readonly kind: string | undefined },
 ): Promise<Iterable<RecipeGroup>> {
@@ -168,6 +180,7 @@ async function groupsOf(
   await inSlices(znodes, ([path, znode]) => {
     const place = placeOf(path, znode)
     if (place === undefined || !wanted.isWanted(place.path)) return
+    if (place.kind === 'queue') queues.add(path, znode)
     if (place.isKazooLock === true) kazooLocks.push(place)
     else add(place)
   })
@@ -205,6 +218,7 @@ function roundOf(session: Session, path: string): readonly string[] {
 function reportOf(
   session: Session,
   processes: Processes,
+  queues: QueueTally,
   { group, contention, data }: Found,
 ): RecipeReport {
   const { kind, path, dead } = group
@@ -223,6 +237,7 @@ function reportOf(
     waiting,
     holders: holders.map((one) => toReport(one, true)),
     waiters: waiters.map((one) => toReport(one, false)),
+    ...(kind === 'queue' && queues.of(path)),
     ...(dead.count > 0 && {
       dead: dead.count,
       deadLetters: dead.newest.map((one) => deadLetterOf(session, one)),
@@ -264,32 +279,9 @@ function itemReport(
   const failures = payload.bytes === undefined ? 0 : (session.existsSync(item)?.version ?? 0)
   return {
     item,
+    ...idAndKeyOf(parsed),
     ...payload,
     failures,
     ...(parsed.delayMs > 0 && { dueAt: ctime + parsed.delayMs }),
-  }
-}
-
-const SLICE_MS = 4
-
-/**
- * Visits all items of a long collection in short steps. In between, the application's event loop runs. If the
- * collection is a Map or a Set and items are added meanwhile, they may be visited or not.
- *
- * @param stride The elapsed time is checked once per this many items.
- */
-export async function inSlices<T>(
-  items: Iterable<T>,
-  visit: (item: T) => void,
-  stride: number = 256,
-): Promise<void> {
-  let count = 0
-  let begun = performance.now()
-  for (const item of items) {
-    visit(item)
-    count += 1
-    if (count % stride !== 0 || performance.now() - begun < SLICE_MS) continue
-    await new Promise((resolve) => setImmediate(resolve))
-    begun = performance.now()
   }
 }

@@ -9,6 +9,7 @@ import {
   LABEL,
   LOCKS,
   MESSAGES,
+  TEMPORARY_ITEMS,
   folderOf,
   parseItemName,
 } from '../../recipes/common/znode-names.js'
@@ -68,7 +69,9 @@ const SCHEDULE = /^(.*\/schedules\/[^/]+)$/
 const TURN = new RegExp(`^(.*/schedules/[^/]+)/turns/[^/]*${LABEL.candidate}\\d{10,}$`)
 const SHARD = new RegExp(`^(.*/shards/[^/]+)/(?:owners/(\\d+)|members/${LABEL.member}\\d{10,})$`)
 /** The name of a dead letter is that of its item, a hyphen and the item's token. */
-const DEAD_LETTER = new RegExp(`^(.*)/${DEAD_LETTERS}/(${ITEM_START}[^/]+)-\\d+$`)
+const DEAD_LETTER = new RegExp(`^(.*)/${DEAD_LETTERS}/(${ITEM_START}[^/]+)-\\d+$`, 's')
+/** A producer keeps this ephemeral in a queue while it puts items (queue-puts.ts). */
+const ANCHOR = new RegExp(`/${TEMPORARY_ITEMS}/anchor(?:-\\d+){2,}$`)
 
 const TOPIC_END = `/${MESSAGES}`
 
@@ -95,7 +98,7 @@ export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefine
   const parent = slash === 0 ? '/' : path.slice(0, slash)
   const { owner: session, czxid, ctime } = znode
   const common = { znode: path, name, session, czxid, ctime, role: undefined, priority: 0 }
-  const queue = queueOfDeadLetter(path)
+  const queue = parseDeadLetter(path)?.queue
   if (queue !== undefined) {
     // The newest dead letter comes first.
     return { kind: 'queue', path: queue, contender: { ...common, role: 'dead', sequence: -czxid } }
@@ -103,6 +106,7 @@ export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefine
   const item = parseItemName(name)
   if (item !== undefined) return itemOf(parent, item, common)
   if (session === 0) return stateOf(path)
+  if (ANCHOR.test(path)) return undefined
   const numbered = parseContender(parent, name)
   const contender = { ...common, sequence: numbered?.sequence ?? czxid }
   return (
@@ -131,10 +135,13 @@ export function placesOfKazooLock(
   return found.length === 0 ? [place] : found
 }
 
-/** @returns The path of the queue; `undefined` if the path is not that of a dead letter. */
-export function queueOfDeadLetter(path: string): string | undefined {
-  const [, queue, item = ''] = DEAD_LETTER.exec(path) ?? []
-  return queue === undefined || parseItemName(item) === undefined ? undefined : queue || '/'
+/** @returns `undefined` if the path is not that of a dead letter. */
+export function parseDeadLetter(
+  path: string,
+): { readonly queue: string; readonly item: ItemName } | undefined {
+  const [, queue = '', name = ''] = DEAD_LETTER.exec(path) ?? []
+  const item = parseItemName(name)
+  return item && { queue: queue || '/', item }
 }
 
 /** Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate limiter. */

@@ -4,7 +4,7 @@ import { badArguments } from '../../app/api/arguments.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { Query } from './query.js'
-import { inSlices } from './recipe-report.js'
+import { inSlices } from '../slices.js'
 import { Smallest } from './smallest.js'
 import { compareText } from './znode-report.js'
 

@@ -9,7 +9,7 @@ import { timeoutSignal } from '../../shell/time/real-time.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
 import { Query } from './query.js'
-import { queueOfDeadLetter } from './recipe-znodes.js'
+import { parseDeadLetter } from './recipe-znodes.js'
 
 /** The greatest size of a znode's data. */
 const DATA_BYTES_MAX = 1024 * 1024
@@ -48,11 +48,12 @@ export async function writeZnode(session: Session, request: IncomingMessage): Pr
  * POST puts a dead letter back into its queue, and DELETE drops it.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if the path is not that of a dead letter.
+ * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue.
  * @throws ZooKeeperError `NO_NODE` if it was put back or deleted before, or another error of the write.
  */
 export async function writeDeadLetter(session: Session, request: IncomingMessage): Promise<Answer> {
   const path = new Query(request.url ?? '', ['path']).required('path')
-  const queue = queueOfDeadLetter(path)
+  const queue = parseDeadLetter(path)?.queue
   if (queue === undefined)
     throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
   const znodes = [session.getDataSync(path), session.getDataSync(`${path}/failure`)] as const

@@ -11,6 +11,10 @@ const CONFLICTS = {
   NO_NODE: 'The znode or its parent no longer exists.',
   OUTCOME_UNKNOWN: 'No answer came in time. The write may still take effect: cancel and check.',
 }
+const LETTER_CONFLICTS = {
+  NODE_EXISTS: 'Another item with this id is in the queue. The dead letter stays.',
+  NO_NODE: 'It was retried or deleted meanwhile.',
+}
 
 /**
  * @param act Called when the user agrees. If it rejects, the dialog shows the error and stays open.
@@ -129,14 +133,15 @@ export function askToSettle({ znode, data }, isRetry) {
   const act = () =>
     write(isRetry ? 'POST' : 'DELETE', { path: znode }, undefined, 'api/dead-letter').catch(
       (error) => {
-        throw error.code === 'NO_NODE' ? new Error('It was retried or deleted meanwhile.') : error
+        const text = LETTER_CONFLICTS[error.code]
+        throw text === undefined ? error : new Error(text)
       },
     )
   const [title, button, note] = isRetry
     ? [
         'Retry this item?',
         'Retry',
-        'It goes behind the items of its priority, with all its attempts again.',
+        'It goes behind the items of its priority and of its key, with all its attempts again.',
       ]
     : ['Delete this dead letter?', 'Delete', 'Its data cannot be brought back.']
   return ask(

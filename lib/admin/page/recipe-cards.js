@@ -1,7 +1,7 @@
 /** The card of one recipe: its holders and waiters, and what only its kind has. */
 import { askToSettle } from './dialogs.js'
 import { address, element, processText, sessionLink, znodeLink } from './elements.js'
-import { clockTime, count, isPast, plural, since, size, when } from './words.js'
+import { clockTime, count, duration, isPast, plural, since, size, when } from './words.js'
 
 /** The title of each kind, and the headings of its holders and its waiters. */
 export const KINDS = {
@@ -11,7 +11,7 @@ export const KINDS = {
   election: ['Election', 'Leader', 'Candidates'],
   schedule: ['Schedule', 'Has the turn', 'Standing by'],
   shards: ['Shards'],
-  queue: ['Queue', 'At work', 'Waiting items'],
+  queue: ['Queue', 'Running or awaiting a retry', 'Waiting or not yet due'],
   group: ['Group', 'Members'],
   rateLimiter: ['Rate limiter'],
   topic: ['Topic'],
@@ -41,6 +41,7 @@ export function card(recipe, view) {
       dead && badge('bad', plural(dead, 'dead letter')),
     ),
     schedule && scheduleFacts(schedule),
+    recipe.counts && queueFacts(recipe),
     rate && rateFacts(rate),
     recipe.topic && topicFacts(recipe.topic),
     keys && keyFacts(keys),
@@ -104,6 +105,7 @@ function holder(contender, kind) {
       element('span', { class: 'quiet' }, 'token ', link, ' · ', since(at)),
     ),
     named && element('p', { class: 'who' }, znodeLink(named, nameOf(named)), marks(contender)),
+    idAndKey(contender),
     payload(contender),
   ]
 }
@@ -115,7 +117,7 @@ function waiter(contender) {
     role === 'item'
       ? [znodeLink(znode, nameOf(znode)), marks(contender), time]
       : who(contender, time)
-  return [element('p', { class: 'who' }, line), payload(contender)]
+  return [element('p', { class: 'who' }, line), idAndKey(contender), payload(contender)]
 }
 
 function who({ role, member, session, isRemote, pid, host }, time) {
@@ -142,6 +144,17 @@ function marks({ failures, dueAt }) {
   ]
 }
 
+/** The quotes make an empty text, blanks and control characters visible. */
+function idAndKey({ id, key }) {
+  const parts = Object.entries({ id, key })
+    .filter(([, text]) => text !== undefined)
+    .map(([name, text]) => {
+      const value = element('bdi', { class: 'path' }, JSON.stringify(text))
+      return element('span', {}, element('span', { class: 'quiet' }, name), ' ', value)
+    })
+  return parts.length > 0 && element('p', { class: 'who' }, parts)
+}
+
 function payload({ data, bytes }) {
   if (!bytes) return undefined
   if (data === undefined) return element('p', { class: 'payload' }, `${size(bytes)}, not text`)
@@ -156,6 +169,16 @@ function scheduleFacts({ expression, timeZone, lastRun, nextRun }) {
     ['Times', [element('span', { class: 'path' }, expression), ` (${timeZone})`]],
     ['Last run', lastRun === undefined ? 'none with these times' : time(lastRun)],
     ['Next run', nextRun === undefined ? 'none' : [time(nextRun), overdue]],
+  ])
+}
+
+function queueFacts({ counts, oldestAgeMs }) {
+  return facts([
+    ['Waiting', count(counts.waiting)],
+    ['Running', count(counts.running)],
+    ['Delayed', count(counts.delayed)],
+    ['Dead', count(counts.dead)],
+    ['Oldest item', oldestAgeMs === undefined ? 'none is due' : duration(oldestAgeMs)],
   ])
 }
 
@@ -248,6 +271,7 @@ function deadLetter(letter, { canWrite, refresh }) {
         znodeLink(znode, nameOf(znode)),
         element('span', { class: 'quiet' }, history),
       ),
+      idAndKey(letter),
       element('p', { class: 'payload problem', title: error }, error),
       payload(letter),
     ),

@@ -59,12 +59,25 @@ inChromium(
     await page.until('document.querySelector("pre")?.textContent === "[1,]"')
 
     const queue = new Queue(zk, '/mails')
-    await queue.put(name)
+    await queue.put(name, { id: name, key: '' })
     await (await queue.takeLocked()).bury(new Error(name))
     await page.until('location.hash = "#recipes"')
     t.is(await page.until('document.querySelector(".dead .problem")?.textContent'), name)
+    const texts = (selector: string): Promise<unknown> =>
+      page.until(`[...document.querySelectorAll('${selector}')].map((one) => one.textContent)`)
+    t.deepEqual(await texts('.dead bdi'), [`"${name}"`, '""'])
+    t.deepEqual(await texts('.queue dd'), ['0', '0', '0', '1', 'none is due'])
+    t.deepEqual(page.problems, [])
+
+    // The retry is refused while another item has the id.
+    await queue.put('other', { id: name })
     await page.until(press('Retry'))
     await page.until('(document.querySelector("dialog .main").click(), true)')
+    await page.until('document.querySelector("dialog .problem").textContent.includes("this id")')
+    t.regex(page.problems.splice(0).join(), /status of 409/)
+    await queue.cancel(name)
+    await page.until('(document.querySelector("dialog .main").click(), true)')
+    await page.until('document.querySelector(".dead") === null')
     t.is(await page.until('document.querySelector("ol .payload")?.textContent'), name)
     await page.until('location.hash = "#search?text=ONERROR"')
     t.is(await page.until('document.querySelector("mark")?.textContent'), 'onerror')

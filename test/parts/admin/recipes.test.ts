@@ -4,7 +4,7 @@ import type { ExecutionContext } from 'ava'
 import { Smallest } from '../../../lib/admin/console/smallest.js'
 import { admin } from '../../../lib/admin/index.js'
 import type { RecipeReport, RecipesReport } from '../../../lib/admin/console/recipe-report.js'
-import { inSlices } from '../../../lib/admin/console/recipe-report.js'
+import { inSlices } from '../../../lib/admin/slices.js'
 import type { Session } from '../../../lib/index.js'
 import {
   Barrier,

@@ -1,0 +1,85 @@
+/** Formats the figures of queues in the text format of Prometheus. The figures may come from any source. */
+import type { QueueCounts } from '../recipes/queue/queue-counts.js'
+import { Smallest } from './console/smallest.js'
+import { compareText } from './console/znode-report.js'
+import type { QueueFigures } from './queue-tally.js'
+import { inSlices } from './slices.js'
+
+/** An application may have a queue for each user, and Prometheus stores each series. */
+const NAMED_MAX = 100
+const STATES = ['waiting', 'running', 'delayed', 'dead'] as const
+const ITEMS = 'vivarium_queue_items'
+const OLDEST = 'vivarium_queue_oldest_item_seconds'
+
+/** The figures of several queues together. */
+interface Total {
+  readonly counts: Record<keyof QueueCounts, number>
+  oldestAgeMs: number
+}
+
+export interface QueueSummary {
+  readonly largest: readonly QueueFigures[]
+  readonly rest: Total
+}
+
+export async function summarize(queues: Iterable<QueueFigures>): Promise<QueueSummary> {
+  const all: QueueFigures[] = []
+  const first = new Smallest(NAMED_MAX, largestFirst)
+  await inSlices(queues, (queue) => {
+    all.push(queue)
+    first.add(queue)
+  })
+  const largest = new Set(first.all())
+  const rest = { counts: { waiting: 0, running: 0, delayed: 0, dead: 0 }, oldestAgeMs: 0 }
+  await inSlices(all, (queue) => {
+    if (!largest.has(queue)) addTo(rest, queue)
+  })
+  return { largest: [...largest], rest }
+}
+
+/**
+ * The series without the label `queue` covers all queues that have no series of their own. So a sum is always right.
+ *
+ * @param withPaths If false, no queue has its own series.
+ */
+export function queueLines({ largest, rest }: QueueSummary, withPaths: boolean): string[] {
+  const unnamed = { ...rest, counts: { ...rest.counts } }
+  const series: (readonly [labels: string[], figures: Omit<QueueFigures, 'path'>])[] = []
+  for (const queue of largest) {
+    if (withPaths) series.push([[`queue="${escaped(queue.path)}"`], queue])
+    else addTo(unnamed, queue)
+  }
+  series.push([[], unnamed])
+  return [
+    `# HELP ${ITEMS} Items of queues, by their state.`,
+    `# TYPE ${ITEMS} gauge`,
+    ...series.flatMap(([labels, { counts }]) =>
+      STATES.map((state) => line(ITEMS, [...labels, `state="${state}"`], counts[state])),
+    ),
+    `# HELP ${OLDEST} Time since the oldest item of a queue became due.`,
+    `# TYPE ${OLDEST} gauge`,
+    ...series.map(([labels, { oldestAgeMs = 0 }]) => line(OLDEST, labels, oldestAgeMs / 1000)),
+  ]
+}
+
+function addTo(total: Total, { counts, oldestAgeMs = 0 }: QueueFigures): void {
+  for (const state of STATES) total.counts[state] += counts[state]
+  total.oldestAgeMs = Math.max(total.oldestAgeMs, oldestAgeMs)
+}
+
+function largestFirst(left: QueueFigures, right: QueueFigures): number {
+  return sizeOf(right.counts) - sizeOf(left.counts) || compareText(left.path, right.path)
+}
+
+function sizeOf({ waiting, running, delayed, dead }: QueueCounts): number {
+  return waiting + running + delayed + dead
+}
+
+function line(name: string, labels: readonly string[], value: number): string {
+  return labels.length === 0 ? `${name} ${value}` : `${name}{${labels.join()}} ${value}`
+}
+
+/** A path contains no line feed, so only these two characters need an escape. */
+function escaped(path: string): string {
+  return path.replace(/["\\]/g, '\\$&')
+}

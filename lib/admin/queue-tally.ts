@@ -1,0 +1,82 @@
+/** Counts the items of the queues in a replica's tree, for the console and the metrics. No ACL is checked here. */
+import type { ReplicaHandle } from '../app/session/session.js'
+import { viewOf } from '../app/view/gateway-sessions.js'
+import type { WholeState, ZnodeEntry } from '../app/view/whole-state.js'
+import { ITEM_START, LOCKS, folderOf, parseItemName } from '../recipes/common/znode-names.js'
+import { stateOf } from '../recipes/queue/queue-counts.js'
+import type { QueueCounts } from '../recipes/queue/queue-counts.js'
+import { parseDeadLetter } from './console/recipe-znodes.js'
+import { inSlices } from './slices.js'
+
+export interface QueueFigures {
+  readonly path: string
+  readonly counts: QueueCounts
+  /** The time since the oldest item became due. That item waits, runs or awaits a retry. Missing without such an item. */
+  readonly oldestAgeMs?: number | undefined
+}
+
+interface Tally extends QueueFigures {
+  readonly counts: Record<keyof QueueCounts, number>
+  oldestAgeMs: number | undefined
+}
+
+/** Returns the figures of each queue that has an item or a dead letter. It needs no session and no leader. */
+export async function countQueues(replica: ReplicaHandle): Promise<Iterable<QueueFigures>> {
+  const view = viewOf(replica)
+  if (view === undefined) return []
+  const { znodes } = view.localState.tree
+  const tally = new QueueTally(znodes, view.clock.wall())
+  await inSlices(znodes, ([path, znode]) => tally.add(path, znode))
+  return tally.all()
+}
+
+export class QueueTally {
+  readonly #znodes: WholeState['znodes']
+  readonly #now: number
+  readonly #queues = new Map<string, Tally>()
+
+  constructor(znodes: WholeState['znodes'], now: number) {
+    this.#znodes = znodes
+    this.#now = now
+  }
+
+  all(): Iterable<QueueFigures> {
+    return this.#queues.values()
+  }
+
+  of(queue: string): QueueFigures {
+    return this.#tallyOf(queue)
+  }
+
+  /** Ignores a znode that is neither an item nor a dead letter. */
+  add(path: string, znode: ZnodeEntry): void {
+    const slash = path.lastIndexOf('/')
+    if (!path.startsWith(ITEM_START, slash + 1) || znode.owner !== 0) return
+    const item = parseItemName(path.slice(slash + 1))
+    if (item === undefined) {
+      const letter = parseDeadLetter(path)
+      if (letter !== undefined) this.#tallyOf(letter.queue).counts.dead += 1
+      return
+    }
+    const folder = `/${folderOf(item)}`
+    if (!path.endsWith(folder, slash)) return
+    const queue = path.slice(0, slash - folder.length)
+    const tally = this.#tallyOf(queue || '/')
+    const lock = this.#znodes.get(`${queue}/${LOCKS}/${item.name}`)?.stat
+    const ageMs = this.#now - znode.ctime
+    const state = stateOf(item, lock, ageMs)
+    tally.counts[state] += 1
+    if (state === 'delayed' && lock === undefined) return
+    tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)
+  }
+
+  #tallyOf(path: string): Tally {
+    let tally = this.#queues.get(path)
+    if (tally === undefined) {
+      const counts = { waiting: 0, running: 0, delayed: 0, dead: 0 }
+      tally = { path, counts, oldestAgeMs: undefined }
+      this.#queues.set(path, tally)
+    }
+    return tally
+  }
+}

@@ -1,0 +1,26 @@
+/** Keeps long loops from blocking the application's event loop. */
+import { performance, setImmediate } from '../shell/time/real-time.js'
+
+const SLICE_MS = 4
+
+/**
+ * Visits all items of a long collection in short steps. In between, the application's event loop runs. If the
+ * collection is a Map or a Set and items are added meanwhile, they may be visited or not.
+ *
+ * @param stride The elapsed time is checked once per this many items.
+ */
+export async function inSlices<T>(
+  items: Iterable<T>,
+  visit: (item: T) => void,
+  stride: number = 256,
+): Promise<void> {
+  let count = 0
+  let begun = performance.now()
+  for (const item of items) {
+    visit(item)
+    count += 1
+    if (count % stride !== 0 || performance.now() - begun < SLICE_MS) continue
+    await new Promise((resolve) => setImmediate(resolve))
+    begun = performance.now()
+  }
+}

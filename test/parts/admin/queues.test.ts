@@ -1,0 +1,214 @@
+// The figures of queues in the console and in the metrics, compared with `Queue.counts()`.
+import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import type { IncomingMessage } from 'node:http'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { admin } from '../../../lib/admin/index.js'
+import type { AdminHandler, AdminOptions } from '../../../lib/admin/index.js'
+import type { RecipeReport, RecipesReport } from '../../../lib/admin/console/recipe-report.js'
+import { Directory } from '../../../lib/admin/directory.js'
+import { Metrics } from '../../../lib/admin/metrics.js'
+import { queueLines, summarize } from '../../../lib/admin/queue-metrics.js'
+import { wholeState } from '../../../lib/app/view/whole-state.js'
+import type { Session } from '../../../lib/index.js'
+import { Queue } from '../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../lib/testing/index.js'
+import { world } from '../testing/support.js'
+import { ask } from './support.js'
+import type { Asked } from './support.js'
+
+const PROMTOOL = '/usr/bin/promtool'
+const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
+const HOUR_MS = 3_600_000
+
+interface Scene {
+  readonly ensemble: Ensemble
+  readonly zk: Session
+  readonly handler: AdminHandler
+  readonly recipes: () => Promise<readonly RecipeReport[]>
+  readonly scrape: (asked?: Asked) => Promise<string>
+}
+
+async function scene(
+  t: ExecutionContext,
+  options?: AdminOptions,
+  size: number = 1,
+): Promise<Scene> {
+  const ensemble = await world(t, { size })
+  const zk = await ensemble.join(1)
+  const handler = admin(zk, options)
+  t.teardown(() => handler.close())
+  const recipes = async (): Promise<readonly RecipeReport[]> =>
+    (JSON.parse((await ask(handler, '/api/recipes?all=1')).body) as RecipesReport).recipes
+  const scrape = async (asked?: Asked): Promise<string> =>
+    (await ask(handler, '/metrics', asked)).body
+  return { ensemble, zk, handler, recipes, scrape }
+}
+
+/** Reads the series of one queue, or those without the label `queue`. A missing series is `NaN`. */
+function figuresIn(body: string, queue?: string): { counts: object; seconds: number } {
+  const valueOf = (series: string): number => {
+    const line = body.split('\n').find((one) => one.startsWith(`vivarium_queue_${series} `))
+    return Number(line?.split(' ').at(-1))
+  }
+  const label = queue === undefined ? '' : `queue="${queue}"`
+  const counts = Object.keys(NONE).map((state) => {
+    return [state, valueOf(`items{${label && `${label},`}state="${state}"}`)] as const
+  })
+  const seconds = valueOf(`oldest_item_seconds${label && `{${label}}`}`)
+  return { counts: Object.fromEntries(counts), seconds }
+}
+
+for (const [path, temporary] of [
+  ['/jobs', false],
+  ['/', true],
+] as const) {
+  test(`the console, the metrics and counts() agree on each state (${path})`, async (t) => {
+    const { ensemble, zk, recipes, scrape } = await scene(t)
+    const queue = new Queue(zk, path, { temporary })
+    await queue.put('dead', { id: 'dead', key: 'k' })
+    await (await queue.takeLocked()).bury(new Error('no'))
+    const oldest = zk.existsSync((await queue.put('fails', { id: 'fails' })) ?? '')
+    await ensemble.advance(20_000)
+    for (const data of ['runs', 'behind', 'behind', 'behind']) await queue.put(data, { key: 'k' })
+    await queue.put('later', { delay: HOUR_MS })
+    const work = (data: Buffer): Promise<void> =>
+      String(data) === 'fails' ? Promise.reject(new Error('no')) : new Promise(() => undefined)
+    const options = { attempts: 2, retryDelay: HOUR_MS, concurrency: 3, onError: () => undefined }
+    queue.consume(work, options).catch(() => undefined)
+    await ensemble.advance(10_000)
+    const counts = { waiting: 3, running: 1, delayed: 2, dead: 1 }
+    t.deepEqual(await queue.counts(), counts)
+    const [report] = await recipes()
+    t.like(report, { path, counts, holding: 2, waiting: 4, dead: 1 })
+    const ageMs = zk.clock.wall() - (oldest?.ctime ?? NaN)
+    t.is(report?.oldestAgeMs, ageMs, 'the item that awaits its retry is the oldest')
+    t.deepEqual(figuresIn(await scrape(), path), { counts, seconds: ageMs / 1000 })
+  })
+}
+
+test('the age of a delayed item begins when it is due, also if no process ends its delay', async (t) => {
+  const { ensemble, zk, recipes, scrape } = await scene(t)
+  const producer = await zk.replica.openSession()
+  const item = await new Queue(producer, '/jobs').put('a', { delay: 60_000 })
+  const dueAt = (producer.existsSync(item)?.ctime ?? NaN) + 60_000
+  await producer.close()
+  await ensemble.advance(5000)
+  t.like(await recipes(), [{ counts: { ...NONE, delayed: 1 }, oldestAgeMs: undefined }])
+  t.is(figuresIn(await scrape(), '/jobs').seconds, 0)
+  await ensemble.advance(60_000)
+  const { counts, seconds } = figuresIn(await scrape(), '/jobs')
+  t.deepEqual([counts, seconds], [{ ...NONE, waiting: 1 }, (zk.clock.wall() - dueAt) / 1000])
+  t.deepEqual(counts, await new Queue(zk, '/jobs').counts())
+})
+
+test('the console shows ids and keys as they were put, and no other recipe for them', async (t) => {
+  const { zk, recipes } = await scene(t)
+  const queue = new Queue(zk, '/jobs')
+  const texts = ['', '.', 'a/b,c@d=e', '%2C', '😀\n', 'lock-0000000001', 'x'.repeat(65)]
+  for (const text of texts) await queue.put('', { id: text, key: text })
+  await (await queue.takeLocked()).bury(new Error('no'))
+  await queue.takeLocked()
+  // The producer's anchor is gone after a second, so the test keeps a copy.
+  const { children } = zk.getChildrenSync('/jobs/temporary')
+  const anchor = children.find((name) => name.startsWith('anchor-'))
+  await zk.create(`/jobs/temporary/${anchor}0`, '', { ephemeral: true })
+  const all = await recipes()
+  t.is(all.length, 1)
+  const items = all.flatMap((one) => [...(one.deadLetters ?? []), ...one.holders, ...one.waiters])
+  t.deepEqual(
+    items.slice(0, -1).map(({ id, key }) => [id, key]),
+    texts.slice(0, -1).map((text) => [text, text]),
+  )
+  t.regex(items.at(-1)?.id ?? '', /^%h[\w-]{43}$/)
+})
+
+test('the console retries a dead letter only while its id is free, and deletes it in any case', async (t) => {
+  const { zk, handler, recipes } = await scene(t, { write: true })
+  const queue = new Queue(zk, '/jobs')
+  const tags = { id: 'a/b-1', key: 'k,' }
+  for (const data of ['first', 'second']) {
+    await queue.put(data, tags)
+    await (await queue.takeLocked()).bury(new Error('no'))
+  }
+  const [first = '', second = ''] = (await queue.deadLetters()).map(({ path }) => path)
+  const settle = (method: string, path: string): ReturnType<typeof ask> => {
+    const headers = { 'x-vivarium-write': '1' }
+    return ask(handler, `/api/dead-letter?path=${encodeURIComponent(path)}`, { method, headers })
+  }
+  t.is((await settle('POST', first)).status, 200)
+  const { status, body } = await settle('POST', second)
+  t.is(status, 409)
+  t.regex(body, /NODE_EXISTS.*another item with its id/)
+  t.is((await settle('DELETE', second)).status, 200)
+  t.like(await recipes(), [{ counts: { ...NONE, waiting: 1 }, waiters: [tags] }])
+})
+
+const CLIENTS: readonly (readonly [name: string, AdminOptions, trusted: Asked, other: Asked])[] = [
+  ['with a token', { token: 't' }, { headers: { authorization: 'Bearer t' } }, {}],
+  ['without a token', {}, {}, { headers: { via: '1.1 proxy' } }],
+]
+
+for (const [name, options, trusted, other] of CLIENTS) {
+  test(`the metrics name queues only to a client that may read the status (${name})`, async (t) => {
+    const { zk, scrape } = await scene(t, options)
+    t.deepEqual(figuresIn(await scrape(other)), { counts: NONE, seconds: 0 })
+    for (const path of ['/secret', '/secret', '/secret "\\']) await new Queue(zk, path).put('')
+    const [named, totals] = await Promise.all([scrape(trusted), scrape(other)])
+    t.deepEqual(figuresIn(named, '/secret \\"\\\\').counts, { ...NONE, waiting: 1 })
+    t.deepEqual(figuresIn(named).counts, NONE)
+    t.deepEqual(figuresIn(totals).counts, { ...NONE, waiting: 3 })
+    t.notRegex(totals, /secret/)
+    if (existsSync(PROMTOOL)) execFileSync(PROMTOOL, ['check', 'metrics'], { input: named })
+  })
+}
+
+test('the metrics name the 100 largest queues, and sum the others', async (t) => {
+  const queues = Array.from({ length: 300 }, (_, index) => {
+    return { path: `/${index}`, counts: { ...NONE, dead: index }, oldestAgeMs: index * 1000 }
+  })
+  const summary = await summarize(queues)
+  const totals = queueLines(summary, false).join('\n')
+  const named = queueLines(summary, true).join('\n')
+  t.is(named.match(/seconds\{queue=/g)?.length, 100)
+  t.deepEqual(figuresIn(named, '/200'), { counts: { ...NONE, dead: 200 }, seconds: 200 })
+  t.deepEqual(figuresIn(named), { counts: { ...NONE, dead: 19_900 }, seconds: 199 })
+  t.deepEqual(figuresIn(totals), { counts: { ...NONE, dead: 44_850 }, seconds: 299 })
+})
+
+test('the metrics count the queues without a session and without a leader', async (t) => {
+  const { ensemble, zk, handler, scrape } = await scene(t, {}, 3)
+  await new Queue(zk, '/jobs').put('')
+  await ensemble.expire(zk)
+  t.deepEqual(figuresIn(await scrape(), '/jobs').counts, { ...NONE, waiting: 1 })
+  for (const id of [2, 3]) await ensemble.kill(id)
+  await ensemble.advance(30_000)
+  const body = await scrape()
+  t.regex(body, /^vivarium_established 0$/m)
+  t.deepEqual(figuresIn(body, '/jobs').counts, { ...NONE, waiting: 1 })
+  await ensemble.close()
+  t.is((await ask(handler, '/metrics')).status, 200)
+})
+
+test.serial('concurrent scrapes share one scan, which lets the event loop run', async (t) => {
+  const zk = await (await world(t, { size: 1 })).join(1)
+  const metrics = new Metrics(zk.replica, new Directory(zk.replica))
+  t.teardown(() => metrics.close())
+  const { znodes } = wholeState(zk.replica)
+  let [scans, turns] = [0, 0]
+  const timer = setInterval(() => (turns += 1), 0)
+  t.teardown(() => clearInterval(timer))
+  // The tree seems to go on until the event loop has run.
+  function* endless(): Generator {
+    scans += 1
+    const end = performance.now() + 5000
+    while (turns < 2 && performance.now() < end) yield ['/', znodes.get('/')]
+  }
+  Object.defineProperty(znodes, Symbol.iterator, { value: endless, configurable: true })
+  const request = { url: '/metrics' } as IncomingMessage
+  await Promise.all([metrics.answerTo(request, true), metrics.answerTo(request, false)])
+  Reflect.deleteProperty(znodes, Symbol.iterator)
+  t.is(scans, 1)
+  t.true(turns >= 2)
+})
