@@ -8,15 +8,15 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { badArguments, checkBoolean, checkOptions, describe } from '../app/api/arguments.js'
+import { serviceOf } from '../app/session/service.js'
+import type { SharedSource } from '../app/session/service.js'
 import type { ReplicaHandle } from '../app/session/session.js'
-import type { Status } from '../app/session/handle.js'
-import { JSON_TYPE, send } from './answer.js'
+import { send } from './answer.js'
 import type { Answer } from './answer.js'
-import { Console } from './console/console.js'
-import { Directory, hostsLeader } from './directory.js'
+import { clientPages } from './client-pages.js'
 import { refusedClient, refusedMethod } from './guard.js'
-import { Metrics } from './metrics.js'
-import { obstacleOf } from './readiness.js'
+import type { Pages } from './pages.js'
+import { replicaPages } from './replica-pages.js'
 
 export interface AdminOptions {
   /**
@@ -26,7 +26,8 @@ export interface AdminOptions {
   readonly path?: string | undefined
   /**
    * The token that clients must send (`Authorization: Bearer …`) for all paths except health, metrics and the files of
-   * the page. Without a token, only clients on this machine may use those other paths.
+   * the page. Without a token, only clients on this machine may use those other paths. Default for the result of `open`:
+   * the variable `VIVARIUM_TOKEN`.
    */
   readonly token?: string | undefined
   /**
@@ -42,66 +43,45 @@ export interface AdminHandler {
   close(): void
 }
 
-interface Sources {
+interface WithReplica {
   readonly replica: ReplicaHandle
-  readonly directory: Directory
-  readonly metrics: Metrics
-  readonly token: string | undefined
 }
-
-type Page = (sources: Sources, request: IncomingMessage) => Answer | Promise<Answer>
 
 const READS = ['GET', 'HEAD']
 
-const PUBLIC: Readonly<Record<string, Page>> = {
-  '/livez': ({ replica }) => health(replica.status().error?.message),
-  '/readyz': ({ replica }) => health(obstacleOf(replica)),
-  '/metrics': ({ metrics, token }, request) =>
-    metrics.answerTo(request, refusedClient(request, token) === undefined),
-}
-
-const PRIVATE: Readonly<Record<string, Page>> = {
-  '/status': ({ replica, directory }) => {
-    const own = replica.status()
-    return hostsLeader(own) ? directory.status().then(statusAnswer) : statusAnswer(own)
-  },
-}
-
-function statusAnswer({ error, ...status }: Status): Answer {
-  const shown = error === undefined ? status : { ...status, error: error.message }
-  return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(shown, undefined, 2)}\n` }
-}
-
-/** @throws TypeError (`BAD_ARGUMENTS`) for wrong options. */
-export function admin(
-  from: { readonly replica: ReplicaHandle },
-  options: AdminOptions = {},
-): AdminHandler {
+/**
+ * @param from A session from `join`, or the result of `open`. A client has no console.
+ * @throws TypeError (`BAD_ARGUMENTS`) for wrong options.
+ */
+export function admin(from: SharedSource, options?: AdminOptions): AdminHandler
+export function admin(from: WithReplica, options?: AdminOptions): AdminHandler
+export function admin(from: SharedSource | WithReplica, options: AdminOptions = {}): AdminHandler {
   checkOptions(options, ['path', 'token', 'write'])
-  const { path = '', token, write = false } = options
+  const service = serviceOf(from)
+  const { path = '', token = service?.token, write = false } = options
   for (const [name, value] of Object.entries({ path, token })) {
     if (value === undefined || typeof value === 'string') continue
     throw badArguments(`option '${name}' must be a string, not ${describe(value)}`)
   }
   if (token?.trim() === '') throw badArguments(`option 'token' must not be empty`)
   checkBoolean('write', write)
-  const { replica } = from
   const prefix = path.replace(/\/+$/, '')
-  const directory = new Directory(replica)
-  const metrics = new Metrics(replica, directory)
-  const console = new Console(from, { token, write }, directory)
+  const pages =
+    service?.session.hasWholeTree === false
+      ? clientPages(service.session, token)
+      : replicaPages((service?.session ?? from) as WithReplica, { token, write })
   const answerTo = (
     name: string,
     request: IncomingMessage,
     isOwnPlace: boolean,
-  ): ReturnType<Console['answerTo']> => {
-    const open = Object.hasOwn(PUBLIC, name) ? PUBLIC[name] : undefined
-    const page = open ?? (Object.hasOwn(PRIVATE, name) ? PRIVATE[name] : undefined)
-    if (page === undefined) return isOwnPlace ? console.answerTo(name, request) : undefined
+  ): ReturnType<Pages['console']> => {
+    const open = Object.hasOwn(pages.open, name) ? pages.open[name] : undefined
+    const page = open ?? (Object.hasOwn(pages.guarded, name) ? pages.guarded[name] : undefined)
+    if (page === undefined) return isOwnPlace ? pages.console(name, request) : undefined
     const refusal =
       refusedMethod(request, READS) ??
       (open === undefined ? refusedClient(request, token) : undefined)
-    return refusal ?? page({ replica, directory, metrics, token }, request)
+    return refusal ?? page(request)
   }
   const handler = (request: IncomingMessage, response: ServerResponse, next?: () => void): void => {
     const [url = ''] = (request.url ?? '').split('?')
@@ -113,18 +93,14 @@ export function admin(
     if (answer === undefined && next !== undefined) return next()
     const isRoot = (name === '/' || url === prefix) && isOwnPlace
     if (isRoot && !full.endsWith('/')) return send(request, response, withSlash(full))
-    if (answer === undefined) return send(request, response, notFound(prefix))
+    if (answer === undefined) return send(request, response, notFound(prefix, pages))
     if (!('then' in answer)) return send(request, response, answer)
     void answer.then((late) => {
       // The application may have ended the response before, for example after a timeout of its own.
       if (!response.headersSent) send(request, response, late)
     })
   }
-  const close = (): void => {
-    metrics.close()
-    console.close()
-  }
-  return Object.assign(handler, { close })
+  return Object.assign(handler, { close: pages.close })
 }
 
 /**
@@ -145,13 +121,7 @@ function withSlash(path: string): Answer {
   return { status: 308, body: `${location}\n`, headers: { location } }
 }
 
-function health(obstacle: string | undefined): Answer {
-  return obstacle === undefined
-    ? { status: 200, body: 'ok\n' }
-    : { status: 503, body: `${obstacle}\n` }
-}
-
-function notFound(prefix: string): Answer {
-  const paths = ['/', ...Object.keys(PUBLIC), ...Object.keys(PRIVATE)].map((name) => prefix + name)
+function notFound(prefix: string, { open, guarded }: Pages): Answer {
+  const paths = ['/', ...Object.keys(open), ...Object.keys(guarded)].map((name) => prefix + name)
   return { status: 404, body: `not found; the paths are ${paths.join(', ')}\n` }
 }

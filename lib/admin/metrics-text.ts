@@ -1,5 +1,8 @@
 /** Formats the figures of members in the text format of Prometheus. */
 import type { HistogramCounts } from './durations.js'
+import type { Answer } from './answer.js'
+
+const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 
 type Kind = 'counter' | 'gauge'
 
@@ -114,6 +117,10 @@ export interface Figures {
   readonly member?: number
   readonly metrics: Readonly<Record<string, number>>
   readonly histograms?: Readonly<Record<string, HistogramCounts>> | undefined
+}
+
+export function metricsAnswer(lines: readonly string[]): Answer {
+  return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
 }
 
 /** Returns one line for each metric of each member. Help and type come once before the lines of a metric. */

@@ -14,13 +14,12 @@ import type { Answer } from './answer.js'
 import type { Directory } from './directory.js'
 import { Durations } from './durations.js'
 import { Endpoints } from './endpoints.js'
-import { metricsLines } from './metrics-text.js'
+import { metricsAnswer, metricsLines } from './metrics-text.js'
 import type { Figures } from './metrics-text.js'
 import { queueLines, summarize } from './queue-metrics.js'
 import type { QueueSummary } from './queue-metrics.js'
 import { countQueues } from './queue-tally.js'
 
-const PROMETHEUS = 'text/plain; version=0.0.4; charset=utf-8'
 const NOTE_INTERVAL_MS = 1000
 
 /**
@@ -84,8 +83,7 @@ export class Metrics {
       return { status: 400, body: "the parameter 'scope' must be 'directory', or be left out\n" }
     }
     const [figures, queues] = await Promise.all([this.#figures(request, scope), this.#queues()])
-    const lines = [...metricsLines(figures), ...queueLines(queues, withPaths)]
-    return { status: 200, type: PROMETHEUS, body: `${lines.join('\n')}\n` }
+    return metricsAnswer([...metricsLines(figures), ...queueLines(queues, withPaths)])
   }
 
   /** Scrapes at the same time share one scan. */

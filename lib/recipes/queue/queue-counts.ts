@@ -5,7 +5,7 @@ import { fetchListings, fetchStat } from '../common/reads.js'
 import { DEAD_LETTERS, ITEMS, LOCKS, TEMPORARY_ITEMS } from '../common/znode-names.js'
 import { folderOf, parseItemName } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
-import { pathIn } from './queue-folders.js'
+import { fetchItems, pathIn } from './queue-folders.js'
 import { isKept } from './retries.js'
 
 export interface QueueCounts {
@@ -56,4 +56,27 @@ export async function fetchCounts(session: Coordinator, queue: string): Promise<
   }
   await Promise.all(reads)
   return counts
+}
+
+/** Returns the time since the oldest item became due; `undefined` if no item is due. */
+export async function fetchOldestAgeMs(
+  session: Coordinator,
+  queue: string,
+): Promise<number | undefined> {
+  // The number in a name tells the age only among the lasting items, and among the temporary ones with one zxid.
+  const oldest = new Map<string, { readonly item: ItemName; readonly number: number }>()
+  for (const item of await fetchItems(session, queue)) {
+    const [, zxid = '', count] = item.isTemporary ? /(\d+)\.(\d+)$/.exec(item.name)! : []
+    const [group, number] = [item.delayMs > 0 ? item.name : zxid, item.sequence ?? Number(count)]
+    if (number < (oldest.get(group)?.number ?? Infinity)) oldest.set(group, { item, number })
+  }
+  const now = session.clock.wall()
+  let ageMs = -Infinity
+  const reads = Array.from(oldest.values(), async ({ item }) => {
+    const stat = await fetchStat(session, pathIn(queue, folderOf(item), item.name))
+    const ownMs = stat === null ? -Infinity : Math.max(now - stat.ctime, 0) - item.delayMs
+    ageMs = Math.max(ageMs, ownMs)
+  })
+  await Promise.all(reads)
+  return ageMs < 0 ? undefined : ageMs
 }

@@ -1,0 +1,83 @@
+/** The pages of a process that `open` has made a client. It has no tree, so it asks its server for the queues of `open`. */
+import { joinPath } from '../core/protocol/path.js'
+import type { Coordinator } from '../app/session/coordinator.js'
+import { fetchChildren } from '../recipes/common/reads.js'
+import { abortable } from '../recipes/common/requests.js'
+import { withTimeout } from '../recipes/common/timeouts.js'
+import { fetchCounts, fetchOldestAgeMs } from '../recipes/queue/queue-counts.js'
+import { JSON_TYPE } from './answer.js'
+import { refusedClient } from './guard.js'
+import { metricsAnswer, metricsLines } from './metrics-text.js'
+import { health } from './pages.js'
+import type { Pages } from './pages.js'
+import { queueLines, summarize } from './queue-metrics.js'
+import type { QueueSummary } from './queue-metrics.js'
+import type { QueueFigures } from './queue-tally.js'
+
+const QUEUES = '/queues'
+/** A scrape leaves out the queues if they take longer. Prometheus waits for 10 s. */
+const QUEUES_MS = 5000
+/** The number of queues that are read at a time, so that the requests of the application need not wait. */
+const AT_ONCE = 8
+const NO_CONSOLE = 'this process is a client, and only a replica has the console\n'
+
+export function clientPages(session: Coordinator, token: string | undefined): Pages {
+  let counting: Promise<QueueSummary | undefined> | undefined
+  const queues = (): Promise<QueueSummary | undefined> =>
+    (counting ??= summaryOf(session).finally(() => (counting = undefined)))
+  return {
+    open: {
+      '/livez': () => health(session.state === 'failed' ? session.endReason?.message : undefined),
+      '/readyz': () => health(obstacleOf(session)),
+      '/metrics': async (request) => {
+        const summary = await queues()
+        const withPaths = refusedClient(request, token) === undefined
+        const metrics = { established: Number(session.state === 'connected') }
+        return metricsAnswer([
+          ...metricsLines([{ metrics }]),
+          ...(summary === undefined ? [] : queueLines(summary, withPaths)),
+        ])
+      },
+    },
+    guarded: {
+      '/status': () => {
+        const status = { role: 'client', state: session.state, session: String(session.id) }
+        return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(status, undefined, 2)}\n` }
+      },
+    },
+    console: (name) => (name === '/' ? { status: 404, body: NO_CONSOLE } : undefined),
+    close: () => undefined,
+  }
+}
+
+function obstacleOf(session: Coordinator): string | undefined {
+  if (session.draining) return 'this process is shutting down'
+  if (session.state === 'connected') return undefined
+  return session.endReason?.message ?? 'this client reaches no server that has a leader'
+}
+
+/** @returns `undefined` if the server does not answer in time. */
+async function summaryOf(session: Coordinator): Promise<QueueSummary | undefined> {
+  if (session.state !== 'connected') return undefined
+  const reading = withTimeout({ session, path: QUEUES }, { timeout: QUEUES_MS }, (signal) =>
+    abortable(figuresOf(session, signal), signal),
+  )
+  return reading.then(summarize, () => undefined)
+}
+
+async function figuresOf(
+  session: Coordinator,
+  signal: AbortSignal | undefined,
+): Promise<QueueFigures[]> {
+  const names = [...(await fetchChildren(session, QUEUES, signal))]
+  const all: QueueFigures[] = []
+  const read = async (name: string): Promise<void> => {
+    const path = joinPath(QUEUES, name)
+    const counts = await fetchCounts(session, path)
+    if (Object.values(counts).some((count) => count > 0))
+      all.push({ path, counts, oldestAgeMs: await fetchOldestAgeMs(session, path) })
+  }
+  while (names.length > 0 && signal?.aborted !== true)
+    await Promise.all(names.splice(-AT_ONCE).map(read))
+  return all
+}

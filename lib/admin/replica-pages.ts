@@ -1,0 +1,47 @@
+/** The pages of a process that is a replica. */
+import type { Status } from '../app/session/handle.js'
+import type { ReplicaHandle } from '../app/session/session.js'
+import { JSON_TYPE } from './answer.js'
+import type { Answer } from './answer.js'
+import { Console } from './console/console.js'
+import type { ConsoleOptions } from './console/console.js'
+import { Directory, hostsLeader } from './directory.js'
+import { refusedClient } from './guard.js'
+import { Metrics } from './metrics.js'
+import { health } from './pages.js'
+import type { Pages } from './pages.js'
+import { obstacleOf } from './readiness.js'
+
+export function replicaPages(
+  from: { readonly replica: ReplicaHandle },
+  options: ConsoleOptions,
+): Pages {
+  const { replica } = from
+  const directory = new Directory(replica)
+  const metrics = new Metrics(replica, directory)
+  const console = new Console(from, options, directory)
+  return {
+    open: {
+      '/livez': () => health(replica.status().error?.message),
+      '/readyz': () => health(obstacleOf(replica)),
+      '/metrics': (request) =>
+        metrics.answerTo(request, refusedClient(request, options.token) === undefined),
+    },
+    guarded: {
+      '/status': () => {
+        const own = replica.status()
+        return hostsLeader(own) ? directory.status().then(statusAnswer) : statusAnswer(own)
+      },
+    },
+    console: (name, request) => console.answerTo(name, request),
+    close: () => {
+      metrics.close()
+      console.close()
+    },
+  }
+}
+
+function statusAnswer({ error, ...status }: Status): Answer {
+  const shown = error === undefined ? status : { ...status, error: error.message }
+  return { status: 200, type: JSON_TYPE, body: `${JSON.stringify(shown, undefined, 2)}\n` }
+}
