@@ -1,6 +1,6 @@
 /// <reference types="node" preserve="true" />
 /** The entry point of `vivarium/cluster`: several processes on one machine. */
-export type { WorkersOptions } from './options.js'
+export type { OpenWorkersOptions, WorkersOptions } from './options.js'
 export { ready } from './ready.js'
 export type { Death, WorkerState, WorkerStatus } from './supervised-worker.js'
 export type { RestartOptions, Workers, WorkersEvents } from './workers.js'

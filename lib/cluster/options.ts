@@ -11,13 +11,10 @@ import {
 } from '../app/api/arguments.js'
 
 export interface WorkersOptions {
-  /** The number of processes. Default: `size`. The first start of an ensemble needs `size` processes in total. */
+  /** The number of processes. Default: `size`, or without `dir` and `size` that of `VIVARIUM_SIZE`. The first start of an ensemble needs `size` processes in total. */
   readonly workers?: number | undefined
-  /**
-   * The directory that the program joins. The program gets its absolute path in `VIVARIUM_DIR`. Leave it out for a program that
-   * calls `open`, and whose variables decide.
-   */
-  readonly dir?: string | undefined
+  /** The directory that the program joins. The program gets its absolute path in `VIVARIUM_DIR`. */
+  readonly dir: string
   /** The number of voters, as in `join`. Default: 1. The program gets it in `VIVARIUM_SIZE`. */
   readonly size?: number | undefined
   /** The program that each worker runs: a path or a `file:` URL. Each new process reads the file again. */
@@ -38,6 +35,11 @@ export interface WorkersOptions {
   readonly stallTimeout?: number | undefined
   /** Aborts the start and ends all workers. Has no effect once `startWorkers` has resolved. */
   readonly signal?: AbortSignal | undefined
+}
+
+/** For a program that calls `open`, and whose variables decide. */
+export interface OpenWorkersOptions extends Omit<WorkersOptions, 'dir'> {
+  readonly dir?: string | undefined
 }
 
 /** The settings with which every worker is started. */
@@ -86,6 +88,8 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   checkOptions(options, NAMES)
   const given: { readonly [Name in keyof WorkersOptions]?: unknown } = options
   const size = checkInteger('size', given.size ?? 1, SIZE_MAX)
+  const env = checkEnv(given.env ?? {})
+  const setsSize = (given.dir ?? given.size) !== undefined
   const stopMs = given.stopTimeout ?? STOP_MS
   checkDuration('stopTimeout', stopMs, 0, TIMEOUT_MS_MAX)
   const readyMs = given.readyTimeout ?? READY_MS
@@ -94,7 +98,11 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
   if (stallMs !== Infinity) checkDuration('stallTimeout', stallMs, 0, TIMEOUT_MS_MAX)
   checkSignal(given.signal)
   return {
-    workers: checkInteger('workers', given.workers ?? size, WORKERS_MAX),
+    workers: checkInteger(
+      'workers',
+      given.workers ?? (setsSize ? size : sizeIn({ ...process.env, ...env })),
+      WORKERS_MAX,
+    ),
     readyMs: Number(readyMs),
     stallMs: Number(stallMs),
     signal: given.signal,
@@ -103,13 +111,18 @@ export function checkWorkersOptions(options: unknown): CheckedWorkers {
       args: checkWords('args', given.args ?? []),
       execArgv: checkWords('execArgv', given.execArgv ?? withoutInlineCode(process.execArgv)),
       env: {
-        ...checkEnv(given.env ?? {}),
+        ...env,
         ...(given.dir !== undefined && { VIVARIUM_DIR: resolve(checkText('dir', given.dir)) }),
-        ...((given.dir ?? given.size) !== undefined && { VIVARIUM_SIZE: String(size) }),
+        ...(setsSize && { VIVARIUM_SIZE: String(size) }),
       },
       stopMs: Number(stopMs),
     },
   }
+}
+
+/** `open` refuses a malformed variable, and names it. */
+function sizeIn(env: Program['env']): number {
+  return Number(/^[\s'"]*([1-9]\d?)[\s'"]*$/.exec(env['VIVARIUM_SIZE'] ?? '')?.[1] ?? 1)
 }
 
 /** Removes flags with inline code, such as `-e`. A worker would otherwise run that code instead of its file. */

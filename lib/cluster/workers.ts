@@ -17,7 +17,7 @@ import {
 } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
 import { checkWorkersOptions } from './options.js'
-import type { CheckedWorkers, WorkersOptions } from './options.js'
+import type { CheckedWorkers, OpenWorkersOptions, WorkersOptions } from './options.js'
 import { canSpare } from './report.js'
 import { STALL_CHECK_MS, Stalls } from './stalls.js'
 import { stoppedAmong } from './stopped-processes.js'
@@ -300,6 +300,8 @@ function describe(worker: SupervisedWorker): string {
   return `worker ${number} has died ${failures} times in a row, the last time with ${how}`
 }
 
+/** A program that calls `open` needs no `dir`. */
+export function startWorkers(options: OpenWorkersOptions): Promise<Workers>
 /**
  * Starts processes of a program that joins an ensemble, as workers of node:cluster. Restarts workers that die. The
  * program needs no code for this supervision. The calling process does not become a replica. Resolves when the replica
@@ -309,7 +311,8 @@ function describe(worker: SupervisedWorker): string {
  * @throws ZooKeeperError `WORKER_FAILED` if a worker died three times in a row during the start.
  * @throws `signal.reason` if the signal is aborted.
  */
-export async function startWorkers(options: WorkersOptions): Promise<Workers> {
+export function startWorkers(options: WorkersOptions): Promise<Workers>
+export async function startWorkers(options: OpenWorkersOptions): Promise<Workers> {
   const checked = checkWorkersOptions(options)
   if (!cluster.isPrimary)
     throw badArguments(

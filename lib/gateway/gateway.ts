@@ -267,15 +267,19 @@ function withSharingHint(error: NodeJS.ErrnoException): Error {
   return Object.assign(new Error(`${error.message}. ${hint}`), error)
 }
 
+/** With the result of `open`, the workers of `node:cluster` share the port by default, and the gateway closes with it. */
+export function serve(
+  from: ReplicaHandle | SharedSource,
+  options?: GatewayOptions,
+): Promise<Gateway>
 /**
  * Serves ZooKeeper's client protocol for a replica of this process. Resolves when the gateway listens, by default on
  * loopback. The caller must close the gateway first and then the replica.
  *
- * With the result of `open`, the workers of `node:cluster` share the port by default, and the gateway closes with it.
- *
  * @throws TypeError (`BAD_ARGUMENTS`) for wrong arguments.
  * @throws The error of `listen` if the port is in use (`EADDRINUSE`) or not allowed (`EACCES`).
  */
+export function serve(replica: ReplicaHandle, options?: GatewayOptions): Promise<Gateway>
 export async function serve(
   from: ReplicaHandle | SharedSource,
   options?: GatewayOptions,

@@ -1,6 +1,7 @@
 /** Work that a program starts and leaves alone. Its errors are reported, and it starts again after them. */
 import { codeOf, isError } from '../core/base/kind.js'
 import { onAbort } from '../app/api/abort.js'
+import { checkFunction, describe } from '../app/api/arguments.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { sleep } from '../recipes/common/wait-for.js'
 import type { OpenService } from './open-service.js'
@@ -23,7 +24,7 @@ type Work = (signal: AbortSignal) => Promise<unknown>
 export function inBackground(service: OpenService, context: ErrorContext, work: Work): Running {
   const stopping = new AbortController()
   const running = repeat(service, context, stopping.signal, work)
-  return stoppable(async () => {
+  const stop = async (): Promise<void> => {
     stopping.abort()
     let off = (): void => undefined
     const outage = new Promise((resolve) => {
@@ -32,12 +33,46 @@ export function inBackground(service: OpenService, context: ErrorContext, work: 
     })
     await Promise.race([running, outage.catch(() => undefined)])
     off()
-  })
+  }
+  return { stop, [Symbol.asyncDispose]: stop }
 }
 
-export function stoppable(end: () => unknown): Running {
-  const stop = async (): Promise<void> => void (await end())
-  return { stop, [Symbol.asyncDispose]: stop }
+/** Calls a program's listener, unless the session drains or has ended. A drain waits for the call. Never rejects. */
+export async function deliver(
+  service: OpenService,
+  context: ErrorContext,
+  call: () => unknown,
+): Promise<void> {
+  const { jobs, endReason } = service.session
+  if (jobs.drained !== undefined || endReason !== undefined) return
+  const end = jobs.begin({ name: `a listener of the ${context.kind} ${describe(context.name)}` })
+  await service.guard(context, call)
+  end()
+}
+
+/**
+ * Calls `listener` for each event, also while earlier calls run. `stop` waits for them.
+ *
+ * @param listen Reports events until its signal is aborted.
+ */
+export function listening<T>(
+  service: OpenService,
+  context: ErrorContext,
+  listener: (event: T) => unknown,
+  listen: (emit: (event: T) => void, signal: AbortSignal) => Promise<unknown>,
+): Running {
+  checkFunction('a listener', listener)
+  const calls = new Set<Promise<unknown>>()
+  const emit = (event: T): void => {
+    const call: Promise<unknown> = deliver(service, context, () => listener(event)).then(() =>
+      calls.delete(call),
+    )
+    calls.add(call)
+  }
+  return inBackground(service, context, async (signal) => {
+    await listen(emit, signal)
+    await Promise.all(calls)
+  })
 }
 
 /** Runs `work` until it resolves, the signal is aborted or the session ends. Never rejects. */
@@ -87,6 +122,9 @@ function isAbort(error: unknown, signal: AbortSignal): boolean {
   return error === signal.reason || (isError(error) && error.name === 'AbortError')
 }
 
-export function untilAborted(signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => (signal.aborted ? resolve() : onAbort(signal, () => resolve())))
+/** @param end Called at the moment of the abort. */
+export function untilAborted(signal: AbortSignal, end?: () => unknown): Promise<unknown> {
+  return new Promise((resolve) =>
+    signal.aborted ? resolve(end?.()) : onAbort(signal, () => resolve(end?.())),
+  )
 }

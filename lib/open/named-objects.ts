@@ -1,6 +1,7 @@
 /** Gives the same object for the same name. It holds them weakly, so a name that the program no longer uses costs nothing. */
-import { checkOptions } from '../app/api/arguments.js'
+import { checkOptions, describe } from '../app/api/arguments.js'
 import { checkText } from '../app/api/short-name.js'
+import { warn } from '../app/api/warning.js'
 import { toJson } from '../recipes/common/requests.js'
 import { checkValidator, validated } from './validation.js'
 import type { ValidateOptions } from './validation.js'
@@ -41,6 +42,7 @@ export class NamedObjects<Options extends object, Value extends object> {
   readonly #entries = new Map<string, Entry<Options, Value>>()
   readonly #remembered = new Map<string, Declaration<Options>>()
   readonly #collected = new FinalizationRegistry<() => void>((forget) => forget())
+  #hasWarned = false
 
   /** @param names The names of the options. */
   constructor(names: readonly string[], make: Make<Options, Value>) {
@@ -55,6 +57,7 @@ export class NamedObjects<Options extends object, Value extends object> {
     const known = entry?.object.deref()
     const earlier = (known && entry?.declaration) ?? this.#remembered.get(name)
     const declaration = this.#declare(earlier, options)
+    if (options === undefined && earlier?.options !== undefined) this.#checkRemembered(name)
     if (known !== undefined && declaration === earlier) return known
     const { object, close } = this.#make(name, declaration.options, checkOf(declaration))
     const made = { declaration, object: new WeakRef(object) }
@@ -69,8 +72,9 @@ export class NamedObjects<Options extends object, Value extends object> {
     earlier: Declaration<Options> | undefined,
     options: Options | undefined,
   ): Declaration<Options> {
-    if (options === undefined && earlier !== undefined) return earlier
     checkOptions(options, this.#names)
+    const isEmpty = options === undefined || Object.keys(options).length === 0
+    if (isEmpty && earlier !== undefined) return earlier
     const { validate, ...others }: Record<string, unknown> = { ...options }
     checkValidator(validate)
     const texts = this.#names.map((option) => {
@@ -83,6 +87,14 @@ export class NamedObjects<Options extends object, Value extends object> {
     const declaration = earlier?.text === text ? earlier : { text, options }
     declaration.options = options && { ...options }
     return declaration
+  }
+
+  #checkRemembered(name: string): void {
+    if (this.#hasWarned || this.#remembered.has(name)) return
+    this.#hasWarned = true
+    warn(
+      `the options of ${describe(name)} last only as long as its object, because ${REMEMBERED_MAX} other names have options. Pass them in each call`,
+    )
   }
 
   /** A closure of `get` could keep the object alive. */

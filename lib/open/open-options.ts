@@ -32,11 +32,13 @@ export interface OpenOptions
   readonly resume?: true | undefined
 }
 
+type Auth = OpenOptions['auth']
+
 export type Deployment =
   | { readonly kind: 'session'; readonly session: Coordinator }
   | { readonly kind: 'client'; readonly servers: string; readonly options: ConnectOptions }
-  | { readonly kind: 'replica'; readonly options: JoinOptions }
-  | { readonly kind: 'thread'; readonly options: AttachOptions }
+  | { readonly kind: 'replica'; readonly options: JoinOptions; readonly auth: Auth }
+  | { readonly kind: 'thread'; readonly options: AttachOptions; readonly auth: Auth }
 
 const OWN = ['timeout', 'onError', 'resume']
 /** These make the process a replica. Its other options have no effect in a client, so that one program can be both. */
@@ -53,14 +55,20 @@ export function checkOpenOptions(options: OpenOptions): void {
 }
 
 export function deploymentOf(options: OpenOptions, variables: Variables): Deployment {
-  const { session, connect, auth, maxRequestBytes, timeout: _, onError: __, ...others } = options
+  const { session, connect, maxRequestBytes, timeout: _, onError: __, ...given } = options
   if (session !== undefined) return withSession(session, options)
+  const { auth = variables.auth(), ...others } = given
   const replicaOption = OF_REPLICAS.find((name) => options[name] !== undefined)
   const servers = connect ?? variables.connect()
   if (servers === undefined) {
     const common = { ...others, resume: true }
-    if (options.port !== undefined) return { kind: 'thread', options: common as AttachOptions }
-    return { kind: 'replica', options: replicaOptionsOf(common as Partial<JoinOptions>, variables) }
+    if (options.port !== undefined)
+      return { kind: 'thread', options: common as AttachOptions, auth }
+    return {
+      kind: 'replica',
+      options: replicaOptionsOf(common as Partial<JoinOptions>, variables),
+      auth,
+    }
   }
   const variable = connect === undefined ? variables.ofReplicas() : undefined
   if (replicaOption !== undefined || variable !== undefined) {
@@ -71,8 +79,8 @@ export function deploymentOf(options: OpenOptions, variables: Variables): Deploy
     )
   }
   const { sessionTimeout, signal, tls = variables.clientTls() } = options
-  const given = { sessionTimeout, signal, tls, auth: auth ?? variables.auth(), maxRequestBytes }
-  return { kind: 'client', servers, options: { ...given, resume: true } }
+  const ofClients = { sessionTimeout, signal, tls, auth, maxRequestBytes }
+  return { kind: 'client', servers, options: { ...ofClients, resume: true } }
 }
 
 function withSession(session: Coordinator, options: OpenOptions): Deployment {
@@ -110,8 +118,8 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
     throw badArguments(
       `${source('size')} is for one directory, but ${source('peers')} lists members`,
     )
-  const own = listen ?? peers?.[id]
-  if (options.observer !== true && peers?.[id] === undefined)
+  const own = listen ?? peers[id]
+  if (options.observer !== true && peers[id] === undefined)
     throw badArguments(
       `${source('id')} is ${describe(id)}, but ${source('peers')} has no such member`,
     )

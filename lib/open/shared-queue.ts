@@ -34,7 +34,7 @@ export interface SharedDeadLetter<T> extends Pick<
   delete(options?: TimeoutOptions): Promise<void>
 }
 
-export class SharedQueue<T = unknown> {
+export class SharedQueue<T = unknown, Input = T> {
   readonly path: string
   readonly #service: OpenService
   readonly #name: string
@@ -51,7 +51,7 @@ export class SharedQueue<T = unknown> {
   }
 
   /** @returns false if an item with that `id` is in the queue. The call has then done nothing. */
-  put(value: T, options?: Partial<PutOnceOptions>): Promise<boolean> {
+  put(value: Input, options?: Partial<PutOnceOptions>): Promise<boolean> {
     return this.#service.call(this.path, options, async (given) => {
       const json = toJson(value)
       this.#decode(json)

@@ -1,96 +1,144 @@
 /** A `Config` that is loaded before the program gets it. Reading it writes nothing, so an unused name has no znode. */
+import { codeOf } from '../core/base/kind.js'
 import { badArguments, checkFunction, describe } from '../app/api/arguments.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
-import { abortable } from '../recipes/common/requests.js'
+import { abortable, toJson } from '../recipes/common/requests.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Config } from '../recipes/state/config.js'
-import { stoppable } from './background.js'
+import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check, Made } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import type { ValidateOptions } from './validation.js'
+import { checkSecondPass, frozen } from './validation.js'
+import type { ValidateOptions, Validator } from './validation.js'
 
-export interface SettingsOptions<T> extends ValidateOptions<T> {
-  /** The value until one is stored. */
+export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T, V> {
+  /** The value while none is stored. */
   readonly initial: T
 }
 
-export class SharedSettings<T = unknown> {
+/** The value of the `Config`. So that stores the input of `validate`, and readers get the result. */
+class Checked<T> {
+  readonly value: T
+  readonly #json: string
+
+  constructor(input: unknown, check: Check<T>) {
+    this.#json = toJson(input)
+    this.value = frozen(check(this.toJSON()))
+  }
+
+  toJSON(): unknown {
+    return JSON.parse(this.#json)
+  }
+}
+
+interface Parts<T> {
+  readonly service: OpenService
+  readonly context: ErrorContext
+  readonly config: Config<Checked<T>, Coordinator>
+  readonly initial: Checked<T>
+  readonly check: Check<T>
+}
+
+export class SharedSettings<T = unknown, Input = T> {
   readonly path: string
-  readonly #service: OpenService
-  readonly #context: ErrorContext
-  readonly #config: Config<T, Coordinator>
+  readonly #parts: Parts<T>
   #isLoaded = false
 
-  private constructor(service: OpenService, context: ErrorContext, config: Config<T, Coordinator>) {
-    this.path = config.path
-    this.#service = service
-    this.#context = context
-    this.#config = config
+  private constructor(parts: Parts<T>) {
+    this.path = parts.config.path
+    this.#parts = parts
   }
 
   /** Called only by `Shared`. The config's watch does not refer to the object, so that it can be collected. */
   static make<T>(
     service: OpenService,
     name: string,
-    initial: T | undefined,
-    validate: Check<T>,
+    given: unknown,
+    check: Check<T>,
   ): Made<SharedSettings<T>> {
-    if (initial === undefined)
+    if (given === undefined)
       throw badArguments(`the settings ${describe(name)} need the option 'initial'`)
+    const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
-    const config = new Config<T, Coordinator>(service.session, path, { initial, validate })
-    config.on('invalid', (error) => service.report(error, context))
-    return { object: new SharedSettings(service, context, config), close: () => config.close() }
+    const initial = new Checked(given, check)
+    const validate = (value: unknown): Checked<T> => {
+      if (value instanceof Checked) return value as Checked<T>
+      const isEmpty = value === null && session.local.existsSync(path)?.dataLength === 0
+      return isEmpty ? initial : new Checked(value, check)
+    }
+    const config = new Config<Checked<T>, Coordinator>(session, path, { initial, validate })
+    config.on('invalid', (error) => isDeleted(error) || service.report(error, context))
+    const object = new SharedSettings<T>({ service, context, config, initial, check })
+    return { object, close: () => config.close() }
   }
 
   /** Called only by `Shared`. */
-  static load<T>(settings: SharedSettings<T>): Promise<SharedSettings<T>> {
+  static load(settings: SharedSettings): Promise<SharedSettings> {
     if (settings.#isLoaded) return Promise.resolve(settings)
-    const [service, config] = [settings.#service, settings.#config]
+    const { service, config } = settings.#parts
+    const { patient } = service.session
     return service.callWithSignal(config.path, undefined, async (signal) => {
-      await service.session.patient.sync(config.path, { signal })
+      await patient.sync(config.path, { signal })
+      // A config takes a znode that it may not read for a missing one.
+      await patient.getData(config.path, { signal }).catch((error: unknown) => {
+        if (!isDeleted(error)) throw error
+      })
       // This rejects with the reason why the stored value is invalid.
-      if (config.fault !== undefined) await config.ready({ signal })
+      if (config.fault !== undefined && !isDeleted(config.fault)) await config.ready({ signal })
       settings.#isLoaded = true
       return settings
     })
   }
 
-  /** The newest valid value that this process knows. It comes from memory, also during an outage. */
+  /** The newest valid value that this process knows, deeply frozen. It comes from memory, also during an outage. */
   get value(): T {
-    return this.#config.value
+    const { config, initial } = this.#parts
+    return (isDeleted(config.fault) ? initial : config.value).value
   }
 
-  set(value: T, options?: TimeoutOptions): Promise<void> {
-    return this.#service.callWithSignal(this.path, options, async (signal) => {
-      await this.#config.set(value, { signal })
+  set(value: Input, options?: TimeoutOptions): Promise<void> {
+    const { service, config, check } = this.#parts
+    return service.callWithSignal(this.path, options, async (signal) => {
+      await config.set(new Checked(value, check), { signal })
     })
   }
 
   /** Replaces the value by the result of `change`, which may run more than once. Resolves with the new value. */
-  update(change: (value: T) => T | Promise<T>, options?: TimeoutOptions): Promise<T> {
-    return this.#service.callWithSignal(this.path, options, (signal) => {
+  update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
+    const { service, config, check } = this.#parts
+    const toChecked = (next: Input): Checked<T> => new Checked(next, check)
+    return service.callWithSignal(this.path, options, async (signal) => {
       checkFunction('the first argument of update', change)
-      const limited = (value: T): T | Promise<T> => {
+      const limited = ({ value }: Checked<T>): Checked<T> | Promise<Checked<T>> => {
+        checkSecondPass(check, value)
         const next = change(value)
-        return isPromise(next) ? abortable(next, signal) : next
+        return isPromise(next) ? abortable(next, signal).then(toChecked) : toChecked(next)
       }
-      return this.#config.update(limited, { signal })
+      return (await config.update(limited, { signal })).value
     })
   }
 
   /** Calls `listener` with each new valid value. */
   onChange(listener: (value: T) => unknown): Running {
-    checkFunction('a listener', listener)
-    const guarded = (value: T): void =>
-      void this.#service.guard(this.#context, () => listener(value))
-    this.#config.on('change', guarded)
-    return stoppable(() => this.#config.off('change', guarded))
+    const { service, context, config } = this.#parts
+    return listening(service, context, listener, (emit, signal) => {
+      // The listeners refer to this object, so that it is not collected.
+      const onChange = ({ value }: Checked<T>): void => emit(value)
+      const onInvalid = (error: unknown): void => {
+        if (isDeleted(error)) onChange(this.#parts.initial)
+      }
+      config.on('change', onChange).on('invalid', onInvalid)
+      return untilAborted(signal, () => config.off('change', onChange).off('invalid', onInvalid))
+    })
   }
+}
+
+function isDeleted(fault: unknown): boolean {
+  return codeOf(fault) === 'NO_NODE'
 }
 
 function isPromise<T>(value: T | Promise<T>): value is Promise<T> {

@@ -12,27 +12,30 @@ import type {
   StoreSetOptions,
   StoreWriteOptions,
 } from '../recipes/sharing/store.js'
-import { stoppable } from './background.js'
+import { listening, repeat, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import type { ValidateOptions } from './validation.js'
+import { checkSecondPass, frozen } from './validation.js'
+import type { ValidateOptions, Validator } from './validation.js'
 
-export interface SharedStoreOptions<T = unknown>
-  extends Pick<StoreOptions, 'ttl' | 'maxKeys' | 'evict'>, ValidateOptions<T> {}
+export interface SharedStoreOptions<T = unknown, V = Validator<T>>
+  extends Pick<StoreOptions, 'ttl' | 'maxKeys' | 'evict'>, ValidateOptions<T, V> {}
 
-export class SharedStore<T = unknown> {
+export class SharedStore<T = unknown, Input = T> {
   readonly path: string
   readonly #service: OpenService
   readonly #context: ErrorContext
   readonly #store: Store<T>
+  readonly #check: Check<T> | undefined
 
   /** Called only by `Shared`. */
   constructor(service: OpenService, name: string, options: SharedStoreOptions<T>, check: Check<T>) {
     this.path = namedPath('stores', name)
     this.#service = service
     this.#context = { kind: 'store', name }
-    const validate = options.validate && check
+    this.#check = options.validate && check
+    const validate = options.validate && ((value: unknown) => frozen(check(value)))
     this.#store = new Store(service.session, this.path, { ...options, validate })
     this.#store.on('invalid', (error) => service.report(error, this.#context))
   }
@@ -60,22 +63,31 @@ export class SharedStore<T = unknown> {
   }
 
   /** @returns false if `ifAbsent` or `ifVersion` has prevented the write. */
-  set(key: string, value: T, options?: StoreSetOptions): Promise<boolean> {
-    return this.#service.call(this.path, options, (given) => this.#store.set(key, value, given))
+  set(key: string, value: Input, options?: StoreSetOptions): Promise<boolean> {
+    return this.#service.call(this.path, options, (given) =>
+      this.#store.set(key, value as never, given),
+    )
   }
 
-  /** Adds an integer to the key's number, and resolves with the sum. */
+  /** Adds an integer to the key's number, and resolves with the sum. `validate` sees the sum only when it is read. */
   add(key: string, n = 1, options?: StoreWriteOptions): Promise<number> {
     return this.#service.call(this.path, options, (given) => this.#store.add(key, n, given))
   }
 
   /** Replaces the value by the result of `change`; `undefined` deletes the key. `change` may run more than once. */
-  update<Next extends T | undefined>(
+  update<Next extends Input | undefined>(
     key: string,
     change: (value: T | undefined) => Next | PromiseLike<Next>,
     options?: StoreWriteOptions,
   ): Promise<Next> {
-    return this.#service.call(this.path, options, (given) => this.#store.update(key, change, given))
+    return this.#service.call(this.path, options, (given) => {
+      checkFunction('the second argument of update', change)
+      const checked = (value: T | undefined): never => {
+        if (value !== undefined && this.#check) checkSecondPass(this.#check, value)
+        return change(value) as never
+      }
+      return this.#store.update(key, checked, given)
+    })
   }
 
   /** Lets the key's time to live begin anew. Resolves with false if the key is absent. */
@@ -94,11 +106,15 @@ export class SharedStore<T = unknown> {
 
   /** Calls `listener` for the writes of all processes, in their order, and after an expiry of a key. */
   onChange(listener: (change: StoreChange<T>) => unknown): Running {
-    checkFunction('a listener', listener)
-    const guarded = (change: StoreChange<T>): void =>
-      void this.#service.guard(this.#context, () => listener(change))
-    this.#store.on('change', guarded)
-    return stoppable(() => this.#store.off('change', guarded))
+    const [service, store] = [this.#service, this.#store]
+    return listening(service, this.#context, listener, async (emit, signal) => {
+      store.on('change', emit)
+      // A store that cannot be read has no events, so only a call shows the fault.
+      void repeat(service, this.#context, signal, async () =>
+        (await store.ready({ signal })).has(''),
+      )
+      await untilAborted(signal, () => store.off('change', emit))
+    })
   }
 
   #read<R>(options: TimeoutOptions | undefined, read: (store: Store<T>) => R): Promise<R> {

@@ -5,7 +5,7 @@ import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Topic } from '../recipes/sharing/topic.js'
 import { fromLine, toLine } from '../recipes/sharing/topic-messages.js'
 import type { Subscription } from '../recipes/sharing/topic-subscription.js'
-import { inBackground } from './background.js'
+import { deliver, inBackground } from './background.js'
 import type { Running } from './background.js'
 import type { Check } from './named-objects.js'
 import type { OpenService } from './open-service.js'
@@ -15,7 +15,7 @@ export interface RunningSubscription extends Running {
   ready(options?: TimeoutOptions): Promise<this>
 }
 
-export class SharedTopic<T = unknown> {
+export class SharedTopic<T = unknown, Input = T> {
   readonly path: string
   readonly #service: OpenService
   readonly #name: string
@@ -32,7 +32,7 @@ export class SharedTopic<T = unknown> {
   }
 
   /** Sends the value to the present subscribers of all processes. */
-  publish(value: T, options?: TimeoutOptions): Promise<void> {
+  publish(value: Input, options?: TimeoutOptions): Promise<void> {
     return this.#service.call(this.path, options, (given) => {
       this.#check?.(fromLine(toLine(value)))
       return this.#topic.publish(value, given)
@@ -52,7 +52,7 @@ export class SharedTopic<T = unknown> {
     const running = inBackground(service, context, async (signal) => {
       messages = this.#topic.subscribe({ signal, onMissed })
       for await (const value of messages)
-        await service.guard(context, () =>
+        await deliver(service, context, () =>
           listener(this.#check ? this.#check(value) : (value as T)),
         )
     })

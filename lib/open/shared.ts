@@ -6,8 +6,10 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import type { DrainOptions } from '../app/session/drain.js'
 import { SERVICE } from '../app/session/service.js'
 import type { CloseOptions } from '../app/session/session-chain.js'
+import { quiet } from '../recipes/common/endings.js'
 import { namedPath, znodeNameOf } from '../recipes/common/named-paths.js'
 import type { LockHandle } from '../recipes/common/ownership.js'
+import { bearBlockedThreads } from '../recipes/common/timeouts.js'
 import { checkSchedule, schedule } from '../recipes/jobs/schedule.js'
 import type { ScheduledJob, ScheduleOptions } from '../recipes/jobs/schedule.js'
 import { checkShards, shards } from '../recipes/jobs/shards.js'
@@ -27,7 +29,10 @@ import type { SettingsOptions } from './shared-settings.js'
 import { SharedStore } from './shared-store.js'
 import type { SharedStoreOptions } from './shared-store.js'
 import { SharedTopic } from './shared-topic.js'
-import type { ValidateOptions } from './validation.js'
+import type { InputOf, OutputOf, ValidateOptions, Validator } from './validation.js'
+
+/** These are not collected. So a program that asks for its settings in each request has them in an outage too. */
+const RECENT_SETTINGS_MAX = 32
 
 /**
  * A name is any string of up to 1,024 characters. The same name gives the same object, until a call passes other options. A
@@ -42,11 +47,13 @@ export class Shared<S extends Coordinator = Coordinator> {
   readonly #topics: NamedObjects<ValidateOptions<unknown>, SharedTopic>
   readonly #limits: NamedObjects<SharedLimitOptions, SharedLimit>
   readonly #settings: NamedObjects<SettingsOptions<unknown>, SharedSettings>
+  readonly #recentSettings = new Set<SharedSettings>()
 
   /** Called only by `open`. */
   constructor(service: OpenService) {
     this.zk = service.session as S
     this.#service = service
+    bearBlockedThreads(service.session)
     Object.defineProperty(this, SERVICE, { value: service })
     this.#queues = new NamedObjects(['validate'], (name, _, check) => ({
       object: new SharedQueue(service, name, check),
@@ -69,18 +76,27 @@ export class Shared<S extends Coordinator = Coordinator> {
   }
 
   /** Background work with retries. */
-  queue<T = unknown>(name: string, options?: ValidateOptions<T>): SharedQueue<T> {
-    return this.#queues.get(name, options) as SharedQueue<T>
+  queue<T = unknown, V extends Validator<unknown> = Validator<T>>(
+    name: string,
+    options?: ValidateOptions<T, V>,
+  ): SharedQueue<OutputOf<V, T>, InputOf<V, T>> {
+    return this.#queues.get(name, options) as SharedQueue<OutputOf<V, T>, InputOf<V, T>>
   }
 
   /** A map with expiry. */
-  store<T = unknown>(name: string, options?: SharedStoreOptions<T>): SharedStore<T> {
-    return this.#stores.get(name, options) as SharedStore<T>
+  store<T = unknown, V extends Validator<unknown> = Validator<T>>(
+    name: string,
+    options?: SharedStoreOptions<T, V>,
+  ): SharedStore<OutputOf<V, T>, InputOf<V, T>> {
+    return this.#stores.get(name, options) as SharedStore<OutputOf<V, T>, InputOf<V, T>>
   }
 
   /** Messages to all processes. */
-  topic<T = unknown>(name: string, options?: ValidateOptions<T>): SharedTopic<T> {
-    return this.#topics.get(name, options) as SharedTopic<T>
+  topic<T = unknown, V extends Validator<unknown> = Validator<T>>(
+    name: string,
+    options?: ValidateOptions<T, V>,
+  ): SharedTopic<OutputOf<V, T>, InputOf<V, T>> {
+    return this.#topics.get(name, options) as SharedTopic<OutputOf<V, T>, InputOf<V, T>>
   }
 
   /** A limit for each key. The first call for a name needs the options. */
@@ -93,10 +109,17 @@ export class Shared<S extends Coordinator = Coordinator> {
    *
    * @throws ZooKeeperError `BAD_DATA` if the stored value is invalid.
    */
-  settings<T = unknown>(name: string, options?: SettingsOptions<T>): Promise<SharedSettings<T>> {
-    return attempt(() =>
-      SharedSettings.load(this.#settings.get(name, options) as SharedSettings<T>),
-    )
+  settings<T = unknown, V extends Validator<unknown> = Validator<T>>(
+    name: string,
+    options?: SettingsOptions<T, V>,
+  ): Promise<SharedSettings<OutputOf<V, T>, InputOf<V, T>>> {
+    try {
+      const settings = this.#settings.get(name, options)
+      this.#keep(settings)
+      return SharedSettings.load(settings) as Promise<SharedSettings<OutputOf<V, T>, InputOf<V, T>>>
+    } catch (error) {
+      return quiet(this.zk, undefined, Promise.reject(error))
+    }
   }
 
   /**
@@ -175,5 +198,14 @@ export class Shared<S extends Coordinator = Coordinator> {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close()
+  }
+
+  #keep(settings: SharedSettings): void {
+    this.#recentSettings.delete(settings)
+    this.#recentSettings.add(settings)
+    for (const oldest of this.#recentSettings) {
+      if (this.#recentSettings.size <= RECENT_SETTINGS_MAX) return
+      this.#recentSettings.delete(oldest)
+    }
   }
 }

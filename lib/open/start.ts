@@ -18,7 +18,7 @@ export async function start(
   checkOpenOptions(options)
   const variables = new Variables(values)
   const deployment = deploymentOf(options, variables)
-  const session = await sessionOf(deployment, options).catch((error: unknown) => {
+  const session = await sessionOf(deployment).catch((error: unknown) => {
     throw variables.explain(error)
   })
   const { timeout, onError } = options
@@ -26,7 +26,7 @@ export async function start(
   return new Shared(new OpenService(session, { name, timeout, onError, token: variables.token() }))
 }
 
-async function sessionOf(deployment: Deployment, { auth }: OpenOptions): Promise<Coordinator> {
+async function sessionOf(deployment: Deployment): Promise<Coordinator> {
   if (deployment.kind === 'session') return deployment.session
   if (deployment.kind === 'client') {
     const { connect } = await import('../client/index.js')
@@ -34,7 +34,8 @@ async function sessionOf(deployment: Deployment, { auth }: OpenOptions): Promise
     connected.publish({ session })
     return session
   }
-  const { kind, options } = deployment
+  const { kind, options, auth } = deployment
+  // Each branch chooses its overload.
   const session = await (kind === 'thread' ? join(options) : join(options))
   try {
     for (const one of [auth ?? []].flat())

@@ -1,8 +1,11 @@
 /** The option `validate`, in the forms that libraries for schemas offer. */
+import { isDeepStrictEqual } from 'node:util'
 import { escaped } from '../core/base/brief.js'
+import { isBytes } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
+import { toJson } from '../recipes/common/requests.js'
 
 /** The number of a schema's issues that an error names. */
 const ISSUES_MAX = 5
@@ -17,23 +20,47 @@ type Outcome<T> =
   | { readonly issues: readonly Issue[] }
 
 /** @see https://standardschema.dev */
-export interface StandardSchema<T> {
+export interface StandardSchema<T, Input = unknown> {
   readonly '~standard': {
     readonly validate: (value: unknown) => Outcome<T> | Promise<Outcome<T>>
-    readonly types?: { readonly output: T } | undefined
+    readonly types?: { readonly input: Input; readonly output: T } | undefined
   }
 }
 
-/** A schema, or a function that throws or returns `false` for an invalid value. It may return the value to use. */
+/** A schema, or a function that throws or returns `false` for an invalid value. A result other than a boolean or `undefined` is the value to use. */
 export type Validator<T> =
   | StandardSchema<T>
   | ((value: unknown) => value is T)
   | ((value: unknown) => T | boolean | void)
 
-export interface ValidateOptions<T> {
-  /** Checks each value that is written or read. It must be synchronous. */
-  readonly validate?: Validator<T> | undefined
+export interface ValidateOptions<T, V = Validator<T>> {
+  /** Checks each value that is written or read. It must be synchronous. Its input is stored, and readers get its result. */
+  readonly validate?: V | undefined
 }
+
+type Or<Known, Fallback> = unknown extends Known
+  ? Fallback
+  : [Known] extends [never]
+    ? Fallback
+    : Known
+
+type ResultOf<V> =
+  V extends StandardSchema<infer T>
+    ? T
+    : V extends ((value: unknown) => value is infer T)
+      ? T
+      : V extends (value: unknown) => infer Result
+        ? Exclude<Result, boolean | void>
+        : unknown
+
+/** The type that readers get. It is `T` if the validator does not tell it. */
+export type OutputOf<V, T> = Or<ResultOf<V>, T>
+
+/** The type that writers pass. */
+export type InputOf<V, T> = Or<
+  V extends StandardSchema<unknown, infer Input> ? Input : unknown,
+  OutputOf<V, T>
+>
 
 export function checkValidator(validator: unknown): void {
   if (validator === undefined || typeof validator === 'function' || isSchema(validator)) return
@@ -55,10 +82,36 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
     throw invalid(outcome.issues.slice(0, ISSUES_MAX).map(textOf).join('; '), outcome.issues)
   }
   const result = synchronous(validator(value))
-  // For a value that is itself a boolean, the result is the value to use.
-  if (typeof value === 'boolean') return (result ?? value) as T
   if (result === false) throw invalid("'validate' has returned false")
   return (result === true || result === undefined ? value : result) as T
+}
+
+/** Freezes the plain objects and arrays in a result of `validate`, because all readers of a process share it. */
+export function frozen<T>(result: T): T {
+  const parts = new Set<unknown>([result])
+  for (const part of parts) {
+    if (typeof part !== 'object' || part === null) continue
+    const isPlain = Array.isArray(part) || Object.getPrototypeOf(part) === Object.prototype
+    if (isPlain) for (const inner of Object.values(Object.freeze(part))) parts.add(inner)
+  }
+  return result
+}
+
+/**
+ * `update` stores what a function has made of a result of `validate`. So a second pass must not change that result.
+ *
+ * @throws TypeError (`BAD_ARGUMENTS`)
+ */
+export function checkSecondPass<T>(check: (value: unknown) => T, result: T): void {
+  try {
+    const stored: unknown = isBytes(result) ? result : JSON.parse(toJson(result))
+    if (isDeepStrictEqual(check(stored), result)) return
+  } catch {
+    // The error below has the advice.
+  }
+  throw badArguments(
+    "update needs a 'validate' that leaves its own result unchanged, but this one converts it again or refuses it. Use set",
+  )
 }
 
 /** A schema may be a function too. */

@@ -62,7 +62,7 @@ export class Variables {
   }
 
   token(): string | undefined {
-    return this.#values['VIVARIUM_TOKEN']?.trim() || undefined
+    return this.#text('VIVARIUM_TOKEN') || undefined
   }
 
   memberTls(): MemberTlsOptions | undefined {
@@ -133,7 +133,9 @@ function parsePeers(text: string): Record<number, string> {
   const peers = entries.map(
     ([id, address]) => [parseCount(id.trim()), String(address).trim()] as const,
   )
-  for (const [, address] of peers) parseAddress(address)
+  const addresses = peers.map(([, address]) => parseAddress(address) && address)
+  const twice = addresses.find((address, index) => addresses.indexOf(address) < index)
+  if (twice !== undefined) throw new Error(`two members have the address ${describe(twice)}`)
   return Object.fromEntries(peers)
 }
 

@@ -12,6 +12,10 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 /** A timer of Node.js cannot wait longer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
+/** See `bearBlockedThreads`. */
+const LAST_SHARE = 0.2
+const bearing = new WeakSet<Coordinator>()
+
 export interface TimeoutOptions extends RequestOptions {
   /** The ms after which the call rejects. If it has not left this process by then, it is never sent. Default: no limit. */
   readonly timeout?: number | undefined
@@ -158,12 +162,26 @@ export function timeoutError(path: string, timeoutMs: number): Error {
   return new DOMException(`a call to ${path} got no answer within ${timeoutMs} ms`, 'TimeoutError')
 }
 
+/**
+ * After a thread was blocked, its timers fire before it reads the answers that have come meanwhile. For this session, the last
+ * share of each timeout is a timer of its own, which then still lies ahead.
+ */
+export function bearBlockedThreads(session: Coordinator): void {
+  bearing.add(session)
+}
+
 /** @returns The function that stops the timer. */
 function startTimer(
-  { session: { clock }, path }: Place,
+  { session, path }: Place,
   timeoutMs: number,
   fire: (error: Error) => void,
 ): () => void {
-  const timer = clock.setTimer(Math.ceil(timeoutMs), () => fire(timeoutError(path, timeoutMs)))
+  const { clock } = session
+  const lastMs = bearing.has(session) ? Math.floor(timeoutMs * LAST_SHARE) : 0
+  const expire = (): void => fire(timeoutError(path, timeoutMs))
+  let timer = clock.setTimer(Math.ceil(timeoutMs) - lastMs, () => {
+    if (lastMs === 0) expire()
+    else timer = clock.setTimer(lastMs, expire)
+  })
   return () => clock.clearTimer(timer)
 }

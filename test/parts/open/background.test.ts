@@ -191,3 +191,35 @@ test('the work of a session that does not resume ends with a report', async (t) 
   await world.advance(5000)
   t.deepEqual(kinds.slice(-2), ['session', 'queue'])
 })
+
+inBoth(test, 'a drain waits for the running listeners, and starts no other', async (t, scene) => {
+  const { world, one, two, errors } = scene
+  const steps: string[] = []
+  const slow = (kind: string) => async () => {
+    steps.push(`${kind} begins`)
+    await new Promise<void>((resolve) => one.zk.clock.setTimer(1000, resolve))
+    await one.store('done').set(kind, true)
+  }
+  await one.topic('t').subscribe(slow('topic')).ready()
+  one.store('s').onChange(slow('store'))
+  await world.advance(100)
+  await Promise.all([1, 2, 3].map((n) => two.topic('t').publish(n)))
+  await two.store('s').set('k', 1)
+  await world.until(() => steps.length === 2)
+  t.true(await one.drain())
+  await world.advance(5000)
+  t.deepEqual([steps.length, (await two.store('done').keys()).length, errors], [2, 2, []])
+})
+
+test('stop of onChange waits for a running listener', async (t) => {
+  const { world, one } = await services(t, 'replicas')
+  let hasEnded = false
+  const running = one.store('s').onChange(async () => {
+    await new Promise<void>((resolve) => one.zk.clock.setTimer(1000, resolve))
+    hasEnded = true
+  })
+  await one.store('s').set('k', 1)
+  await world.advance(10)
+  await running.stop()
+  t.true(hasEnded)
+})

@@ -164,3 +164,10 @@ test('a call has a timeout of its own, and a dropped call causes no unhandled re
   await world.heal()
   t.true(await patient)
 })
+
+test('a thread that is blocked beyond the timeout still gets its answers', async (t) => {
+  const { world, one } = await services(t, 'replicas')
+  const calls = Promise.all([one.store('s').set('k', 1), one.queue('q').put(1)])
+  await world.blockMainThread(2, TIMEOUT_MS + 500)
+  t.deepEqual(await calls, [true, true])
+})

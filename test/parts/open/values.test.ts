@@ -1,0 +1,82 @@
+// What `open` stores, and what its readers get.
+import test from 'ava'
+import { acl } from '../../../lib/index.js'
+import type { StandardSchema } from '../../../lib/index.js'
+import { codeOf } from '../recipes/support.js'
+import { inBoth, services } from './support.js'
+
+function schema<Input, Output>(convert: (input: Input) => Output): StandardSchema<Output, Input> {
+  return { '~standard': { validate: (value) => ({ value: convert(value as Input) }) } }
+}
+
+const withTags = schema((input: { tags?: string[] }) => ({ tags: [...(input.tags ?? [])] }))
+
+inBoth(test, 'a schema converts a value once, for each reader', async (t, { one, two, errors }) => {
+  const hosts = { validate: schema((text: string) => text.split(',')), initial: 'a' }
+  const settings = await one.settings('hosts', hosts)
+  await settings.set('b,c')
+  t.deepEqual(settings.value, ['b', 'c'])
+  t.deepEqual((await two.settings('hosts', hosts)).value, ['b', 'c'])
+  const cents = { validate: schema((euros: number) => euros * 100) }
+  const [price, prices] = [
+    await one.settings('price', { ...cents, initial: 1 }),
+    one.store('prices', cents),
+  ]
+  await Promise.all([price.set(2), prices.set('k', 2)])
+  t.is(await codeOf(price.update((same) => same)), 'BAD_ARGUMENTS')
+  t.is(await codeOf(prices.update('k', (same) => same)), 'BAD_ARGUMENTS')
+  t.deepEqual([price.value, await prices.get('k'), errors], [200, 200, []])
+})
+
+test('update works with defaults, and no reader can change what the others get', async (t) => {
+  const { one } = await services(t, 'replicas')
+  const settings = await one.settings('s', { validate: withTags, initial: {} })
+  const store = one.store('s', { validate: withTags })
+  await store.set('k', {})
+  const added = await settings.update(({ tags }) => ({ tags: [...tags, 'a'] }))
+  await store.update('k', (value) => ({ tags: [...value!.tags, 'a'] }))
+  for (const value of [added, settings.value, (await store.get('k'))!]) {
+    t.deepEqual(value, { tags: ['a'] })
+    t.throws(() => value.tags.push('b'), { instanceOf: TypeError })
+  }
+})
+
+test('the boolean result of a function is a verdict, also on a boolean', async (t) => {
+  const { one } = await services(t, 'replicas')
+  const validate = (value: unknown): boolean => typeof value === 'boolean'
+  t.false((await one.settings('closed', { initial: false, validate })).value)
+  const mails = one.queue('mails', { validate: (mail) => typeof mail === 'string' })
+  t.is(await codeOf(mails.put(true as never)), 'BAD_DATA')
+})
+
+inBoth(test, 'settings without a stored value are the initial ones', async (t, scene) => {
+  const { world, one, zk, errors } = scene
+  const settings = await one.settings<string | null>('s', { initial: 'initial' })
+  const seen: unknown[] = []
+  settings.onChange((value) => seen.push(value))
+  const steps = [
+    () => settings.set('stored'),
+    () => zk.setData('/settings/s', ''),
+    () => settings.set(null),
+    () => zk.delete('/settings/s'),
+  ]
+  for (const step of steps) {
+    await step()
+    await world.advance(100)
+    t.is(settings.value, seen.at(-1) as string)
+  }
+  t.deepEqual([seen, errors], [['stored', 'initial', null, 'initial'], []])
+})
+
+inBoth(test, 'data that an ACL hides does not pass for absent', async (t, scene) => {
+  const { world, one, two, zk, errors } = scene
+  await zk.addAuth('digest', 'owner:password')
+  await (await two.settings('s', { initial: 0 })).set(1)
+  await two.store('s').set('k', 1)
+  for (const path of ['/settings/s', '/stores/s'])
+    await zk.setACL(path, acl.digest('owner', 'password'))
+  t.is(await codeOf(one.settings('s', { initial: 0 })), 'NO_AUTH')
+  one.store('s').onChange(() => undefined)
+  await world.advance(500)
+  t.true(errors.includes('store s: NO_AUTH'))
+})
