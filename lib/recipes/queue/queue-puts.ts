@@ -1,12 +1,14 @@
 /**
- * The unanswered `put` calls of one session for one folder of a queue. They take effect in the order of the calls.
+ * The unanswered `put` calls of one session for one queue. They take effect in the order of the calls, also if only some
+ * are temporary.
  *
  * A session's requests keep their order, but a put that misses its folder is sent again. So all puts wait here until the
  * folder exists. The leader may delete the folder of temporary items whenever it is empty. An ephemeral child, the
  * anchor, prevents that until the puts are answered. The anchor's czxid also makes the names of the items unique. Tags are
  * in that folder too, so every item with an id or a key needs the anchor.
  *
- * A client does not know whether the folder exists. So its further puts wait until one has succeeded, or it has asked.
+ * A client does not know whether the folder of lasting items exists. So after a lasting put, its further puts wait until
+ * that has succeeded, or it has asked.
  */
 import { assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
@@ -65,9 +67,8 @@ export function putItem(
 ): Promise<string | undefined> {
   item.signal?.throwIfAborted()
   const isTemporary = item.isTemporary || isUsedUp(session, joinPath(queue, ITEMS))
-  const folder = joinPath(queue, folderOf({ isTemporary }))
-  const make = (forget: () => void): Puts => new Puts(session, queue, isTemporary, forget)
-  return all.ensure(session, folder, make).add(item)
+  const make = (forget: () => void): Puts => new Puts(session, queue, forget)
+  return all.ensure(session, queue, make).add({ ...item, isTemporary })
 }
 
 function isUsedUp(session: Coordinator, folder: string): boolean {
@@ -82,8 +83,8 @@ function noteSequence(session: Coordinator, folder: string, path: string): void 
   usedUp.set(identity, folders.add(session.scope.toTreePath(folder)))
 }
 
-function needsAnchor({ idTag, keyStart }: NewItem): boolean {
-  return idTag !== undefined || keyStart !== undefined
+function needsAnchor({ isTemporary, idTag, keyStart }: NewItem): boolean {
+  return isTemporary || idTag !== undefined || keyStart !== undefined
 }
 
 interface Anchor {
@@ -94,23 +95,23 @@ interface Anchor {
 class Puts {
   readonly #session: Coordinator
   readonly #queue: string
+  /** The folder of the lasting items. */
   readonly #folder: string
-  readonly #isTemporary: boolean
   readonly #users: Users
   /** Set while a put is waiting or unanswered. */
   #endBusy: (() => void) | undefined
   #calls = 0
   #unanswered = 0
+  #unansweredLasting = 0
   #isFolderKnown = false
   #anchor: Anchor | undefined
   /** The puts that wait for the folder, each with the function that stops listening to its signal. */
   #waiting: Map<Put, (() => void) | undefined> | undefined
 
-  constructor(session: Coordinator, queue: string, isTemporary: boolean, forget: () => void) {
+  constructor(session: Coordinator, queue: string, forget: () => void) {
     this.#session = session.patient
     this.#queue = queue
-    this.#folder = joinPath(queue, folderOf({ isTemporary }))
-    this.#isTemporary = isTemporary
+    this.#folder = joinPath(queue, ITEMS)
     this.#users = new Users(session, () => {
       forget()
       session.off('state', this.#onState)
@@ -121,7 +122,7 @@ class Puts {
 
   add(item: NewItem): Promise<string | undefined> {
     return new Promise((resolve, reject) => {
-      this.#endBusy ??= this.#beginBusy()
+      this.#endBusy ??= this.#beginBusy(item)
       this.#calls += 1
       this.#sendOrHold({ item, number: this.#calls, resolve, reject })
     })
@@ -131,9 +132,9 @@ class Puts {
     if (this.#session.endReason !== undefined) this.#users.end()
   }
 
-  #beginBusy(): () => void {
+  #beginBusy(item: NewItem): () => void {
     const endUse = this.#users.add()
-    const endJob = this.#session.jobs.begin({ name: `a put into ${this.#folder}` })
+    const endJob = this.#session.jobs.begin({ name: `a put into ${this.#folderOf(item)}` })
     return () => {
       const lingers = this.#anchor !== undefined && this.#session.endReason === undefined
       this.#users.lingerMs = lingers ? ANCHOR_MS : 0
@@ -142,23 +143,30 @@ class Puts {
     }
   }
 
+  #folderOf(item: NewItem): string {
+    return item.isTemporary ? joinPath(this.#queue, folderOf(item)) : this.#folder
+  }
+
   #sendOrHold(put: Put): void {
     if (this.#waiting === undefined && this.#hasFolders(put.item)) void this.#send(put)
     else this.#hold(put)
   }
 
   #hasFolders(item: NewItem): boolean {
-    if (this.#anchor === undefined && (this.#isTemporary || needsAnchor(item))) return false
+    if (this.#anchor === undefined && needsAnchor(item)) return false
     if (this.#isFolderKnown) return true
+    if (item.isTemporary) return this.#unansweredLasting === 0
     const stat = peekStat(this.#session, this.#folder)
     return stat === undefined ? this.#unanswered === 0 : stat !== null
   }
 
   async #send(put: Put): Promise<void> {
+    const isLasting = !put.item.isTemporary
     this.#unanswered += 1
+    if (isLasting) this.#unansweredLasting += 1
     try {
       const path = await this.#create(put)
-      this.#isFolderKnown = true
+      this.#isFolderKnown ||= isLasting
       noteSequence(this.#session, this.#folder, path)
       put.resolve(path)
     } catch (error) {
@@ -168,21 +176,22 @@ class Puts {
       else put.reject(error)
     }
     this.#unanswered -= 1
+    if (isLasting) this.#unansweredLasting -= 1
     this.#endIfIdle()
   }
 
   async #create({ item, number }: Put): Promise<string> {
-    const { priority, delayMs, idTag, keyStart, data, signal } = item
+    const { priority, delayMs, idTag, keyStart, data, isTemporary, signal } = item
     const anchor = this.#anchor
     const unique = `${anchor?.czxid}.${number}`
     const tags = { idTag, keyTag: keyStart && `${keyStart}${unique},` }
-    const stem = `${this.#folder}/${itemLabel(priority, delayMs, tags)}`
+    const stem = `${this.#folderOf(item)}/${itemLabel(priority, delayMs, tags)}`
     if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
     // After an expiry the folder may come and go. The check lets all puts on their way fail alike, so none overtakes.
     const ops = [
       op.check(anchor.path),
       ...tagCreations(this.#queue, tags),
-      op.create(this.#isTemporary ? stem + unique : stem, data, { sequential: !this.#isTemporary }),
+      op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
     ]
     const made = (await this.#session.multi(ops, { signal })).at(-1)
     assert(made?.kind === 'create', 'the result of a create must have its kind')
@@ -203,14 +212,15 @@ class Puts {
 
   async #open(waiting: ReadonlyMap<Put, (() => void) | undefined>): Promise<void> {
     let proceed = (put: Put): void => this.#sendOrHold(put)
+    const isWaiting = (test: (item: NewItem) => boolean): boolean =>
+      [...waiting.keys()].some(({ item }) => test(item))
     try {
-      if (!this.#isTemporary && (await this.#isFolderMissing()))
+      const needsFolder = this.#unansweredLasting > 0 || isWaiting((item) => !item.isTemporary)
+      if (needsFolder && (await this.#isFolderMissing()))
         await this.#session.createPath(this.#folder, '')
       // The puts that are still on their way fail before a new anchor is answered.
-      const isNeeded = this.#isTemporary || this.#anchor !== undefined
-      if (isNeeded || [...waiting.keys()].some(({ item }) => needsAnchor(item)))
-        await this.#createAnchor()
-      this.#isFolderKnown = true
+      if (this.#anchor !== undefined || isWaiting(needsAnchor)) await this.#createAnchor()
+      this.#isFolderKnown ||= needsFolder
     } catch (error) {
       proceed = (put) => put.reject(error)
     }
