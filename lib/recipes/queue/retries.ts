@@ -171,7 +171,7 @@ export class Retries {
     const { lock, token } = item.place
     const ops = [checkSameZnode(lock, token), op.setData(lock, '')]
     this.#session.patient.multi(ops).catch(() => undefined)
-    this.#keep(item, this.#restMs(item.place))
+    if (item.surrender()) this.#keep(item, this.#restMs(item.place))
   }
 
   /** @param deaths The marks that other sessions have left. */
@@ -190,17 +190,25 @@ export class Retries {
     return Math.min(this.#rules.delayMs * 2 ** (failures - 1), DELAY_MS_MAX) - idleMs
   }
 
+  /** The item is not held from the request on, because `cancel` can remove it before the answer is here. */
   async #count(item: QueueItem<Coordinator>): Promise<void> {
-    const { lock, mark } = item.place
+    const { lock, token, mark } = item.place
     const data = item.storedData()
-    await mark.removeWith((unmarking) =>
-      this.#session.patient.multi([
-        checkSameZnode(lock, item.place.token),
-        op.setData(item.path, data),
-        op.setData(lock, ''),
-        ...unmarking,
-      ]),
-    )
+    const endJob = this.#session.jobs.begin({ name: `the item ${item.path}` })
+    try {
+      await mark.removeWith((unmarking) => {
+        const answer = this.#session.patient.multi([
+          checkSameZnode(lock, token),
+          op.setData(item.path, data),
+          op.setData(lock, ''),
+          ...unmarking,
+        ])
+        item.surrender()
+        return answer
+      })
+    } finally {
+      endJob()
+    }
     this.#keep(item, this.#restMs({ failures: item.attempt, idleMs: 0 }))
   }
 
@@ -218,7 +226,7 @@ export class Retries {
 
   /** Keeps only the lock. Thousands of items may wait, and an ownership for each would make the session's end slow. */
   #keep(item: QueueItem<Coordinator>, ms: number): void {
-    if (!item.surrender()) return
+    if (this.#session.endReason !== undefined) return
     const lock = { path: item.place.lock, czxid: item.place.token }
     const timer = this.#session.clock.setTimer(ms, () => void this.#unlock(lock))
     this.#kept.set(lock, timer)

@@ -1,6 +1,7 @@
 // `Queue`: calls with ids and keys that meet other calls, and what `cancel` leaves behind.
 import test from 'ava'
 import { Queue } from '../../../../lib/recipes/index.js'
+import type { QueueItem } from '../../../../lib/recipes/index.js'
 import type { Coordinator } from '../../../../lib/index.js'
 import { simulated } from '../../client/simulated.js'
 
@@ -23,3 +24,19 @@ for (const kind of ['replica', 'client']) {
     }
   })
 }
+
+test('an item that has failed is not held any more when cancel removes it', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  const queue = new Queue(other, '/jobs')
+  await queue.put('a', { id: 'a' })
+  let failed: QueueItem<Coordinator> | undefined
+  const consumer = (_: Buffer, item: QueueItem<Coordinator>): never => {
+    failed = item
+    machine.delayMs = { up: 0, down: 1000 }
+    throw new Error('bad luck')
+  }
+  new Queue(client, '/jobs').consume(consumer, { attempts: 2 }).catch(() => undefined)
+  await world.until(() => failed !== undefined)
+  await world.advance(100)
+  t.deepEqual([await queue.cancel('a'), failed?.held], [true, false])
+})
