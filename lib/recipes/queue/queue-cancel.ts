@@ -8,6 +8,7 @@ import { fetchStat } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
 import { LOCKS, TEMPORARY_ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
+import { forgetDelay } from './queue-delays.js'
 import { fetchItems, multiInFolders, pathIn, tagPathsOf } from './queue-folders.js'
 import { followNames } from './queue-names.js'
 import { isKept } from './retries.js'
@@ -33,11 +34,17 @@ export async function cancelItem(
     if (item === undefined || ops === undefined) return false
     try {
       await multiInFolders(session, ops, item.isTemporary, signal)
+      forgetDelay(session.current, queue, item.name)
       return true
     } catch (error) {
       if (!RACES.includes(codeOf(error))) throw error
     }
   }
+}
+
+/** Closes the list of the ids as soon as no call uses it, unless a new one is made before. */
+export function releaseIds(session: Coordinator, queue: string): void {
+  all.get(session, queue)?.release()
 }
 
 async function findItem(
@@ -87,7 +94,6 @@ class ItemsById {
       this.#items.clear()
       onLoad()
     })
-    this.#users.lingerMs = IDLE_MS
     const stop = followNames(session, queue, {
       onName: (folder, name, czxid) => this.#record(folder, name, czxid !== undefined),
       known: () => Array.from(this.#items.values(), (item) => [folderOf(item), item.name] as const),
@@ -97,10 +103,16 @@ class ItemsById {
   }
 
   async find(idTag: string): Promise<ItemName | undefined> {
+    this.#users.lingerMs = IDLE_MS
     const endUse = this.#users.add()
     await this.#loading
     endUse()
     return this.#items.get(idTag)
+  }
+
+  release(): void {
+    this.#users.lingerMs = 0
+    if (this.#users.count === 0) this.#users.end()
   }
 
   #record(folder: string, name: string, isThere: boolean): void {

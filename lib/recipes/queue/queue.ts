@@ -41,7 +41,7 @@ import { idTagOf, keyStartOf, parseItemName } from '../common/znode-names.js'
 import { checkText } from '../../app/api/short-name.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { abortable } from '../common/requests.js'
-import { cancelItem } from './queue-cancel.js'
+import { cancelItem, releaseIds } from './queue-cancel.js'
 import { fetchCounts } from './queue-counts.js'
 import { cancelInOrder, putInOrder } from './queue-order.js'
 import type { QueueCounts } from './queue-counts.js'
@@ -339,6 +339,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' }))
     if (this.#taker !== undefined) releaseIndex(this.#taker, this.path)
     this.#taker = undefined
+    releaseIds(this.#session, this.path)
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -40,3 +40,25 @@ test('an item that has failed is not held any more when cancel removes it', asyn
   await world.advance(100)
   t.deepEqual([await queue.cancel('a'), failed?.held], [true, false])
 })
+
+test('after a cancel, close leaves no watch', async (t) => {
+  const { world, other } = await simulated(t)
+  const queue = new Queue(other, '/jobs')
+  await queue.put('a', { id: 'a' })
+  await queue.cancel('a')
+  queue.close()
+  await world.advance(100)
+  t.is(other.replica.status().watches, 0)
+})
+
+test('a producer forgets a delayed item that it has cancelled', async (t) => {
+  const { world, machine, client } = await simulated(t)
+  const queue = new Queue(client, '/jobs')
+  await queue.put('a', { id: 'a', delay: 20_000 })
+  await queue.cancel('a')
+  await world.advance(10_000)
+  let sent = ''
+  machine.beforeWrite = (bytes) => (sent += Buffer.from(bytes).toString('latin1'))
+  await world.advance(20_000)
+  t.false(sent.includes('/jobs'))
+})
