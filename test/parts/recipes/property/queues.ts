@@ -294,7 +294,8 @@ const allOptions: Property = {
       leftover: (session) => {
         const inFolder = (folder: string): string[] => dataIn(session, `/all/jobs/${folder}`)
         if (inFolder('locks').length > 0) return `${inFolder('locks').length} locks`
-        const left = ['items', 'temporary', 'dead'].flatMap(inFolder)
+        // The anchors of recent puts have no data.
+        const left = ['items', 'temporary', 'dead'].flatMap(inFolder).filter(Boolean)
         if (new Set(left).size < left.length) return `an item is there twice: ${left.join(', ')}`
         const marks = childrenOf(session, '/all/jobs/begun')
         const own = marks.find((name) => name.endsWith(`@${session.id}`))

@@ -1,0 +1,101 @@
+/** Bugs to plant in a queue's ids, in `cancel` and in keys (planted.ts). */
+import type { PlantedBug } from './planted-list.js'
+
+export const TAGS_PLANTED: readonly PlantedBug[] = [
+  {
+    name: 'requeue-frees-id',
+    recipe: 'queue-ids',
+    bug: 'an item that is put back at the end loses its id',
+    file: 'queue/queue-item.js',
+    edits: [
+      [
+        '[itemCreation(queue, item, this.data,',
+        '[...tagDeletions(queue, { idTag: item.idTag }), itemCreation(queue, { ...item, idTag: undefined }, this.data,',
+      ],
+    ],
+  },
+  {
+    name: 'dead-letter-keeps-id',
+    recipe: 'queue-ids',
+    bug: 'a dead letter does not free its id',
+    file: 'queue/queue-item.js',
+    edits: [
+      ['...tagDeletions(queue, item), ', '...tagDeletions(queue, { keyTag: item.keyTag }), '],
+    ],
+  },
+  {
+    name: 'no-folder-refused',
+    recipe: 'queue-ids',
+    bug: 'a put that misses its folder or its anchor counts as a duplicate',
+    file: 'queue/queue-puts.js',
+    edits: [
+      [
+        "if (code === 'NO_NODE')",
+        "if (code === 'NO_NODE') put.resolve(undefined); else if (false)",
+      ],
+    ],
+  },
+  {
+    name: 'cancel-running',
+    recipe: 'queue-cancel',
+    bug: '`cancel` takes every lock for that of an item that awaits a retry',
+    file: 'queue/queue-cancel.js',
+    edits: [['isKept(stat) ?', 'true ?']],
+  },
+  {
+    name: 'cancel-spares-retry',
+    recipe: 'queue-cancel',
+    bug: '`cancel` takes an item that awaits a retry for a running one',
+    file: 'queue/queue-cancel.js',
+    edits: [['isKept(stat) ?', 'false ?']],
+  },
+  {
+    name: 'cancel-misses-taker',
+    recipe: 'queue-cancel',
+    bug: '`cancel` does not notice a lock that is newer than its read',
+    file: 'queue/queue-cancel.js',
+    edits: [['if (item.delayMs > 0)', 'if (true)']],
+  },
+  {
+    name: 'put-overtakes-cancel',
+    recipe: 'queue-cancel',
+    bug: 'a put does not wait for an earlier `cancel` of its id',
+    file: 'queue/queue-order.js',
+    edits: [['append(cancels, place, idTag, cancelling);', '']],
+  },
+  {
+    name: 'line-by-name',
+    recipe: 'queue-keys',
+    bug: 'the items of a key are ordered by the names of their tags',
+    file: 'queue/queue-tags.js',
+    edits: [['left.czxid - right.czxid', 'left.name < right.name ? -1 : 1']],
+  },
+  {
+    name: 'requeue-leaves-line',
+    recipe: 'queue-keys',
+    bug: 'an item that is put back at the end goes behind the others of its key',
+    file: 'queue/queue-item.js',
+    edits: [
+      [
+        '[itemCreation(queue, item, this.data,',
+        "[...tagDeletions(queue, item).flatMap((one) => [one, op.create(one.path, '')]), itemCreation(queue, item, this.data,",
+      ],
+    ],
+  },
+  {
+    name: 'client-guesses-place',
+    recipe: 'queue-keys',
+    bug: 'a client orders the items of a key as it has listed them',
+    file: 'queue/queue-tags.js',
+    edits: [['czxid === UNKNOWN && keyStartIn(name) !== undefined', 'false']],
+  },
+  {
+    name: 'puts-by-folder',
+    recipe: 'queue-keys',
+    bug: 'the lasting and the temporary puts of a session do not wait for each other',
+    file: 'queue/queue-puts.js',
+    edits: [
+      ['all.ensure(session, queue, make)', 'all.ensure(session, queue, make, `${isTemporary}`)'],
+    ],
+  },
+]
