@@ -48,7 +48,7 @@ const LONG = {
   'parts/jute': 'jute-zookeeper',
   'parts/link': 'link',
   'parts/recipes':
-    'growth rate-limiter-clients locks/clients locks/many-locks queue/queue-pace queue/queue-service sharing/keys-in-trouble sharing/large-store sharing/strangers',
+    'growth rate-limiter-clients locks/clients locks/many-locks queue/queue-growth queue/queue-pace queue/queue-service sharing/keys-in-trouble sharing/large-store sharing/strangers',
   'parts/storage':
     'backup-input crash-points failing-disk lost-wal out-of-memory process rot single-voter',
   'parts/testing': 'guide leftovers real-time time types',
