@@ -4,10 +4,11 @@ import type * as Gateway from '../../../lib/gateway/index.js'
 import { connect } from '../../../lib/client/index.js'
 import type * as Library from '../../../lib/index.js'
 import * as recipes from '../../../lib/recipes/index.js'
-import { temporaryDirectory } from '../../support.js'
+import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { LAST, RELEASED, test } from './test.js'
+import { HANG_MS } from './member.js'
+import { LAST, RELEASED, SECOND, THIRD, test } from './test.js'
 
 async function start(
   t: ExecutionContext,
@@ -70,3 +71,69 @@ for (const build of RELEASED) {
     t.deepEqual([await counter.add(1), await counter.add(1)], [1, 2])
   })
 }
+
+for (const build of RELEASED) {
+  test(`${build.name} serves ids and keys as a leader, and its consumers pass over such items`, async (t) => {
+    const base = temporaryDirectory(t)
+    const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
+    const leader = await start(t, build, base, 1)
+    const zk = await start(t, TODAY, base, 2)
+    const [old, queue] = [new Queue(leader, '/jobs'), new recipes.Queue(zk, '/jobs')]
+    const temporary = new recipes.Queue(zk, '/jobs', { temporary: true })
+    await queue.put('id', { id: 'a' })
+    t.is(await temporary.put('again', { id: 'a' }), undefined)
+    await temporary.put('first', { key: 'k', delay: 1 })
+    await queue.put('second', { key: 'k', priority: 0 })
+    await queue.put('cancelled', { id: 'b', key: 'k' })
+    await queue.put('plain')
+    await old.put('old')
+
+    const seen: string[] = []
+    const ending = new AbortController()
+    const consuming = old.consume((data) => void seen.push(String(data)), { signal: ending.signal })
+    await eventually('the plain items are done', () => seen.length >= 2, HANG_MS)
+    t.deepEqual([await queue.cancel('b'), await queue.cancel('b')], [true, false])
+    const item = await queue.takeLocked()
+    t.deepEqual([String(item.data), await queue.cancel('a')], ['id', false])
+    await item.done()
+    t.deepEqual([String(await queue.take()), String(await queue.take())], ['first', 'second'])
+    ending.abort()
+    await t.throwsAsync(consuming, { any: true })
+    t.deepEqual(seen, ['plain', 'old'])
+    t.deepEqual(await queue.counts(), { waiting: 0, running: 0, delayed: 0, dead: 0 })
+    const { children } = await zk.getChildren('/jobs/temporary').catch(() => ({ children: [] }))
+    t.false(children.some((name) => name.includes('=')))
+  })
+}
+
+/** Returns the queue as a leader on that build and as today's build see it. It has a dead letter with an id and a key. */
+async function withDeadLetter(
+  t: ExecutionContext,
+  build: Build,
+): Promise<readonly [old: recipes.Queue, today: recipes.Queue]> {
+  const base = temporaryDirectory(t)
+  const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
+  const old = new Queue(await start(t, build, base, 1), '/jobs')
+  const queue = new recipes.Queue(await start(t, TODAY, base, 2), '/jobs')
+  await queue.put('tagged', { id: 'a', key: 'k' })
+  await (await queue.takeLocked()).bury('broken')
+  return [old, queue]
+}
+
+test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put it back', async (t) => {
+  const [old, queue] = await withDeadLetter(t, THIRD)
+  const [letter] = await old.deadLetters()
+  t.deepEqual([String(letter!.data), letter!.error], ['tagged', 'broken'])
+  await t.throwsAsync(letter!.retry(), { name: 'InvariantError' })
+  t.deepEqual(await queue.counts(), { waiting: 0, running: 0, delayed: 0, dead: 1 })
+  await letter!.delete()
+  t.deepEqual(await queue.deadLetters(), [])
+})
+
+test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
+  const [old, queue] = await withDeadLetter(t, SECOND)
+  await (await old.deadLetters())[0]!.retry()
+  t.not(await queue.put('next', { id: 'a', key: 'k' }), undefined)
+  t.is(String(await old.take()), 'tagged')
+  t.deepEqual(await queue.counts(), { waiting: 1, running: 0, delayed: 0, dead: 0 })
+})

@@ -13,6 +13,8 @@ export const RELEASED: readonly Build[] = builds
 export const FIRST: Build = builds[0] ?? TODAY
 /** The later build of 0.1.0. Its gateway tells no lease, and it knows no listed observers. */
 export const SECOND: Build = builds[1] ?? TODAY
+/** 0.2.0. Its queue knows no ids and no keys. */
+export const THIRD: Build = builds[2] ?? TODAY
 
 /** The last release; where there is none no test uses it. */
 export const LAST: Build = builds.at(-1) ?? TODAY
