@@ -1,5 +1,6 @@
 /** Removes the item with an id, unless it is running. */
 import { codeOf } from '../../core/base/kind.js'
+import { parentOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
@@ -9,7 +10,7 @@ import { abortable } from '../common/requests.js'
 import { LOCKS, TEMPORARY_ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
 import { forgetDelay } from './queue-delays.js'
-import { fetchItems, multiInFolders, pathIn, tagPathsOf } from './queue-folders.js'
+import { createFolder, fetchItems, multiInFolders, pathIn, tagPathsOf } from './queue-folders.js'
 import { followNames } from './queue-names.js'
 import { isKept } from './retries.js'
 
@@ -68,13 +69,15 @@ async function removalOf(
 ): Promise<Op[] | undefined> {
   const lock = pathIn(queue, LOCKS, item.name)
   const tags = tagPathsOf(queue, item)
-  const [stat, ...tagStats] = await Promise.all(
-    [lock, ...tags].map((one) => fetchStat(session, one)),
+  const [folderStat, stat, ...tagStats] = await Promise.all(
+    [parentOf(lock), lock, ...tags].map((one) => fetchStat(session, one)),
   )
   const paths = [pathIn(queue, folderOf(item), item.name), ...tags.filter((_, at) => tagStats[at])]
   const deletions = paths.map((path) => op.delete(path))
   if (stat) return isKept(stat) ? [...deletions, op.delete(lock, stat.version)] : undefined
   if (item.delayMs > 0) return deletions
+  // Each refused write of a client costs a round trip, also if many were sent together.
+  if (!folderStat) await Promise.all(createFolder(session, parentOf(lock), item.isTemporary))
   // The create fails if a taker has locked the item meanwhile.
   return [...deletions, op.create(lock, '', { ephemeral: true }), op.delete(lock)]
 }

@@ -77,14 +77,22 @@ export function multiInFolders(
   isTemporary: boolean,
   signal?: AbortSignal,
 ): Promise<OperationResult<Coordinator['id']>[]> {
-  const create = (path: string): Promise<unknown>[] =>
-    (isTemporary || nameOf(path) === TEMPORARY_ITEMS ? createParent : createLasting)(session, path)
+  const create = (path: string): Promise<unknown>[] => createFolder(session, path, isTemporary)
   return withParents(
     () => prepareParents(session, () => foldersOf(ops).flatMap(create)),
     () => session.patient.multi(ops, { signal }),
     signal,
     (error) => failedOp(ops, error)?.kind === 'create',
   )
+}
+
+export function createFolder(
+  session: Coordinator,
+  path: string,
+  isTemporary: boolean,
+): Promise<unknown>[] {
+  const isScaffold = isTemporary || nameOf(path) === TEMPORARY_ITEMS
+  return (isScaffold ? createParent : createLasting)(session, path)
 }
 
 /** A full state still has room for scaffolds. So consumers can shrink it, although they lack a folder. */

@@ -62,3 +62,14 @@ test('a producer forgets a delayed item that it has cancelled', async (t) => {
   await world.advance(20_000)
   t.false(sent.includes('/jobs'))
 })
+
+test('the cancels of a client share round trips, also if the queue has had no taker', async (t) => {
+  const { machine, client } = await simulated(t)
+  const queue = new Queue(client, '/jobs')
+  const ids = Array.from({ length: 100 }, (_, index) => String(index))
+  await Promise.all(ids.map((id) => queue.put('', { id })))
+  let chunks = 0
+  machine.onWrite = () => (chunks += 1)
+  t.true((await Promise.all(ids.map((id) => queue.cancel(id)))).every(Boolean))
+  t.true(chunks < ids.length, `${chunks} chunks`)
+})
