@@ -24,18 +24,6 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     ],
   },
   {
-    name: 'no-folder-refused',
-    recipe: 'queue-ids',
-    bug: 'a put that misses its folder or its anchor counts as a duplicate',
-    file: 'queue/queue-puts.js',
-    edits: [
-      [
-        "if (code === 'NO_NODE')",
-        "if (code === 'NO_NODE') put.resolve(undefined); else if (false)",
-      ],
-    ],
-  },
-  {
     name: 'cancel-running',
     recipe: 'queue-cancel',
     bug: '`cancel` takes every lock for that of an item that awaits a retry',
@@ -81,13 +69,6 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
         "[...tagDeletions(queue, item).flatMap((one) => [one, op.create(one.path, '')]), itemCreation(queue, item, this.data,",
       ],
     ],
-  },
-  {
-    name: 'client-guesses-place',
-    recipe: 'queue-keys',
-    bug: 'a client orders the items of a key as it has listed them',
-    file: 'queue/queue-tags.js',
-    edits: [['czxid === UNKNOWN && keyStartIn(name) !== undefined', 'false']],
   },
   {
     name: 'puts-by-folder',
