@@ -21,6 +21,13 @@ export interface Opened<T> {
   readonly store: Store<T>
   /** Throws during a long outage, if the adapter was given the result of `open`. */
   readonly checkEnsemble: () => void
+  /** Lets `open` learn of an outage from a call that times out. */
+  readonly watch: <R>(result: R | Promise<R>) => R | Promise<R>
+}
+
+/** The service of `open`. */
+interface Watching {
+  watch<R>(timeoutMs: number, running: Promise<R>): Promise<R>
 }
 
 const TIMEOUT_MS = 10_000
@@ -48,7 +55,13 @@ export class Backend<T> {
       const timeout = timeoutMs ?? service?.timeoutMs ?? TIMEOUT_MS
       const evicts = evict === 'inServices' ? service !== undefined : evict
       const store = new Store<T>(session, path, { maxKeys, evict: evicts, timeout })
-      return { session, store, checkEnsemble: () => service?.checkEnsemble(path, timeout) }
+      const watching = service as Watching | undefined
+      return {
+        session,
+        store,
+        checkEnsemble: () => service?.checkEnsemble(path, timeout),
+        watch: (result) => watching?.watch(timeout, Promise.resolve(result)) ?? result,
+      }
     }
     this.opening = handled(
       isPending(source) ? Promise.resolve(source).then(open) : Promise.resolve(open(source)),
@@ -65,7 +78,7 @@ export class Backend<T> {
     try {
       const isReadable = this.#isLoaded || opened.session.hasWholeTree
       if (!mayBeLocal || !isReadable) opened.checkEnsemble()
-      return await (isReadable ? work(opened) : this.#whenLoaded(opened, work))
+      return await opened.watch(isReadable ? work(opened) : this.#whenLoaded(opened, work))
     } catch (error) {
       // The libraries cannot use the difference between a write that has left and one that has not.
       const cause = isError(error) && codeOf(error) === 'OUTCOME_UNKNOWN' ? error.cause : undefined

@@ -14,6 +14,10 @@ import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import type { OpenOptions } from './open-options.js'
 
 const TIMEOUT_MS = 5000
+/** A call that has waited for this share of its timeout sends a probe. */
+const PROBE_SHARE = 0.5
+/** The probe counts as unanswered after this share. So it gets its time also if a blocked thread has delayed it. */
+const SILENCE_SHARE = 0.25
 
 interface Settings extends Pick<OpenOptions, 'timeout' | 'onError'> {
   /** The directory or the connect string. */
@@ -28,9 +32,12 @@ export class OpenService implements Service {
   readonly #onError: NonNullable<OpenOptions['onError']>
   readonly #context: ErrorContext
   readonly #onOutage = new Set<(error: Error) => void>()
-  /** Since when the session has been suspended, by the monotonic clock. */
+  /** Since when the session has been suspended or the ensemble silent, by the monotonic clock. */
   #awaySince: number | undefined
   #timer: TimerHandle
+  #isOutage = false
+  /** A sync that is still unanswered. It tells a silent ensemble from a call that is slow for its own reasons. */
+  #probe: { readonly sentAt: number } | undefined
 
   constructor(session: Coordinator, { name, timeout, onError, token }: Settings) {
     this.session = session
@@ -45,7 +52,32 @@ export class OpenService implements Service {
   checkEnsemble(path: string, timeoutMs: number): void {
     if (this.#awaySince === undefined) return
     const awayMs = this.session.clock.mono() - this.#awaySince
-    if (awayMs >= timeoutMs) throw outageError(awayMs, `a call to ${path} was not sent`)
+    if (Math.round(awayMs) >= Math.floor(timeoutMs))
+      throw outageError(awayMs, `a call to ${path} was not sent`)
+  }
+
+  /**
+   * Passes on the outcome of a call. If it times out while the ensemble is silent, the ensemble counts as away since the call
+   * began. The session notices silence much later, and until then each call of a request would wait for its own timeout.
+   */
+  async watch<T>(timeoutMs: number, running: Promise<T>): Promise<T> {
+    if (timeoutMs === Infinity) return running
+    const { clock } = this.session
+    const begunAt = clock.mono()
+    const timer = clock.setTimer(Math.ceil(timeoutMs * PROBE_SHARE), this.#sendProbe)
+    try {
+      return await running
+    } catch (error) {
+      const now = clock.mono()
+      const silentMs = now - (this.#probe?.sentAt ?? now)
+      // A caller's signal can end the call early, also with a `TimeoutError`.
+      const hasWaited = now - begunAt >= timeoutMs * (PROBE_SHARE + SILENCE_SHARE)
+      if (isTimedOut(error) && hasWaited && silentMs >= timeoutMs * SILENCE_SHARE)
+        this.#beAway(now - timeoutMs)
+      throw error
+    } finally {
+      clock.clearTimer(timer)
+    }
   }
 
   /** Calls `listener` when the ensemble has been away for the timeout. Returns the function that removes it. */
@@ -86,7 +118,7 @@ export class OpenService implements Service {
       this.checkEnsemble(path, timeout)
       // The recipe refuses options that are no object.
       const isObject = options === undefined || (typeof options === 'object' && options !== null)
-      return run(isObject ? ({ ...options, timeout } as Options) : options)
+      return this.watch(timeout, run(isObject ? ({ ...options, timeout } as Options) : options))
     }).catch((error: unknown) => {
       if (isLate(error) || isExpected(this.session, options?.signal, error)) void handled(result)
       throw error
@@ -107,16 +139,44 @@ export class OpenService implements Service {
   }
 
   readonly #onState = (state: Coordinator['state'], error?: Error): void => {
+    if (state === 'suspended') this.#beAway(this.session.clock.mono())
+    else this.#beBack()
+    if (error !== undefined) this.report(error, this.#context)
+  }
+
+  readonly #sendProbe = (): void => {
+    if (this.#probe !== undefined) return
+    const { session } = this
+    const probe = { sentAt: session.clock.mono() }
+    this.#probe = probe
+    const onEnd = (): void => {
+      if (this.#probe !== probe) return
+      this.#probe = undefined
+      if (session.state !== 'suspended') this.#beBack()
+    }
+    attempt(() => session.patient.sync('/')).then(onEnd, onEnd)
+  }
+
+  #beAway(since: number): void {
+    if (this.#awaySince !== undefined && this.#awaySince <= since) return
+    this.#awaySince = since
+    if (this.#isOutage || this.timeoutMs === Infinity) return
     const { clock } = this.session
     if (this.#timer !== undefined) clock.clearTimer(this.#timer)
+    const leftMs = Math.max(Math.ceil(since + this.timeoutMs - clock.mono()), 1)
+    this.#timer = clock.setTimer(leftMs, () => this.#beginOutage())
+  }
+
+  #beBack(): void {
+    if (this.#timer !== undefined) this.session.clock.clearTimer(this.#timer)
     this.#timer = undefined
-    this.#awaySince = state === 'suspended' ? clock.mono() : undefined
-    if (error !== undefined) this.report(error, this.#context)
-    if (state === 'suspended' && this.timeoutMs !== Infinity)
-      this.#timer = clock.setTimer(Math.ceil(this.timeoutMs), () => this.#beginOutage())
+    this.#awaySince = undefined
+    this.#probe = undefined
+    this.#isOutage = false
   }
 
   #beginOutage(): void {
+    this.#isOutage = true
     const error = outageError(this.timeoutMs, 'calls fail until it is back')
     for (const listener of this.#onOutage) listener(error)
     this.report(error, this.#context)
@@ -130,6 +190,11 @@ function outageError(awayMs: number, result: string): Error {
 
 function isLate(error: unknown): boolean {
   return codeOf(error) === 'OUTCOME_UNKNOWN' || (isError(error) && error.name === 'TimeoutError')
+}
+
+function isTimedOut(error: unknown): boolean {
+  const reason = isError(error) && codeOf(error) === 'OUTCOME_UNKNOWN' ? error.cause : error
+  return isError(reason) && reason.name === 'TimeoutError'
 }
 
 function warnOf(error: unknown, { kind, name }: ErrorContext): void {
