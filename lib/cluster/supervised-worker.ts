@@ -135,8 +135,8 @@ export class SupervisedWorker {
 
   /** The reason why the worker is not ready. */
   get missing(): string {
-    if (this.#report.replica === 0) return 'its program has not joined'
-    if (!this.#report.inSync) return 'its replica is not in sync'
+    const { replica, inSync } = this.#report
+    if (!inSync) return replica === 0 ? 'its program has not joined' : 'its replica is not in sync'
     return 'it does not listen on a port as the former process did, and has not called ready()'
   }
 

@@ -305,7 +305,8 @@ export function startWorkers(options: OpenWorkersOptions): Promise<Workers>
 /**
  * Starts processes of a program that joins an ensemble, as workers of node:cluster. Restarts workers that die. The
  * program needs no code for this supervision. The calling process does not become a replica. Resolves when the replica
- * of every worker is in sync. If the start fails, all workers are ended before the call rejects.
+ * of every worker is in sync, or `open` has connected it as a client. If the start fails, all workers are ended before
+ * the call rejects.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid, or the calling process is itself a worker.
  * @throws ZooKeeperError `WORKER_FAILED` if a worker died three times in a row during the start.

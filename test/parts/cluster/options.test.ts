@@ -17,3 +17,10 @@ test('workers do not inherit a program that was given on the command line', (t) 
     t.deepEqual(program.execArgv, ['--no-warnings'])
   }
 })
+
+test('without a directory, workers get no variable that would make a client a replica', (t) => {
+  const envOf = (options: object): unknown =>
+    checkWorkersOptions({ exec: 'worker.js', ...options }).program.env
+  t.deepEqual(envOf({ workers: 3 }), {})
+  t.deepEqual(envOf({ size: 3 }), { VIVARIUM_SIZE: '3' })
+})

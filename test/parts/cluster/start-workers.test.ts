@@ -200,7 +200,7 @@ test.serial('workers end when their primary ends for any reason', async (t) => {
 test('wrong options are refused by name', async (t) => {
   const dir = './never'
   const wrong: readonly (readonly [object, RegExp])[] = [
-    [{ exec: 'a.js' }, /'dir'/],
+    [{ dir: '', exec: 'a.js' }, /'dir'/],
     [{ dir }, /'exec'/],
     [{ dir, exec: 'a.js', workers: 0 }, /'workers'/],
     [{ dir, exec: 'a.js', size: 1.5 }, /'size'/],
