@@ -58,7 +58,7 @@ const LONG = {
   'simulation/sim': 'twice',
   'system/disk': '*',
   'system/ensemble': '*',
-  'system/examples': 'broker examples production readme recipes tutorial',
+  'system/examples': 'broker examples production readme recipes shop tutorial',
   'system/faults': '*',
   'system/install': '*',
   'system/interop': '*',

@@ -56,6 +56,10 @@ export class Quorum {
     await once(child, 'exit')
   }
 
+  signal(index: number, signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.#running.get(index)?.kill(signal)
+  }
+
   /** Resolves with the leader's index when all servers serve. */
   async whenWhole(): Promise<number> {
     let modes: (string | undefined)[] = []
