@@ -247,7 +247,10 @@ test('wrong arguments are refused at once, and a failed join reaches each call',
   const [a] = await start(t)
   const code = 'BAD_ARGUMENTS'
   t.throws(() => new KeyvStore({} as Session, '/k'), { code })
-  t.throws(() => new RateLimitStore(Promise.resolve(a), 'limits'), { code })
+  t.throws(() => new RateLimitStore(a, 'limits'), { code })
+  t.throws(() => new RateLimitStore(Promise.resolve(a), '/limits/'), { code })
+  // A promise may give the result of `open`, which takes a name.
+  await t.throwsAsync(new RateLimitStore(Promise.resolve(a), 'limits').increment('key'), { code })
   t.throws(() => new SessionStore(a, '/logins', { ttl: 0 }), { code })
   t.throws(() => createStore(a, '/limits', { prefix: 'x' } as object), { code })
   const store = new RateLimitStore(Promise.reject(new Error('not joined')), '/limits')
