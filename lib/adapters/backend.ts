@@ -25,11 +25,6 @@ export interface Opened<T> {
   readonly watch: <R>(result: R | Promise<R>) => R | Promise<R>
 }
 
-/** The service of `open`. */
-interface Watching {
-  watch<R>(timeoutMs: number, running: Promise<R>): Promise<R>
-}
-
 const TIMEOUT_MS = 10_000
 const TIMER_MS_MAX = 2 ** 31 - 1
 
@@ -55,12 +50,11 @@ export class Backend<T> {
       const timeout = timeoutMs ?? service?.timeoutMs ?? TIMEOUT_MS
       const evicts = evict === 'inServices' ? service !== undefined : evict
       const store = new Store<T>(session, path, { maxKeys, evict: evicts, timeout })
-      const watching = service as Watching | undefined
       return {
         session,
         store,
         checkEnsemble: () => service?.checkEnsemble(path, timeout),
-        watch: (result) => watching?.watch(timeout, Promise.resolve(result)) ?? result,
+        watch: (result) => service?.watch(timeout, Promise.resolve(result)) ?? result,
       }
     }
     this.opening = handled(

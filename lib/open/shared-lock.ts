@@ -30,26 +30,25 @@ export function withLock<T>(
     abort(error)
   }
   const stops = [service.onOutage(abort), signal && onAbort(signal, () => abort(signal.reason))]
-  let timer: TimerHandle
-  const after = (ms: number, fire: () => void): void => {
-    if (ms !== Infinity) timer = clock.setTimer(Math.ceil(ms), fire)
-  }
+  const heard = new Deferred<void>()
+  const stopAsking = askAfter(service, path, waiting.signal, heard)
+  service.watch(timeoutMs, heard.promise).catch(abort)
+  let releaseTimer: TimerHandle
   const endWait = (): void => {
     for (const stop of stops.splice(0)) stop?.()
-    if (timer !== undefined) clock.clearTimer(timer)
+    stopAsking()
+    heard.resolve()
+    if (releaseTimer !== undefined) clock.clearTimer(releaseTimer)
   }
-  // A sync is answered after the request for the lock. So its answer shows that the call waits for a holder.
-  after(timeoutMs / 2, () => {
-    after(timeoutMs / 2, () => abort(timeoutError(path, timeoutMs)))
-    const onAnswer = (): void => void (hasBegun || clock.clearTimer(timer))
-    session.patient.sync(path, { signal: waiting.signal }).then(onAnswer, () => undefined)
-  })
   let hasBegun = false
   const holding = (lock: LockHandle<Coordinator>): Promise<T> => {
     endWait()
     hasBegun = true
     const running = (async () => run(lock))()
-    return running.finally(() => after(timeoutMs * RELEASE_SHARE, () => settle(running)))
+    return running.finally(() => {
+      if (timeoutMs !== Infinity)
+        releaseTimer = clock.setTimer(Math.ceil(timeoutMs * RELEASE_SHARE), () => settle(running))
+    })
   }
   const settle = (result: Promise<T>): void =>
     void result.finally(endWait).then(
@@ -59,4 +58,29 @@ export function withLock<T>(
     )
   settle(new Lock(session, path).with(holding, { signal: waiting.signal }))
   return answer.promise
+}
+
+/**
+ * Sends a sync after half the timeout, and settles `heard` by the end of the other half. A sync is answered after the request
+ * for the lock. So its answer shows that the call waits for a holder.
+ *
+ * @returns The function that stops it.
+ */
+function askAfter(
+  { session, timeoutMs }: OpenService,
+  path: string,
+  signal: AbortSignal,
+  heard: Deferred<void>,
+): () => void {
+  if (timeoutMs === Infinity) return () => undefined
+  const { clock } = session
+  const halfMs = Math.ceil(timeoutMs / 2)
+  let timer = clock.setTimer(halfMs, () => {
+    timer = clock.setTimer(halfMs, () => heard.reject(timeoutError(path, timeoutMs)))
+    session.patient.sync(path, { signal }).then(
+      () => heard.resolve(),
+      () => undefined,
+    )
+  })
+  return () => clock.clearTimer(timer)
 }

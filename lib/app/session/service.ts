@@ -34,6 +34,8 @@ export interface Service {
   readonly token: string | undefined
   /** @throws A `TimeoutError` if the ensemble has been away for `timeoutMs` or longer. */
   checkEnsemble(path: string, timeoutMs: number): void
+  /** Passes on the outcome of a call, and learns of an outage if it times out. */
+  watch<T>(timeoutMs: number, running: Promise<T>): Promise<T>
   /** Calls `onError`. Never throws. */
   report(error: unknown, context: ErrorContext): void
 }
