@@ -27,7 +27,7 @@ import type { Askable, Link } from '../link/link.js'
 import { Flights } from './flights.js'
 import type { Flight, ReadBody, ReadResult } from './flights.js'
 import { findResults } from './lost-results.js'
-import { RECEIPT_OPERATIONS, receiptOperations, Receipts, RECEIPTS_MAX } from './receipts.js'
+import { RECEIPT_OPERATIONS, Receipts, RECEIPTS_MAX, withReceipt } from './receipts.js'
 import type { Receipt } from './receipts.js'
 import {
   appliedOutcome,
@@ -73,10 +73,12 @@ export class Pipeline {
   /** The number of unanswered writes with a receipt, and the receipt of the latest. */
   #unanswered = 0
   #latest: Receipt | undefined
-  /** The limit for `#unanswered`. It falls when a write is refused, because all writes behind it must be sent again. */
+  /** The limit for `#unanswered`. It falls when a write must be sent again, because all writes behind it must too. */
   #window: number = RECEIPTS_MAX
   /** True while the unanswered writes are behind a refused one. */
   #isRewinding = false
+  /** True while they are also behind one that will be sent again. It may be the cause of their errors. */
+  #isBehindRepeat = false
   /** Counts the broken connections. */
   #losses = 0
   /** The size of a request that the servers are known to take. */
@@ -123,6 +125,7 @@ export class Pipeline {
     this.#losses += 1
     this.#isReady = false
     this.#isRewinding = false
+    this.#isBehindRepeat = false
     this.#unanswered = 0
     const lost = this.flights.all.filter(({ state }) => state === 'lost')
     const largest = lost.reduce((most, one) => (one.bytes > most!.bytes ? one : most), lost[0])
@@ -188,9 +191,11 @@ export class Pipeline {
       return this.#refuse(flight, `${why}: is 'maxRequestBytes' above the servers' jute.maxbuffer?`)
     }
     if (body.kind === 'sync') {
-      // It must not overtake a write that may have to be sent again. The first unanswered one rarely has to.
-      if (this.#unanswered > 1) return false
-      return this.#transmit(flight, (body as Partial<ReadBody>).read ?? requestOf(body, this.#link))
+      const read = (body as Partial<ReadBody>).read ?? requestOf(body, this.#link)
+      // If an earlier write is sent again, so is the read, and the watch of its first try would be left at the server.
+      // The first unanswered write is rarely sent again.
+      if ('watch' in read && read.watch && this.#unanswered > 1) return false
+      return this.#transmit(flight, read)
     }
     const operations = isPatient ? operationsOf(body) : undefined
     const fits =
@@ -204,9 +209,9 @@ export class Pipeline {
   }
 
   #startWithReceipt(flight: Flight, own: readonly Operation[], receipt: Receipt): boolean {
-    const operations = receiptOperations(receipt, this.#unanswered > 0 ? this.#latest : undefined)
-    for (const operation of own) operations.push(wireOperation(operation, this.#link))
-    this.#transmit(flight, { kind: 'multi', operations }, operations.length - own.length)
+    const wired = own.map((operation) => wireOperation(operation, this.#link))
+    const operations = withReceipt(wired, receipt, this.#unanswered > 0 ? this.#latest : undefined)
+    this.#transmit(flight, { kind: 'multi', operations })
     if (flight.state !== 'sent') this.#receipts.giveBack(receipt, receipt.version)
     else {
       flight.receipt = receipt
@@ -216,8 +221,7 @@ export class Pipeline {
     return true
   }
 
-  /** @param added The number of operations for receipts. */
-  #transmit(flight: Flight, request: Askable, added = 0): true {
+  #transmit(flight: Flight, request: Askable): true {
     flight.state = 'sent'
     const tries = ++flight.tries
     try {
@@ -227,7 +231,7 @@ export class Pipeline {
         this.#takenBytes = Math.max(this.#takenBytes, flight.bytes)
         const wasThrottled = isThrottled(this.#link, request, reply.err)
         if (wasThrottled) this.#pauseSending()
-        if (added > 0) this.#onReceipt(flight, reply, added)
+        if (flight.receipt !== undefined) this.#onReceipt(flight, reply)
         else if (!wasThrottled || !this.#repeatThrottled(flight)) this.#onAnswer(flight, reply)
       })
       return true
@@ -302,36 +306,34 @@ export class Pipeline {
     })
   }
 
-  #onReceipt(flight: Flight, reply: Reply, added: number): void {
+  #onReceipt(flight: Flight, reply: Reply): void {
     const { body } = flight.request
+    const operations = operationsOf(body)!
     const receipt = flight.receipt!
     const failure = failureOf(reply)
     flight.receipt = undefined
     this.#unanswered -= 1
+    this.#window = Math.min(this.#window + 1, RECEIPTS_MAX)
     if (failure === undefined) {
       this.#receipts.giveBack(receipt, receipt.version + 1)
-      this.#window = Math.min(this.#window + 1, RECEIPTS_MAX)
-      const results = resultsOf(reply)
-      const stamp = statOf((results[added - 1] as { readonly stat: Stat }).stat)
-      const own = multiResults(
-        operationsOf(body)!,
-        results.slice(added),
-        stamp,
-        this.#link.sessionId,
-      )
+      const [set, ...results] = resultsOf(reply)
+      const stamp = statOf((set as { readonly stat: Stat }).stat)
+      const own = multiResults(operations, results, stamp, this.#link.sessionId)
       return this.#finishApplied(flight, own, stamp)
     }
     const { err, index } = failure
-    const isAtReceipt = index !== undefined && index < added
+    const isAtReceipt = index !== undefined && (index < 1 || index > operations.length)
+    const repeats = isAtReceipt || err === WIRE_ERROR.THROTTLED_OP || this.#isBehindRepeat
     // If its own receipt has refused the write, somebody has changed that znode.
-    if (index === added - 1) this.#receipts.discard(receipt)
+    if (index === 0) this.#receipts.discard(receipt)
     else this.#receipts.giveBack(receipt, receipt.version)
-    this.#window = 1
+    if (repeats) this.#window = 1
     this.#isRewinding = this.#unanswered > 0
+    this.#isBehindRepeat = repeats && this.#isRewinding
     this.flights.cursor = 0
-    if (isAtReceipt || err === WIRE_ERROR.THROTTLED_OP) this.#sendAgain(flight)
+    if (repeats) this.#sendAgain(flight)
     else {
-      const own = index === undefined || body.kind !== 'multi' ? undefined : index - added
+      const own = index === undefined || body.kind !== 'multi' ? undefined : index - 1
       this.flights.finish(flight, refusedOutcome(body, err, own, reply.zxid))
     }
     // The next server tells whether the session has ended.

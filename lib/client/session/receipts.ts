@@ -8,6 +8,8 @@
  * - A write also checks that the write before it has set its receipt, if that one is still unanswered. So the writes
  *   that take effect are always the first ones. A refused write leaves no trace, and its error may get lost. It can be
  *   sent again only because no later write has taken effect.
+ * - That check is the last operation. So a write behind a refused one still gets its own error, if it has one, and many
+ *   refusals share a round trip.
  */
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -46,11 +48,16 @@ export function isReceipt(path: string): boolean {
   return NAME.test(path)
 }
 
-/** Returns the operations that come before those of a write. */
-export function receiptOperations(own: Receipt, earlier: Receipt | undefined): WriteOperation[] {
-  const set = setAt(own, own.version)
-  if (earlier === undefined) return [set]
-  return [{ kind: 'check', path: earlier.path, version: earlier.version + 1 }, set]
+/** Returns the multi for a write: the setting of its receipt, its operations, and the check of the earlier receipt. */
+export function withReceipt(
+  operations: readonly WriteOperation[],
+  own: Receipt,
+  earlier: Receipt | undefined,
+): WriteOperation[] {
+  const all = [setAt(own, own.version), ...operations]
+  if (earlier !== undefined)
+    all.push({ kind: 'check', path: earlier.path, version: earlier.version + 1 })
+  return all
 }
 
 function setAt({ path }: Receipt, version: number): WriteOperation {
