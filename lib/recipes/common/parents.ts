@@ -32,6 +32,8 @@ export interface ParentOptions {
 /** Resolves when the missing parents were created. */
 type AwaitParents = () => Promise<unknown>
 
+const LASTING: ParentOptions = { lifetime: 'lasting' }
+
 /** The creates that are on their way. Concurrent calls share them. */
 const creating = new PerPath<Promise<unknown>>()
 
@@ -108,12 +110,18 @@ export function createParent(
   const share = (kind: string, send: () => Promise<unknown>): Promise<unknown>[] => [
     creating.ensure(session, parent, (forget) => handled(send().finally(forget)), kind),
   ]
-  if (options.lifetime === 'lasting')
-    return share('lasting', () => session.patient.createPath(parent, ''))
+  const isLasting = options.lifetime === 'lasting'
+  const [own, above] = isLasting ? [{ ...LASTING, data: '' }, LASTING] : [options, {}]
   const createAll = (paths: readonly string[]): Promise<unknown>[] =>
-    paths.map((path) => create(session, path, path === parent ? options : {}))
-  if (session.hasWholeTree) return createAll(missing(session, parent))
-  return share('search', async () => Promise.all(createAll(await fetchMissing(session, parent))))
+    paths.map((path) => create(session, path, path === parent ? own : above))
+  if (!session.hasWholeTree) {
+    // `createPath` would also send the creates of existing ancestors. Each refusal between other writes costs a round trip.
+    const search = async (): Promise<unknown> =>
+      Promise.all(createAll(await fetchMissing(session, parent)))
+    return share(isLasting ? 'lasting' : 'search', search)
+  }
+  if (isLasting) return share('lasting', () => session.patient.createPath(parent, ''))
+  return createAll(missing(session, parent))
 }
 
 /** Creates a znode that has data of the application, and lasting parents. Resolves with false if the znode exists. */
@@ -163,7 +171,8 @@ function create(
   { lifetime, data }: ParentOptions,
 ): Promise<unknown> {
   return creating.ensure(session, path, (forget) => {
-    const stays = path === '/' || parentOf(session.scope.toTreePath(path)) === '/'
+    const stays =
+      lifetime === 'lasting' || path === '/' || parentOf(session.scope.toTreePath(path)) === '/'
     const scaffold = stays ? {} : { ttl: SCAFFOLD }
     const options = lifetime === 'container' ? { container: true } : scaffold
     const onError = (error: unknown): void => {
