@@ -4,7 +4,7 @@ import { Deferred } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { TimerHandle } from '../app/session/port.js'
 import type { LockHandle } from '../recipes/common/ownership.js'
-import { timeoutError } from '../recipes/common/timeouts.js'
+import { awaitAnswers, timeoutError } from '../recipes/common/timeouts.js'
 import { Lock } from '../recipes/locks/lock.js'
 import type { OpenService } from './open-service.js'
 import { rejectCall } from '../recipes/common/endings.js'
@@ -75,12 +75,13 @@ function askAfter(
   if (timeoutMs === Infinity) return () => undefined
   const { clock } = session
   const halfMs = Math.ceil(timeoutMs / 2)
-  let timer = clock.setTimer(halfMs, () => {
-    timer = clock.setTimer(halfMs, () => heard.reject(timeoutError(path, timeoutMs)))
+  let stopLast: (() => void) | undefined
+  const timer = clock.setTimer(halfMs, () => {
+    stopLast = awaitAnswers(session, halfMs, () => heard.reject(timeoutError(path, timeoutMs)))
     session.patient.sync(path, { signal }).then(
       () => heard.resolve(),
       () => undefined,
     )
   })
-  return () => clock.clearTimer(timer)
+  return () => (stopLast === undefined ? clock.clearTimer(timer) : stopLast())
 }

@@ -40,6 +40,8 @@ interface Parts<T> {
   readonly config: Config<Checked<T>, Coordinator>
   readonly initial: Checked<T>
   readonly check: Check<T>
+  /** The values whose znode was deleted. The config keeps showing its last one. */
+  readonly deleted: WeakSet<Checked<T>>
 }
 
 export class SharedSettings<T = unknown, Input = T> {
@@ -71,8 +73,12 @@ export class SharedSettings<T = unknown, Input = T> {
       return isEmpty ? initial : new Checked(value, check)
     }
     const config = new Config<Checked<T>, Coordinator>(session, path, { initial, validate })
-    config.on('invalid', (error) => isDeleted(error) || service.report(error, context))
-    const object = new SharedSettings<T>({ service, context, config, initial, check })
+    const deleted = new WeakSet<Checked<T>>()
+    config.on('invalid', (error) => {
+      if (!isDeleted(error)) service.report(error, context)
+      else if (config.fault !== undefined) deleted.add(config.value)
+    })
+    const object = new SharedSettings<T>({ service, context, config, initial, check, deleted })
     return { object, close: () => config.close() }
   }
 
@@ -96,8 +102,9 @@ export class SharedSettings<T = unknown, Input = T> {
 
   /** The newest valid value that this process knows, deeply frozen. It comes from memory, also during an outage. */
   get value(): T {
-    const { config, initial } = this.#parts
-    return (isDeleted(config.fault) ? initial : config.value).value
+    const { config, initial, deleted } = this.#parts
+    const { fault, value } = config
+    return (isDeleted(fault) || deleted.has(value) ? initial : value).value
   }
 
   set(value: Input, options?: TimeoutOptions): Promise<void> {
@@ -110,7 +117,11 @@ export class SharedSettings<T = unknown, Input = T> {
   /** Replaces the value by the result of `change`, which may run more than once. Resolves with the new value. */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
     const { service, config, check } = this.#parts
-    const toChecked = (next: Input): Checked<T> => new Checked(next, check)
+    const toChecked = (next: Input): Checked<T> => {
+      const checked = new Checked(next, check)
+      checkSecondPass(check, checked.value)
+      return checked
+    }
     return service.callWithSignal(this.path, options, async (signal) => {
       checkFunction('the first argument of update', change)
       const limited = ({ value }: Checked<T>): Checked<T> | Promise<Checked<T>> => {

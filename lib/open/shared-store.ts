@@ -16,7 +16,7 @@ import { listening, repeat, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { checkSecondPass, frozen } from './validation.js'
+import { asStored, checkSecondPass, frozen } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 export interface SharedStoreOptions<T = unknown, V = Validator<T>>
@@ -35,7 +35,8 @@ export class SharedStore<T = unknown, Input = T> {
     this.#service = service
     this.#context = { kind: 'store', name }
     this.#check = options.validate && check
-    const validate = options.validate && ((value: unknown) => frozen(check(value)))
+    // The store's own value is frozen, but `validate` may fill in defaults.
+    const validate = options.validate && ((value: unknown) => frozen(check(asStored(value))))
     this.#store = new Store(service.session, this.path, { ...options, validate })
     this.#store.on('invalid', (error) => service.report(error, this.#context))
   }
@@ -82,9 +83,13 @@ export class SharedStore<T = unknown, Input = T> {
   ): Promise<Next> {
     return this.#service.call(this.path, options, (given) => {
       checkFunction('the second argument of update', change)
-      const checked = (value: T | undefined): never => {
-        if (value !== undefined && this.#check) checkSecondPass(this.#check, value)
-        return change(value) as never
+      const check = this.#check
+      if (check === undefined) return this.#store.update<never>(key, change as never, given)
+      const checked = async (value: T | undefined): Promise<never> => {
+        if (value !== undefined) checkSecondPass(check, value)
+        const next = await change(value)
+        if (next !== undefined) checkSecondPass(check, check(asStored(next)))
+        return next as never
       }
       return this.#store.update(key, checked, given)
     })

@@ -104,14 +104,18 @@ export function frozen<T>(result: T): T {
  */
 export function checkSecondPass<T>(check: (value: unknown) => T, result: T): void {
   try {
-    const stored: unknown = isBytes(result) ? result : JSON.parse(toJson(result))
-    if (isDeepStrictEqual(check(stored), result)) return
+    if (isDeepStrictEqual(check(asStored(result)), result)) return
   } catch {
     // The error below has the advice.
   }
   throw badArguments(
     "update needs a 'validate' that leaves its own result unchanged, but this one converts it again or refuses it. Use set",
   )
+}
+
+/** Returns a copy of the value as a reader would get it. */
+export function asStored(value: unknown): unknown {
+  return isBytes(value) ? value : JSON.parse(toJson(value))
 }
 
 /** A schema may be a function too. */

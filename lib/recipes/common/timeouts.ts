@@ -8,12 +8,16 @@ import type { RequestOptions } from '../../app/api/arguments.js'
 import { Deferred, handled } from '../../app/api/deferred.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
+import type { TimerHandle } from '../../app/session/port.js'
 
 /** A timer of Node.js cannot wait longer. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
 /** See `bearBlockedThreads`. */
 const LAST_SHARE = 0.2
+/** A timer that is this late was held up by a blocked thread. It is set again, at most this often. */
+const LATE_MS = 100
+const REPEATS_MAX = 4
 const bearing = new WeakSet<Coordinator>()
 
 export interface TimeoutOptions extends RequestOptions {
@@ -179,9 +183,28 @@ function startTimer(
   const { clock } = session
   const lastMs = bearing.has(session) ? Math.floor(timeoutMs * LAST_SHARE) : 0
   const expire = (): void => fire(timeoutError(path, timeoutMs))
-  let timer = clock.setTimer(Math.ceil(timeoutMs) - lastMs, () => {
+  let stopLast: (() => void) | undefined
+  const timer = clock.setTimer(Math.ceil(timeoutMs) - lastMs, () => {
     if (lastMs === 0) expire()
-    else timer = clock.setTimer(lastMs, expire)
+    else stopLast = awaitAnswers(session, lastMs, expire)
   })
+  return () => (stopLast === undefined ? clock.clearTimer(timer) : stopLast())
+}
+
+/**
+ * Calls `fire` after `ms`. If the thread was blocked then, it first gets some time to read its answers.
+ *
+ * @returns The function that stops it.
+ */
+export function awaitAnswers({ clock }: Coordinator, ms: number, fire: () => void): () => void {
+  let timer: TimerHandle
+  const wait = (waitMs: number, repeats: number): void => {
+    const dueAt = clock.mono() + waitMs
+    timer = clock.setTimer(waitMs, () => {
+      if (clock.mono() - dueAt < LATE_MS || repeats === REPEATS_MAX) fire()
+      else wait(Math.min(ms, 2 * LATE_MS), repeats + 1)
+    })
+  }
+  wait(ms, 0)
   return () => clock.clearTimer(timer)
 }

@@ -1,18 +1,20 @@
 /** Removes the item with an id, unless it is running. */
 import { codeOf } from '../../core/base/kind.js'
-import { parentOf } from '../../core/protocol/path.js'
+import { joinPath, parentOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { PerPath, Users } from '../common/per-path.js'
-import { fetchStat } from '../common/reads.js'
+import { fetchChildren, fetchStat } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
-import { LOCKS, TEMPORARY_ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
+import { LOCKS, MARKS, TEMPORARY_ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
 import type { ItemName } from '../common/znode-names.js'
 import { forgetDelay } from './queue-delays.js'
 import { createFolder, fetchItems, multiInFolders, pathIn, tagPathsOf } from './queue-folders.js'
 import { followNames } from './queue-names.js'
 import { isKept } from './retries.js'
+import { leave } from '../common/entry.js'
+import { markedItem } from './queue-mark.js'
 
 /** An unused list of the ids is closed after this time. */
 const IDLE_MS = 5000
@@ -36,6 +38,7 @@ export async function cancelItem(
     try {
       await multiInFolders(session, ops, item.isTemporary, signal)
       forgetDelay(session.current, queue, item.name)
+      await removeMarks(session, queue, item).catch(() => undefined)
       return true
     } catch (error) {
       if (!RACES.includes(codeOf(error))) throw error
@@ -46,6 +49,13 @@ export async function cancelItem(
 /** Closes the list of the ids as soon as no call uses it, unless a new one is made before. */
 export function releaseIds(session: Coordinator, queue: string): void {
   all.get(session, queue)?.release()
+}
+
+/** A process that has died on the item has left its mark. If this fails, the next taker removes it. */
+async function removeMarks(session: Coordinator, queue: string, item: ItemName): Promise<void> {
+  const marks = await fetchChildren(session, joinPath(queue, MARKS))
+  const own = marks.filter((mark) => markedItem(mark) === item.name)
+  await Promise.all(own.map((mark) => leave(session, pathIn(queue, MARKS, mark))))
 }
 
 async function findItem(

@@ -27,6 +27,7 @@ import {
   itemLabel,
   parseItemName,
 } from '../common/znode-names.js'
+import { createParent } from '../common/parents.js'
 
 export interface NewItem {
   readonly priority: number
@@ -217,7 +218,7 @@ class Puts {
     try {
       const needsFolder = this.#unansweredLasting > 0 || isWaiting((item) => !item.isTemporary)
       if (needsFolder && (await this.#isFolderMissing()))
-        await this.#session.createPath(this.#folder, '')
+        await Promise.all(createParent(this.#session, this.#folder, { lifetime: 'lasting' }))
       // The puts that are still on their way fail before a new anchor is answered.
       if (this.#anchor !== undefined || isWaiting(needsAnchor)) await this.#createAnchor()
       this.#isFolderKnown ||= needsFolder

@@ -7,6 +7,7 @@ import type { Shared } from '../../../lib/index.js'
 import type { Ensemble } from '../../../lib/testing/index.js'
 import { reasonOf } from '../recipes/support.js'
 import { inBoth, services } from './support.js'
+import { Lock } from '../../../lib/recipes/index.js'
 
 const TIMEOUT_MS = 5000
 
@@ -170,4 +171,15 @@ test('a thread that is blocked beyond the timeout still gets its answers', async
   const calls = Promise.all([one.store('s').set('k', 1), one.queue('q').put(1)])
   await world.blockMainThread(2, TIMEOUT_MS + 500)
   t.deepEqual(await calls, [true, true])
+})
+
+test('repeated blocks of the thread do not end the wait for a held lock', async (t) => {
+  const { world, one, two, errors } = await services(t, 'replicas')
+  const held = await new Lock(two.zk, '/locks/l').acquire()
+  const waiting = one.lock('l', () => 'had it')
+  await world.advance(10)
+  for (let block = 0; block < 2; block++) await world.blockMainThread(2, 3000)
+  await world.advance(TIMEOUT_MS)
+  await held.release()
+  t.deepEqual([await waiting, errors], ['had it', []])
 })

@@ -25,6 +25,9 @@ inBoth(test, 'a schema converts a value once, for each reader', async (t, { one,
   await Promise.all([price.set(2), prices.set('k', 2)])
   t.is(await codeOf(price.update((same) => same)), 'BAD_ARGUMENTS')
   t.is(await codeOf(prices.update('k', (same) => same)), 'BAD_ARGUMENTS')
+  t.is(await codeOf(prices.update('absent', () => 5)), 'BAD_ARGUMENTS')
+  const free = await one.settings('free', { ...cents, initial: 0 })
+  t.is(await codeOf(free.update((euros) => euros + 5)), 'BAD_ARGUMENTS')
   t.deepEqual([price.value, await prices.get('k'), errors], [200, 200, []])
 })
 
@@ -39,6 +42,15 @@ test('update works with defaults, and no reader can change what the others get',
     t.deepEqual(value, { tags: ['a'] })
     t.throws(() => value.tags.push('b'), { instanceOf: TypeError })
   }
+})
+
+test('validate may fill in the value that it gets', async (t) => {
+  const { one } = await services(t, 'replicas')
+  const store = one.store('s', {
+    validate: (value) => void Object.assign(value as object, { n: 1 }),
+  })
+  await store.set('k', {})
+  t.deepEqual(await store.get('k'), { n: 1 })
 })
 
 test('the boolean result of a function is a verdict, also on a boolean', async (t) => {
@@ -66,6 +78,12 @@ inBoth(test, 'settings without a stored value are the initial ones', async (t, s
     t.is(settings.value, seen.at(-1) as string)
   }
   t.deepEqual([seen, errors], [['stored', 'initial', null, 'initial'], []])
+  await settings.set('deleted')
+  await zk.delete('/settings/s')
+  await world.advance(100)
+  await zk.create('/settings/s', 'no JSON')
+  await world.advance(100)
+  t.is(settings.value, 'initial')
 })
 
 inBoth(test, 'data that an ACL hides does not pass for absent', async (t, scene) => {

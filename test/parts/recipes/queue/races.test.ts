@@ -73,3 +73,13 @@ test('the cancels of a client share round trips, also if the queue has had no ta
   t.true((await Promise.all(ids.map((id) => queue.cancel(id)))).every(Boolean))
   t.true(chunks < ids.length, `${chunks} chunks`)
 })
+
+test('cancel removes the mark of a process that has died on the item', async (t) => {
+  const { world, client, other } = await simulated(t)
+  const queue = new Queue(client, '/jobs')
+  const name = (await queue.put('a', { id: 'a' }))!.split('/').at(-1)!
+  await other.createPath(`/jobs/begun/${name}@1`, '')
+  t.true(await queue.cancel('a'))
+  await world.advance(100)
+  t.deepEqual((await other.getChildren('/jobs/begun')).children, [])
+})
