@@ -78,13 +78,17 @@ export class ClientCore extends SessionCore {
 
   /** Begins to look for a server. */
   open(caller: Caller): void {
-    const { settings, clock, copy, watches } = this.#host
+    const { settings, clock, copy, watches, seen } = this.#host
+    const before = seen.mark()
     this.#caller = caller
     this.#lostMono = clock.mono()
     const link = new Link(
       { ...settings, clock: this.#host.blocks },
       {
-        onConnected: () => this.#onConnected(),
+        onConnected: () => {
+          if (this.id === 0) seen.onOpened(link, before)
+          this.#onConnected()
+        },
         onDisconnected: (reason) => this.#onDisconnected(reason),
         onEnd: (why, error) => this.#onEnd(why, error),
         onLease: (sent) => this.#onLease(sent),
@@ -158,6 +162,7 @@ export class ClientCore extends SessionCore {
     const { clock, copy, watches } = this.#host
     if (this.#leaseTimer !== undefined) clock.clearTimer(this.#leaseTimer)
     void this.#link.close(0)
+    this.#host.seen.onEnded(this.#link)
     if (this.id !== 0) watches.onDisconnected()
     copy.onDisconnected()
     this.#pipeline.end(`the session has ${why === 'closed' ? 'been closed' : why} meanwhile`)

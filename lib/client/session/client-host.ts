@@ -8,6 +8,7 @@ import { Copy } from '../copy/copy.js'
 import type { Credential, LinkOptions } from '../link/link.js'
 import type { ClientCore } from './client-core.js'
 import { ClientWatches } from './client-watches.js'
+import { SeenState } from './seen-state.js'
 
 export interface ClientSettings extends LinkOptions {
   /** Empty for none. */
@@ -34,6 +35,7 @@ export class ClientHost implements SessionHost {
   readonly localState: LocalState = new LocalState(this.watches)
   readonly copy: Copy
   readonly jobs: Jobs
+  readonly seen: SeenState
   readonly isDiverged = false
   readonly isReadOnly = false
   readonly isGone = false
@@ -44,12 +46,14 @@ export class ClientHost implements SessionHost {
   stateLimitBytes: number = Infinity
   #newest: ClientCore | undefined
 
-  constructor(settings: ClientSettings, jobs: Jobs = new Jobs()) {
+  /** @param parent The host of the client from which this one is opened. */
+  constructor(settings: ClientSettings, parent?: ClientHost) {
     this.settings = settings
     this.clock = settings.clock
     this.blocks = new BlockMeter(settings.clock)
     this.copy = new Copy(settings.clock)
-    this.jobs = jobs
+    this.jobs = parent?.jobs ?? new Jobs()
+    this.seen = parent?.seen ?? new SeenState()
     this.localState.heapBytes = settings.heapBytes ?? Infinity
   }
 

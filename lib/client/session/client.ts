@@ -309,7 +309,7 @@ export function openClient(
   { prefix, resumes, signal, parent }: Opening,
 ): Promise<Client> {
   signal?.throwIfAborted()
-  const host = new ClientHost(settings, parent?.jobs)
+  const host = new ClientHost(settings, parent)
   const own = new Set<SessionChain>()
   const siblings = parent && dependants.get(parent)
   const chain: SessionChain = new SessionChain(host, {
