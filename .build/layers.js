@@ -44,7 +44,15 @@ export const LAYERS = {
   },
   client: {
     packages: [NODE],
-    only: ['shell/tls', 'shell/jute', 'shell/memory', 'shell/time', 'core/tree', ...API],
+    only: [
+      'shell/dns',
+      'shell/tls',
+      'shell/jute',
+      'shell/memory',
+      'shell/time',
+      'core/tree',
+      ...API,
+    ],
   },
   gateway: {
     packages: [NODE, 'debug'],
@@ -71,6 +79,7 @@ export const LAYERS = {
     packages: [NODE, 'debug', 'node-ipc'],
     onlyTypes: [...REPLICA, 'core/tree'],
   },
+  'shell/dns': { packages: [NODE], only: ['shell/time'] },
   'shell/tls': { packages: [NODE] },
   'shell/jute': { only: COMMON },
   'shell/wire': {

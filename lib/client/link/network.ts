@@ -1,8 +1,9 @@
 /** How a client reaches its servers. The simulated world has a network of its own. */
-import { lookup } from 'node:dns'
+import type { LookupAddress } from 'node:dns'
 import { connect, isIP } from 'node:net'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../app/session/port.js'
+import { lookUp } from '../../shell/dns/lookups.js'
 import { setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import type { Server } from './connect-string.js'
@@ -44,8 +45,12 @@ export interface ChannelListener {
 export interface Network {
   /** The message for a connection that the server has closed, if the network knows more about it. */
   readonly closedText?: string
-  /** Finds all addresses of a host. It may call `done` before it returns. */
-  resolve(host: string, done: (found: readonly string[] | Error) => void): void
+  /** Finds all addresses of a host. It may call `done` before it returns, and need not call it once `isWaiting` is false. */
+  resolve(
+    host: string,
+    done: (found: readonly string[] | Error) => void,
+    isWaiting: () => boolean,
+  ): void
   dial(target: Target, listener: ChannelListener): Channel
 }
 
@@ -61,9 +66,12 @@ const RECEIVED_BYTES = 64 * 1024
 let received: Buffer | undefined
 
 export const TCP: Network = {
-  resolve(host, done) {
+  resolve(host, done, isWaiting) {
     if (isIP(host) !== 0) return done([host])
-    lookup(host, { all: true }, (error, found) => done(error ?? found.map((one) => one.address)))
+    const onResult = (error: Error | null, found: string | LookupAddress[]): void => {
+      done(error ?? (found as LookupAddress[]).map((one) => one.address))
+    }
+    lookUp(host, { all: true }, { isWaiting, done: onResult })
   },
   dial({ address, port }, listener) {
     const buffer = (received ??= Buffer.allocUnsafeSlow(RECEIVED_BYTES))

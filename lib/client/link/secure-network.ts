@@ -21,7 +21,7 @@ export function credentialsOf(tls: unknown): Credentials {
 /** `context` is read for each connection, so renewed files take effect. */
 export function secureNetwork(credentials: { readonly context: SecureContextOptions }): Network {
   return {
-    resolve: (host, done) => TCP.resolve(host, done),
+    resolve: (host, done, isWaiting) => TCP.resolve(host, done, isWaiting),
     dial: (target, listener) => {
       const socket = openSecureSocket(target, credentials.context, () => listener.onOpen())
       return channelOf(socket, listener)

@@ -39,6 +39,8 @@ export class ServerRotation {
   #timer: TimerHandle
   /** Identifies the lookup whose result is awaited. */
   #lookup: object | undefined
+  /** The latest lookup of each server. It keeps its turn after its timeout, so that other slow names cannot starve it. */
+  readonly #latest = new Map<Server, object>()
 
   constructor(options: RotationOptions, listener: RotationListener) {
     assert(options.servers.length > 0, 'a client needs at least one server')
@@ -68,6 +70,11 @@ export class ServerRotation {
   }
 
   stop(): void {
+    this.#latest.clear()
+    this.#endWait()
+  }
+
+  #endWait(): void {
     this.#lookup = undefined
     if (this.#timer !== undefined) this.#options.clock.clearTimer(this.#timer)
   }
@@ -88,7 +95,7 @@ export class ServerRotation {
     const lookup = {}
     const done = (found: readonly string[] | Error): void => {
       if (this.#lookup !== lookup) return
-      this.stop()
+      this.#endWait()
       const addresses = 'message' in found ? [] : this.#shuffled([...new Set(found)])
       this.#targets = addresses.map((address) => ({ ...server, address }))
       const target = this.#targets.shift()
@@ -97,10 +104,11 @@ export class ServerRotation {
       this.#listener.onUnresolved(server, connectionLoss(`${server.name}: ${cause.message}`, cause))
     }
     this.#lookup = lookup
+    this.#latest.set(server, lookup)
     this.#timer = clock.setTimer(lookupMs, () => {
       done(new Error(`the name was not resolved within ${lookupMs} ms`))
     })
-    network.resolve(server.host, done)
+    network.resolve(server.host, done, () => this.#latest.get(server) === lookup)
   }
 
   #shuffled<T>(items: readonly T[]): readonly T[] {

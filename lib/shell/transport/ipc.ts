@@ -15,6 +15,7 @@ import { createRequire } from 'node:module'
 import { Server, type Socket } from 'node:net'
 import type * as NodeIpc from 'node-ipc'
 import { assert } from '../../core/base/assert.js'
+import { lookUp } from '../dns/lookups.js'
 import type { Address } from './address.js'
 import {
   SocketFile,
@@ -50,6 +51,9 @@ export interface DialEvents {
  */
 export function dial(address: Address, events: DialEvents): Socket {
   const ipc = createIpc()
+  ipc.config.interface.lookup = (host, options, done) => {
+    lookUp(host, options, { done, isWaiting: () => !socket.destroyed })
+  }
   if (address.kind === 'unix') ipc.connectTo(PEER, address.path)
   else ipc.connectToNet(PEER, address.host, address.port)
   const client = ipc.of[PEER]

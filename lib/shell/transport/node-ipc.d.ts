@@ -3,7 +3,7 @@
  * another major version.
  */
 declare module 'node-ipc' {
-  import type { Server as NetServer, Socket } from 'node:net'
+  import type { LookupFunction, Server as NetServer, Socket } from 'node:net'
 
   export interface Config {
     rawBuffer: boolean
@@ -13,6 +13,7 @@ declare module 'node-ipc' {
     maxRetries: number
     maxConnections: number
     logger: (text: string) => void
+    readonly interface: { lookup: LookupFunction | false }
   }
 
   export interface Client {

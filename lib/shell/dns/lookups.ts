@@ -1,0 +1,85 @@
+/**
+ * Looks up the host names of members and servers, and leaves room for the lookups of the application.
+ *
+ * By default Node runs two lookups at a time in the whole process, and none can be cancelled. If a name server is
+ * silent, a lookup takes 10 s or more, which is longer than an attempt to connect. So in each thread:
+ *
+ * - all attempts share the pending lookup of a name;
+ * - the names that have proved slow take turns. Other names never wait for them.
+ *
+ * No result is kept, because a member may come back at another address.
+ */
+import dns from 'node:dns'
+import type { LookupAddress, LookupOptions } from 'node:dns'
+import { performance } from '../time/real-time.js'
+
+export interface Asker {
+  /** A lookup that has waited for its turn begins only if one of its askers still wants it. */
+  isWaiting(): boolean
+  /** Gets the result of `dns.lookup`. It need not be called once `isWaiting` is false. */
+  done(error: Error | null, found: string | LookupAddress[], family?: number): void
+}
+
+interface Lookup {
+  readonly host: string
+  readonly options: LookupOptions
+  askers: Asker[]
+}
+
+const SLOW_MS = 1000
+/** Limits the memory for names that are no longer used. */
+const SLOW_NAMES_MAX = 1000
+
+/** The lookups that run or wait for their turn, by their name and options. */
+const pending = new Map<string, Lookup>()
+/** The keys of the lookups of slow names. The first one runs. */
+const turns: string[] = []
+/**
+ * The names whose last lookup took long. One late success leaves a name only `suspected`, because that lookup may have
+ * waited in Node behind those of other names.
+ */
+const slowNames = new Map<string, 'suspected' | 'proved'>()
+
+export function lookUp(host: string, options: LookupOptions, asker: Asker): void {
+  const key = JSON.stringify([host, options])
+  const known = pending.get(key)
+  if (known !== undefined) {
+    known.askers = [...known.askers.filter((each) => each.isWaiting()), asker]
+    return
+  }
+  pending.set(key, { host, options, askers: [asker] })
+  if (slowNames.get(host) !== 'proved' || turns.push(key) === 1) begin(key)
+}
+
+function begin(key: string): void {
+  const lookup = pending.get(key)!
+  const startMs = performance.now()
+  const end: Asker['done'] = (error, found, family) => {
+    pending.delete(key)
+    judge(lookup.host, performance.now() - startMs, Boolean(error))
+    if (turns[0] === key) passTurn()
+    for (const asker of lookup.askers) asker.done(error, found, family)
+  }
+  try {
+    dns.lookup(lookup.host, lookup.options, end)
+  } catch (error) {
+    process.nextTick(end, error, [])
+  }
+}
+
+function judge(host: string, tookMs: number, hasFailed: boolean): void {
+  const wasSlow = slowNames.delete(host)
+  if (tookMs < SLOW_MS) return
+  slowNames.set(host, hasFailed || wasSlow ? 'proved' : 'suspected')
+  const [oldest = host] = slowNames.keys()
+  if (slowNames.size > SLOW_NAMES_MAX) slowNames.delete(oldest)
+}
+
+function passTurn(): void {
+  turns.shift()
+  for (let key = turns[0]; key !== undefined; key = turns[0]) {
+    if (pending.get(key)!.askers.some((asker) => asker.isWaiting())) return begin(key)
+    pending.delete(key)
+    turns.shift()
+  }
+}
