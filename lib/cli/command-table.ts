@@ -131,17 +131,17 @@ cleanly. The sessions of clients continue at other members. Options for clients 
   {
     name: 'member',
     usage:
-      'list [options]\n       vivarium member add ID=ADDRESS[;CLIENTPORT] … [options]\n       vivarium member remove ID … [options]\n       vivarium member size N [--dir DIR] [options]',
+      'list [options]\n       vivarium member add ID=ADDRESS[;CLIENTPORT] … [options]\n       vivarium member remove ID … [options]\n       vivarium member size N [options]',
     summary: 'show, add or remove the members that vote',
     details: `The ensemble serves meanwhile. Start a new member first, with serve --observer and the present
 members in --peers. A removed member stops. For processes that share a directory, size N changes
 how many of them vote. Members may be changed only by the superuser (serve --super-digest), users
-with permission to write /zookeeper/config, and users with access to the shared directory.`,
+with permission to write /zookeeper/config, and users with access to a member’s directory.`,
     options: {
       ...CLIENT,
       dir: {
         value: 'DIR',
-        help: 'with list and size: ask the replicas that run in this directory',
+        help: 'use the replicas that run in this directory, not a server',
       },
       ...SECRET_OPTION,
       ...JSON_OPTION,

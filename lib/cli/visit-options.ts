@@ -2,6 +2,7 @@
  * The options with which a command joins a running service. The service tells its ensemble. The user gives the secret
  * and the certificates, because they open more than this directory.
  */
+import type { ListedVoter } from '../core/protocol/voter-list.js'
 import type { JoinOptions } from '../app/join/join-options.js'
 import type { LiveStatus } from '../app/tools/live-state.js'
 import { textOf } from './command.js'
@@ -13,12 +14,14 @@ import { memberTls } from './serve/tls-flags.js'
 /**
  * @param size The size of a shared directory; `undefined` for that of a listed member.
  * @param statuses Those of earlier releases do not describe the ensemble.
+ * @param voters Those that the ensemble has stored. The option `peers` of the service may be older.
  * @throws Failure if a secret or a certificate is missing, or if the members accept no further process.
  */
 export function visitOf(
   dir: string,
   size: number | undefined,
   statuses: readonly LiveStatus[],
+  voters: readonly ListedVoter[],
   given: Given,
 ): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
@@ -35,7 +38,7 @@ export function visitOf(
     const message = `${dir} belongs to a listed member of an earlier release: use --connect, at a gateway`
     throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
   }
-  const { id, listen, peers } = ensemble
+  const { id, listen } = ensemble
   const [cert, key, ca] = ['tls-cert', 'tls-key', 'tls-ca'].map((name) => textOf(given, name))
   const tls = memberTls({ 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca })
   const isTcp = listen.startsWith('tcp:')
@@ -48,7 +51,9 @@ export function visitOf(
     const message = `the members in ${dir} have no secret and no TLS, so they accept no further process over TCP: use --connect, at a gateway`
     throw new Failure(EXIT.refused, 'INSECURE', message)
   }
-  const observer = !peers.some(([peer]) => peer === id)
-  const member = { id, listen, peers: Object.fromEntries(peers), observer }
+  const peers = Object.fromEntries(ensemble.peers)
+  // The option wins, because it is how a user corrects a wrong address in the stored list.
+  for (const voter of voters) if (voter.address !== '') peers[voter.id] ??= voter.address
+  const member = { id, listen, peers, observer: !(id in peers) }
   return { ...member, secret, tls, insecure: access.isInsecure }
 }

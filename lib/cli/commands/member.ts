@@ -59,7 +59,6 @@ async function votersAfter(
     }
     case 'add':
     case 'remove':
-      if (dir !== undefined) throw usageFailure(`member ${action} needs --connect, not --dir`)
       if (words.length === 0)
         throw usageFailure(
           `member ${action} needs a member, as in member add 4=tcp://10.0.0.4:2888 or member remove 4`,
@@ -117,10 +116,12 @@ async function change(
   given: Given,
   { joiningServers, leavingServers, newMembers }: Change,
 ): Promise<readonly ListedVoter[]> {
-  const { client } = await openRemote(given)
+  // The gateway is silent while it waits for a member. That must not count as a lost connection before `--timeout`.
+  const sessionMs = given['dir'] === undefined ? undefined : waitOf(given, DIRECTORY_MS).timeout
+  const remote = await openRemote(given, undefined, sessionMs)
   try {
     const request = { joiningServers, leavingServers, newMembers, curConfigId: -1 }
-    const { body } = await client.request({ kind: 'reconfig', ...request })
+    const { body } = await remote.client.request({ kind: 'reconfig', ...request })
     return decodeVoterList(body.data)
   } catch (error) {
     const { exitCode, code, message } = failureOf(error)
@@ -129,7 +130,7 @@ async function change(
     const reasons = added.map(addressRefusalOf).join('. Or ')
     throw new Failure(exitCode, code, `${message}: ${reasons}`, error)
   } finally {
-    await client.close()
+    await remote.close()
   }
 }
 

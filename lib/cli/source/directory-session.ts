@@ -1,7 +1,7 @@
 /** A session for one command. This process joins the replicas of a directory as an observer. */
+import { CONFIG_PATH, votersIn } from '../../core/protocol/voter-list.js'
 import { joinWith } from '../../app/join/join.js'
 import type { JoinInternals } from '../../app/join/join.js'
-import type { LiveState } from '../../app/tools/live-state.js'
 import type { Session } from '../../app/session/session.js'
 import { textOf } from '../command.js'
 import type { Given } from '../command.js'
@@ -16,10 +16,10 @@ import type { Wait } from '../wait.js'
 const CHECK_MS = 100
 
 /**
+ * In a shared directory this process may host votes while it runs. Beside a listed member it never does.
  * If the session later has no leader for the time of `--timeout`, it is closed. Its unsettled writes then reject.
  *
- * @throws Failure if no replica runs there, if its replica was configured with `peers` instead of `size`, or if no
- *   leader opens the session in time.
+ * @throws Failure if no replica runs there, if an option is missing or wrong, or if no leader opens the session in time.
  */
 export async function joinDirectory(dir: string, given: Given): Promise<Session> {
   const session = await joinBeside(dir, given, false)
@@ -36,7 +36,7 @@ export function visitDirectory(dir: string, given: Given): Promise<Session> {
   return joinBeside(dir, given, true)
 }
 
-async function joinBeside(dir: string, given: Given, isVisitor: boolean): Promise<Session> {
+async function joinBeside(dir: string, given: Given, neverVotes: boolean): Promise<Session> {
   const wait = waitOf(given, DIRECTORY_MS)
   const live = await openLive(dir, wait)
   const ended = new AbortController()
@@ -48,8 +48,11 @@ async function joinBeside(dir: string, given: Given, isVisitor: boolean): Promis
   }
   let timer: NodeJS.Timeout | undefined
   try {
-    const size = isVisitor ? live.size() : sizeOf(dir, live)
-    const options = visitOf(dir, size, await live.statuses(), given)
+    const size = live.size()
+    const isVisitor = neverVotes || size === undefined
+    // A replica without a state knows only the voters of its options.
+    const voters = size === undefined ? await live.znode(CONFIG_PATH).then(votersIn, () => []) : []
+    const options = visitOf(dir, size, await live.statuses(), voters, given)
     actAsServiceUser(dir, live.id)
     timer = setTimeout(() => ended.abort(noLeader(dir, wait)), wait.timeout)
     const internals = { isVisitor, isSecretFromFile: true, onStart }
@@ -71,14 +74,6 @@ function wrongSecret(dir: string, given: Given): Failure {
   const found = path === undefined ? 'a process without a secret' : `the secret in ${path}`
   const message = `the members in ${dir} refuse ${found}: give theirs with --secret-file`
   return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
-}
-
-/** Returns the ensemble's `size`: how many of the processes that share the directory vote. */
-function sizeOf(dir: string, live: LiveState): number {
-  const size = live.size()
-  if (size !== undefined) return size
-  const message = `${dir} belongs to a member of a list of peers: use --connect, at a gateway`
-  throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
 }
 
 /** Closes the session once it has had no leader for the whole timeout. */

@@ -145,7 +145,8 @@ test('`member size` resizes a shared directory, with --dir and with --connect', 
   t.deepEqual(zk.replica.status().voters, [1])
   for (const words of [['size'], ['size', '0'], ['size', 'x'], ['size', '1', '2'], ['other']])
     t.is((await vivarium(['member', ...words, '--dir', dir])).code, 2)
-  t.regex((await vivarium(['member', 'remove', '1', '--dir', dir])).stderr, /needs --connect/)
+  t.is((await vivarium(['member', 'remove', '1', '--dir', dir])).code, 1)
+  t.deepEqual(zk.replica.status().voters, [1])
 })
 
 test('recover refuses more than one survivor', async (t) => {
