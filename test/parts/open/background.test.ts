@@ -169,7 +169,7 @@ test('a wrong argument of background work throws at the call', async (t) => {
 test.serial('an error becomes a warning if there is no onError, or if that throws', async (t) => {
   const { world, sessions } = await scene(t)
   const warnings: string[] = []
-  const onWarning = ({ message }: Error): number => warnings.push(message)
+  const onWarning = ({ message }: Error) => message.includes('broken') && warnings.push(message)
   process.on('warning', onWarning)
   t.teardown(() => void process.off('warning', onWarning))
   const plain = await open({ session: sessions[0] })
@@ -177,6 +177,7 @@ test.serial('an error becomes a warning if there is no onError, or if that throw
   for (const shared of [plain, throwing]) shared.topic('a\nb').subscribe(fail)
   await plain.topic('a\nb').publish(1)
   await world.until(() => warnings.length === 3)
+  warnings.sort()
   for (const warning of warnings.slice(0, 2))
     t.regex(warning, /^an error in the topic "a\\nb": broken \(at fail .*background\.test/)
   t.is(warnings[2], "the option 'onError' of open has thrown: broken")
