@@ -1,0 +1,50 @@
+/** The options, inputs and effects that only the replica of an instance has. */
+import type { Card } from '../../protocol/card.js'
+
+export interface InstanceOptions {
+  readonly service: string
+  /** The address at which others dial and probe this replica. */
+  readonly address: string
+  /** Empty if there is none. */
+  readonly zone: string
+  /** The number of voters that this replica keeps while it leads. */
+  readonly size: number
+  /** The least number of empty instances that found an ensemble; 0 forbids founding. */
+  readonly founders: number
+  /** True for the main slot of a directory. Other slots neither found nor get a vote. */
+  readonly isMain: boolean
+}
+
+export type InstanceInput =
+  /** Answers `lookUp`. With a `failure`, `addresses` is empty. */
+  | {
+      readonly kind: 'listed'
+      readonly addresses: readonly string[]
+      readonly failure?: string | undefined
+    }
+  /** Answers `probe`. Without a card, `failure` says why. */
+  | {
+      readonly kind: 'card'
+      readonly address: string
+      readonly card: Card | undefined
+      readonly failure?: string | undefined
+    }
+  /** That incarnation has probed this replica, and has got `Replica.card`. */
+  | { readonly kind: 'probed'; readonly address: string; readonly incarnationKey: number }
+  /** The instance is about to end. `left` follows. */
+  | { readonly kind: 'leave' }
+  /** An operator says that the majority is gone for good. `revived` follows. */
+  | { readonly kind: 'revive' }
+
+export type InstanceEffect =
+  /** Ask for the list of addresses. The host must answer with one `listed`. */
+  | { readonly kind: 'lookUp' }
+  /** Ask an address for its card. The host must answer with one `card`. */
+  | { readonly kind: 'probe'; readonly address: string }
+  /** The members to dial from now on, with their addresses. Links to others stay. */
+  | { readonly kind: 'dial'; readonly peers: ReadonlyMap<number, string> }
+  | { readonly kind: 'warn'; readonly text: string }
+  /** Nothing is left to hand over, or there is nobody to take it. */
+  | { readonly kind: 'left' }
+  /** Answers `revive`. Without a `refusal`, this replica is now the only voter, also on its disk. */
+  | { readonly kind: 'revived'; readonly refusal: string | undefined }
