@@ -352,6 +352,12 @@ export class Process implements Endpoint {
         )
       case 'voters':
       case 'status':
+      case 'lookUp':
+      case 'probe':
+      case 'dial':
+      case 'warn':
+      case 'left':
+      case 'revived':
     }
   }
 

@@ -97,6 +97,10 @@ export function describeMessage(message: Message): string {
       return `PING ${message.number}`
     case 'pong':
       return `PING ${message.number} answered`
+    case 'standing':
+      return `STANDING${message.isLeaving ? ' leaving' : ''}`
+    case 'verdict':
+      return `VERDICT${message.isSettled ? ' settled' : ''}${message.isReleased ? ' released' : ''}`
     default:
       return describeReplicaMessage(message)
   }

@@ -51,6 +51,8 @@ export interface Member extends Incarnation {
    * Set if this replica's own process has ended and another process runs it: the id of that process's replica.
    */
   readonly adopter?: number | undefined
+  /** Only for an instance: the name of its service. */
+  readonly service?: string | undefined
   /** [id, address] of each voter. Sent once the voters have changed, because the peer may have missed the change. */
   readonly voterAddresses?: readonly (readonly [number, string])[] | undefined
 }

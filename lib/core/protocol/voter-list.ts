@@ -46,7 +46,8 @@ const PORT_DISTANCE = 1000
 const PORT_MAX = 65_535
 /** Configured ids are below this. */
 const ID_END = 0x1_0000
-const SERVER = /^server\.(\d{1,5})=(.*)$/
+const INSTANCE_ID_END = 2 ** 32
+const SERVER = /^server\.(\d{1,10})=(.*)$/
 const UNIX = /^(unix:\/.*?)(?::participant)?$/i
 const WILDCARD = /^(0\.0\.0\.0|\[::\])$/
 const LOOPBACK = /^(127\.0\.0\.1|\[::1\])$/
@@ -78,7 +79,7 @@ export function decodeVoterList(data: Uint8Array | undefined): ListedVoter[] {
 
 function decodeServers(data: Uint8Array | undefined): ListedServer[] {
   const text = data === undefined ? '' : new TextDecoder().decode(data)
-  const servers = text.split('\n').flatMap((line) => parseServer(line) ?? [])
+  const servers = text.split('\n').flatMap((line) => parseServer(line, INSTANCE_ID_END) ?? [])
   return servers.sort((a, b) => a.id - b.id)
 }
 
@@ -144,10 +145,10 @@ export function parseVoter(line: string): ListedVoter | undefined {
 }
 
 /** `undefined` if the line describes neither a voter nor an observer. */
-export function parseServer(line: string): ListedServer | undefined {
+export function parseServer(line: string, idEnd: number = ID_END): ListedServer | undefined {
   const [, digits, value = ''] = SERVER.exec(line.trim()) ?? []
   const id = Number(digits)
-  if (!(id > 0 && id < ID_END)) return undefined
+  if (!(id > 0 && id < idEnd)) return undefined
   const [server = '', client, ...rest] = value.split(';').map((part) => part.trim())
   const place = server === ':participant' ? { address: '' } : placeOf(server)
   if (place === undefined || rest.length > 0) return undefined

@@ -24,6 +24,24 @@ export const COUNTER_MAX: number = COUNTERS - 1
 /** The greatest fencing token that a restored ensemble can exceed. It leaves about 65,000 epochs for elections. */
 export const TOKEN_MAX: Zxid = (EPOCH_MAX - 2 ** 16) * COUNTERS - 1
 
+/** The clock of `clockZxid`: an epoch stands for five minutes since 2026. */
+const CLOCK_START_MS = 1_767_225_600_000
+const CLOCK_EPOCH_MS = 300_000
+/** A log that begins with this epoch or a later one may begin with any counter. */
+const CLOCK_EPOCH_MIN: Epoch = 2 ** 16
+/** A clock that is far ahead must leave epochs for elections. */
+const CLOCK_EPOCH_MAX: Epoch = EPOCH_MAX - 2 ** 17
+
+/**
+ * The position after which a new ensemble of instances begins. So its fencing tokens are greater than those of a lost one,
+ * unless that has held more than one election in five minutes. Half of each epoch's counters stay free for txns.
+ */
+export function clockZxid(wall: number, counterMax: number): Zxid {
+  const epochs = Math.min(Math.max(0, wall - CLOCK_START_MS) / CLOCK_EPOCH_MS, CLOCK_EPOCH_MAX)
+  const part = epochs < CLOCK_EPOCH_MIN ? 0 : epochs % 1
+  return makeZxid(Math.floor(epochs), Math.floor((part * counterMax) / 2))
+}
+
 export function isToken(value: unknown): value is Zxid {
   return Number.isInteger(value) && Number(value) >= 0 && Number(value) <= TOKEN_MAX
 }
@@ -59,5 +77,6 @@ export function formatZxid(zxid: Zxid): string {
  */
 export function follows(last: Zxid, next: Zxid): boolean {
   if (epochOf(last) === epochOf(next)) return next === last + 1
+  if (last === 0 && epochOf(next) >= CLOCK_EPOCH_MIN) return counterOf(next) > 0
   return next > last && counterOf(next) === 1
 }

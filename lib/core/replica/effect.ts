@@ -11,10 +11,12 @@ import type { ZabWrite } from '../zab/journal.js'
 import type { LinkNumber, Ticket } from './input.js'
 import type { Message } from './message.js'
 import type { ReplicaStatus, ViewInput } from './view-message.js'
+import type { InstanceEffect } from './instance/events.js'
 
 export type Write = ZabWrite<Txn> | SnapshotWrite
 
 export type Effect =
+  | InstanceEffect
   | { readonly kind: 'send'; readonly link: LinkNumber; readonly message: Message }
   /** Writes in one transaction. The host answers with one `persisted` or `diskFailed`. Tickets ascend. */
   | { readonly kind: 'persist'; readonly ticket: Ticket; readonly writes: readonly Write[] }

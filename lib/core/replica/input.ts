@@ -3,6 +3,7 @@ import type { Member } from '../protocol/member.js'
 import type { Recovered } from './load.js'
 import type { Message } from './message.js'
 import type { ViewOutput } from './view-message.js'
+import type { InstanceInput } from './instance/events.js'
 
 /** Number of a link. Each new link has a higher number, and no number is used twice in an incarnation. */
 export type LinkNumber = number
@@ -11,6 +12,7 @@ export type LinkNumber = number
 export type Ticket = number
 
 export type Input =
+  | InstanceInput
   /** The content of the disk. This is the first input, and comes again each time after the disk was loaded again. */
   | { readonly kind: 'start'; readonly recovered: Recovered }
   /** The time `deadline` has passed. The host must first pass on all other waiting inputs. */

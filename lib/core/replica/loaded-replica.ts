@@ -50,6 +50,7 @@ import { Traces } from './traces.js'
 import type { ReplicaStatus } from './view-message.js'
 import type { Views } from './views.js'
 import { Uplink } from './uplink.js'
+import type { Proposer } from './leader/proposer.js'
 
 export class LoadedReplica {
   readonly #options: ReplicaOptions
@@ -77,6 +78,7 @@ export class LoadedReplica {
     recovered: Recovered,
     views: Views,
     pendingRequests: PendingRequests,
+    explain: (status: ReplicaStatus) => ReplicaStatus,
   ) {
     const { timing, bounds } = options
     this.#options = options
@@ -104,7 +106,14 @@ export class LoadedReplica {
     )
     const emit = (effect: Effect): void => void this.#effects.push(effect)
     this.#leader = new LeaderState(options, this.#zab, emit)
-    this.#reports = new Reports(timing.tickMs, this.#zab, views, pendingRequests, this.#snapshots)
+    this.#reports = new Reports(
+      timing.tickMs,
+      this.#zab,
+      views,
+      pendingRequests,
+      this.#snapshots,
+      explain,
+    )
     const [leader, reports] = [this.#leader, this.#reports]
     this.#uplink = new Uplink({ options, views, pendingRequests, leader, reports, emit })
     this.#tickAt = now.mono + timing.tickMs
@@ -132,6 +141,11 @@ export class LoadedReplica {
     return this.#zab
   }
 
+  /** `undefined` unless this replica is the established leader. */
+  get proposer(): Proposer | undefined {
+    return this.#leader.proposer
+  }
+
   /**
    * True if the request's session has ended or moved to another View. The request then gets no answer: the View sees in
    * its own tree what happened to the session.
@@ -150,6 +164,11 @@ export class LoadedReplica {
 
   status(): ReplicaStatus {
     return this.#reports.status()
+  }
+
+  /** Reports the status at the end of this turn. */
+  reportStatus(): void {
+    this.#reports.changed()
   }
 
   start(now: Instant): void {

@@ -96,6 +96,33 @@ export interface SyncedMessage {
   readonly zxid: Zxid
 }
 
+/** What an instance tells its leader about itself. */
+export interface Standing {
+  readonly zone: string
+  /** The id of the main slot of its directory. */
+  readonly mainId: number
+  /** Wall clock, ms since 1970. It only decides which of several instances gets a vote. */
+  readonly startedAt: number
+  readonly isLeaving: boolean
+}
+
+/** Learner → leader, among instances: after UPTODATE, and when the learner begins to leave. */
+export interface StandingMessage extends Standing {
+  readonly kind: 'standing'
+}
+
+export interface Verdict {
+  /** The instance has caught up, and no vote waits for it. So the platform may stop another one. */
+  readonly isSettled: boolean
+  /** The instance leaves, and need not wait any longer. */
+  readonly isReleased: boolean
+}
+
+/** Leader → learner, among instances: the verdict has changed. */
+export interface VerdictMessage extends Verdict {
+  readonly kind: 'verdict'
+}
+
 export type Message =
   | ZabMessage<Txn>
   | ForwardMessage
@@ -109,3 +136,5 @@ export type Message =
   | WatchingMessage
   | SyncMessage
   | SyncedMessage
+  | StandingMessage
+  | VerdictMessage

@@ -18,6 +18,7 @@ import type { Txn } from '../tree/txn.js'
 import { DEFAULT_TIMING } from '../zab/options.js'
 import type { ZabOptions, ZabTiming } from '../zab/options.js'
 import type { Recovered } from './load.js'
+import type { InstanceOptions } from './instance/events.js'
 
 export interface ReplicaOptions {
   readonly id: number
@@ -34,6 +35,8 @@ export interface ReplicaOptions {
    * slots are the voters. Such voters have no addresses, and a removed voter continues as an observer.
    */
   readonly areVotersSlots?: boolean | undefined
+  /** Set if the replica finds its ensemble by itself. `voterIds` is then empty, unless its data comes from another kind of ensemble. */
+  readonly instance?: InstanceOptions | undefined
   /** True if the host wants `publish` effects. */
   readonly publishes?: boolean | undefined
   /**

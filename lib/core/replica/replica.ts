@@ -30,6 +30,9 @@ import type { ReplicaStatus, ViewInput, ViewOutput } from './view-message.js'
 import { Views } from './views.js'
 import type { SendToViewNow } from './views.js'
 import { PendingRequests } from './pending-requests.js'
+import type { Card } from '../protocol/card.js'
+import type { InstanceInput } from './instance/events.js'
+import { Instance } from './instance/instance.js'
 
 /** What to do about a wrong state. `reload`: read the disk again. `refill`: also wait for a leader's snapshot. */
 type Remedy = 'reload' | 'refill'
@@ -42,6 +45,7 @@ export class Replica {
   readonly #options: ReplicaOptions
   readonly #random: Random
   readonly #views: Views
+  readonly #instance: Instance | undefined
   readonly #pendingRequests = new PendingRequests((session) => this.#isOrphan(session))
   #incarnationKey = 0
   /** Ids of all voters, according to the disk at the time of the last load. */
@@ -58,6 +62,10 @@ export class Replica {
   /** @param sendToViewNow  Passes the state to Views while it is being loaded. If absent, Views wait for the load. */
   constructor(options: ReplicaOptions, random: Random, sendToViewNow?: SendToViewNow) {
     assert(
+      options.voterIds.length > 0 || options.instance !== undefined,
+      'an ensemble must have at least one voter',
+    )
+    assert(
       options.voterIds.every((id, index, ids) => index === 0 || (ids[index - 1] ?? 0) < id),
       'voter ids must be in ascending order',
     )
@@ -65,11 +73,18 @@ export class Replica {
     this.#voterIds = options.voterIds
     this.#random = random
     this.#views = new Views(options, sendToViewNow)
+    this.#instance = options.instance && new Instance(options.id, options.instance)
   }
 
   /** Monotonic ms at which the next `timeout` is due; `Infinity` if none is. */
   get deadline(): number {
-    return this.#isOver ? Infinity : (this.#loaded?.deadline ?? Infinity)
+    if (this.#isOver || this.#loaded === undefined) return Infinity
+    return Math.min(this.#loaded.deadline, this.#instance?.deadline ?? Infinity)
+  }
+
+  /** The answer to a probe; `undefined` while the disk is being loaded, or if this replica is no instance. */
+  get card(): Card | undefined {
+    return this.#loaded && this.#instance?.cardOf(this.#loaded)
   }
 
   get status(): ReplicaStatus | undefined {
@@ -93,6 +108,11 @@ export class Replica {
       if (input.kind === 'close') return this.#close()
       if (input.kind === 'diskFailed') return this.#diskFailed(input.reason)
       const loaded = this.#loaded
+      if (isForInstance(input)) {
+        this.#instance?.accept(now, input, loaded)
+        loaded?.carryOut(now)
+        return NO_EFFECTS
+      }
       // While the state is being loaded from disk, all links are closed and Views wait.
       if (loaded === undefined) return this.#whileReloading(input)
       this.#route(loaded, now, input)
@@ -108,8 +128,9 @@ export class Replica {
     if (this.#isOver) return NO_EFFECTS
     try {
       const loaded = this.#loaded
-      const effects = loaded?.finish(now) ?? NO_EFFECTS
-      if (loaded?.isRemoved === true && this.#options.areVotersSlots !== true)
+      const effects = this.#finish(now, loaded)
+      const observesOn = this.#options.areVotersSlots === true || this.#instance !== undefined
+      if (loaded?.isRemoved === true && !observesOn)
         return [...effects, ...this.#fail(REMOVED, 'MEMBER_REMOVED')]
       if (loaded?.needsReload !== true) return effects
       const reason = 'the leader’s snapshot broke off'
@@ -117,6 +138,14 @@ export class Replica {
     } catch (error) {
       return this.#onError(error)
     }
+  }
+
+  #finish(now: Instant, loaded: LoadedReplica | undefined): readonly Effect[] {
+    const instance = this.#instance
+    if (instance === undefined) return loaded?.finish(now) ?? NO_EFFECTS
+    if (loaded === undefined) return instance.take()
+    instance.advance(now, loaded)
+    return [...loaded.finish(now), ...instance.take()]
   }
 
   #onError(error: unknown): readonly Effect[] {
@@ -138,6 +167,7 @@ export class Replica {
       found,
       this.#views,
       this.#pendingRequests,
+      (status) => this.#instance?.explain(status) ?? status,
     )
     this.#loaded.count('reloads', this.#loads)
     this.#loaded.count('refills', this.#refills)
@@ -159,7 +189,7 @@ export class Replica {
   #route(
     loaded: LoadedReplica,
     now: Instant,
-    input: Exclude<Input, { kind: 'start' | 'close' | 'diskFailed' }>,
+    input: Exclude<Input, InstanceInput | { kind: 'start' | 'close' | 'diskFailed' }>,
   ): void {
     switch (input.kind) {
       case 'timeout':
@@ -211,6 +241,9 @@ export class Replica {
         return loaded.onSync(now, link, message.number)
       case 'synced':
         return loaded.onSynced(now, link, message)
+      case 'standing':
+      case 'verdict':
+        return this.#instance?.onMessage(loaded, link, message)
       default:
         return loaded.onZabMessage(now, link, message)
     }
@@ -359,4 +392,15 @@ export class Replica {
   #toViews(input: ViewInput): Effect[] {
     return this.#views.ids.map((view) => ({ kind: 'view', view, input }))
   }
+}
+
+function isForInstance(input: Input): input is InstanceInput {
+  const { kind } = input
+  return (
+    kind === 'listed' ||
+    kind === 'card' ||
+    kind === 'probed' ||
+    kind === 'leave' ||
+    kind === 'revive'
+  )
 }

@@ -28,6 +28,7 @@ export class Reports {
   readonly #pendingRequests: PendingRequests
   readonly #snapshots: Snapshots
   readonly #reporter: StatusReporter
+  readonly #explain: (status: ReplicaStatus) => ReplicaStatus
   readonly #counters = new Map<ReplicaCounter, number>()
   /** zxid of the last reported list of voters. */
   #votersAt: Zxid = 0
@@ -38,7 +39,9 @@ export class Reports {
     views: Views,
     pendingRequests: PendingRequests,
     snapshots: Snapshots,
+    explain: (status: ReplicaStatus) => ReplicaStatus,
   ) {
+    this.#explain = explain
     this.#zab = zab
     this.#views = views
     this.#pendingRequests = pendingRequests
@@ -70,7 +73,7 @@ export class Reports {
     counters.set('requestsPending', this.#pendingRequests.size)
     counters.set('logBytes', history.logBytes)
     counters.set('logEntries', history.length)
-    return this.#reporter.of(this.#zab, counters)
+    return this.#explain(this.#reporter.of(this.#zab, counters))
   }
 
   /** The first messages to a new View. */
@@ -288,7 +291,7 @@ function lagOf(history: History<Txn>, acked: Zxid): Pick<PeerStatus, 'lagTxns' |
 }
 
 /** The leader that serves this replica: itself once established, or the leader it is up to date with. */
-function leaderOf(zab: ZabMember<Txn>): number | undefined {
+export function leaderOf(zab: ZabMember<Txn>): number | undefined {
   if (!zab.isStarted) return undefined
   const { role, options } = zab
   if (role instanceof Leading) return role.isEstablished ? options.id : undefined

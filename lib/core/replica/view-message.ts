@@ -72,6 +72,8 @@ export interface ReplicaStatus {
   readonly waitingFor: string | undefined
   /** The host adds them while there is no leader. */
   readonly stalled?: readonly StalledVoter[] | undefined
+  /** Only for an instance: true once the platform may stop another instance. It stays true. */
+  readonly isSettled?: boolean | undefined
   /** Counters for metrics and tests, by name. docs/metrics.md describes them. */
   readonly counters: Readonly<Record<string, number>>
 }

@@ -32,6 +32,7 @@ import type {
 } from './txn.js'
 import { createZnode } from './znode.js'
 import type { Znode } from './znode.js'
+import { INSTANCE_ID_MIN } from '../protocol/card.js'
 
 const DELETED: OperationResult = Object.freeze({ kind: 'delete' })
 const CHECKED: OperationResult = Object.freeze({ kind: 'check' })
@@ -198,7 +199,13 @@ function applySetData(store: Store, zxid: Zxid, time: number, txn: SetDataTxn): 
 function applyReconfigure(store: Store, zxid: Zxid, time: number, txn: ReconfigureTxn): Znode {
   const znode = store.change(CONFIG_PATH)
   assert(znode !== undefined, 'the znode /zookeeper/config must exist')
-  const { data } = txn
+  const { data, removed = 0 } = txn
+  // No instance gets the id of another one, so their records would pile up.
+  const member = removed >= INSTANCE_ID_MIN ? store.member(removed) : undefined
+  if (member !== undefined) {
+    store.digest = subtractDigest(store.digest, hashMember(member))
+    store.deleteMember(removed)
+  }
   return replaceData(store, zxid, time, znode, { path: CONFIG_PATH, data, version: CONFIG_VERSION })
 }
 

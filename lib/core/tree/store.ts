@@ -76,4 +76,5 @@ export interface Store {
 
   member(replica: number): MemberRecord | undefined
   setMember(member: MemberRecord): void
+  deleteMember(replica: number): void
 }

@@ -413,6 +413,10 @@ export class Tree implements Store {
   setMember(member: MemberRecord): void {
     this.#members.set(member.replica, member)
   }
+
+  deleteMember(replica: number): void {
+    this.#members.delete(replica)
+  }
 }
 
 /** True if `path` is a direct child of `parent`. Always false if `parent` is the root. */

@@ -117,7 +117,7 @@ export interface ReconfigureTxn {
   readonly kind: 'reconfigure'
   /** Ids of all voters from now on, ascending. */
   readonly voterIds: readonly number[]
-  /** Id of the removed voter. Its database no longer holds the vote of that id. */
+  /** Id of the removed voter. Its database no longer holds the vote of that id. An instance is also forgotten, and need not be a voter. */
   readonly removed: number | undefined
   /** The new list of voters and their addresses, as text (core/protocol/voter-list.ts). */
   readonly data: Uint8Array

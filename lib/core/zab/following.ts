@@ -353,7 +353,8 @@ export class Following<T> implements Role<T> {
     const { history } = this.#zab
     assert(history.lastZxid === message.lastZxid, 'the log must end at the last zxid of NEWLEADER')
     const { meta } = history
-    const mayVote = message.bootstrap && this.#zab.isConfiguredVoter
+    const isFounder = message.registry.voterIds?.includes(this.#zab.options.id)
+    const mayVote = message.bootstrap && (isFounder ?? this.#zab.isConfiguredVoter)
     return history.setMeta({
       clusterId: message.clusterId,
       registry: this.#withFirstVoters(message.registry),

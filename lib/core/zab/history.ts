@@ -114,6 +114,11 @@ export class History<T> {
     return this.#meta.clusterId === '' || this.#meta.voter
   }
 
+  /** True if the database had lost its txns to damage when it was opened. */
+  get isDamaged(): boolean {
+    return this.#isDamaged
+  }
+
   /**
    * True if the content of the log is wrong, although its last zxid is right. Until a leader's snapshot replaces the
    * log, no entry is delivered, trimmed or sent.

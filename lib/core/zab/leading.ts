@@ -52,6 +52,8 @@ export class Leading<T> implements Role<T> {
   readonly #early: ReadonlyMap<LinkNumber, FollowerInfoMessage>
   #phase: Phase = { kind: 'gathering' }
   #epoch: Epoch = 0
+  /** The position after which the txns of this epoch begin. */
+  #start: Zxid = 0
   #isBootstrap = false
   #pingedAt: number
   #pingAt: number
@@ -182,7 +184,7 @@ export class Leading<T> implements Role<T> {
   }
 
   get nextZxid(): Zxid {
-    return Math.max(this.#zab.history.lastZxid, makeZxid(this.#epoch, 0)) + 1
+    return Math.max(this.#zab.history.lastZxid, this.#start) + 1
   }
 
   /** False when the epoch's counter is used up: the leader resigns, the next epoch begins at 1 (ZOOKEEPER-1277). */
@@ -276,7 +278,8 @@ export class Leading<T> implements Role<T> {
     const { options, voterIds } = this.#zab
     const here = new Set([options.id, ...this.learners.map((learner) => learner.id)])
     const missing = voterIds.filter((voter) => !here.has(voter))
-    return `a quorum to follow it (${this.#phase.kind}; replicas ${missing.join(', ')} do not follow yet)`
+    const names = missing.length === 0 ? '' : `; replicas ${missing.join(', ')} do not follow yet`
+    return `a quorum to follow it (${this.#phase.kind}${names})`
   }
 
   #patienceMs(): number {
@@ -431,8 +434,11 @@ export class Leading<T> implements Role<T> {
     const isBootstrap = this.#learners.isFormation()
     if (!isBootstrap && !this.#learners.isQuorum(() => true)) return
     const { history } = this.#zab
-    this.#epoch = Math.max(history.meta.acceptedEpoch, this.#learners.acceptedEpoch) + 1
+    const first = history.lastZxid === 0 ? this.#zab.firstZxid : 0
+    const accepted = Math.max(history.meta.acceptedEpoch, this.#learners.acceptedEpoch)
+    this.#epoch = Math.max(accepted + 1, epochOf(first))
     assert(this.#epoch < EPOCH_MAX, 'a new epoch must be below EPOCH_MAX')
+    this.#start = Math.max(makeZxid(this.#epoch, 0), first)
     this.#isBootstrap = isBootstrap
     this.#phase = { kind: 'discovery', ticket: history.setMeta({ acceptedEpoch: this.#epoch }) }
   }
@@ -509,6 +515,9 @@ function bootstrapCluster<T>(zab: ZabMember<T>, learners: readonly Learner[]): v
     .sort((a, b) => a.replica - b.replica)
   assert(voters.length === voterIds.length, 'all voters must take part in forming a cluster')
   const clusterId = [0, 0, 0, 0].map(() => random.uint32().toString(16).padStart(8, '0')).join('')
-  history.setMeta({ clusterId, voter: true, registry: { asOf: history.lastZxid, voters } })
+  // No option tells the founders of instances, so the registry must.
+  const listed = options.voterIds.length === 0 ? { voterIds } : {}
+  const registry = { asOf: history.lastZxid, voters, ...listed }
+  history.setMeta({ clusterId, voter: true, registry })
   zab.count('formations')
 }

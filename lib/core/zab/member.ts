@@ -51,6 +51,10 @@ export class ZabMember<T> {
   round = 0
   /** Why this member stopped leading, as a text for users. `undefined` once it leads or follows again. */
   lastResignation: string | undefined
+  /** Only for an instance, whose options have no voters: the empty members that have agreed to form a cluster. */
+  founders: readonly number[] = []
+  /** The least zxid for the first txn of a new cluster. */
+  firstZxid: Zxid = 0
   #role: AnyRole<T> | undefined
   /** The newest epoch in which this leader has asked the replica to verify the digests of undecided log entries. */
   #logCheckEpoch: Epoch = 0
@@ -63,7 +67,6 @@ export class ZabMember<T> {
     journal: JournalWriter<ZabWrite<T>>,
     random: Random,
   ) {
-    assert(options.voterIds.length > 0, 'an ensemble must have at least one voter')
     this.options = options
     this.history = history
     this.journal = journal
@@ -85,7 +88,8 @@ export class ZabMember<T> {
 
   /** Ids of all voters, ascending, by the newest list in this member's log. */
   get voterIds(): readonly number[] {
-    return this.history.registry.voterIds ?? this.options.voterIds
+    const { voterIds } = this.options
+    return this.history.registry.voterIds ?? (voterIds.length > 0 ? voterIds : this.founders)
   }
 
   get isConfiguredVoter(): boolean {
@@ -285,6 +289,11 @@ export class ZabMember<T> {
     // A database without txns also drops its cluster id. It then counts as new, and may help to form a cluster.
     const clusterId = this.history.lastZxid === 0 ? '' : this.history.meta.clusterId
     this.history.setMeta({ databaseId, clusterId, voter: false })
+    this.restart(reason)
+  }
+
+  /** Closes all links and looks for a leader, because this member's identity in their handshakes no longer holds. */
+  restart(reason: string): void {
     for (const link of this.links.all()) this.closeLink(link, reason)
     this.look()
   }

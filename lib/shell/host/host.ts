@@ -306,6 +306,13 @@ export class Host {
         return this.#load()
       case 'failed':
         return this.#fail(effect.code ?? 'REPLICA_FAILED', effect.reason)
+      case 'lookUp':
+      case 'probe':
+      case 'dial':
+      case 'warn':
+      case 'left':
+      case 'revived':
+        return
       default:
         return unreachable(effect)
     }

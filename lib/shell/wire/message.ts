@@ -16,7 +16,16 @@ import { list, union } from './codec.js'
 import type { Codec } from './codec.js'
 import { readRequests, writeRequests } from './common-request.js'
 import { readEntries, writeEntries } from './entry.js'
-import { countOf, fieldsOf, unexpected, zxidOf } from './field.js'
+import {
+  booleanOf,
+  countOf,
+  fieldsOf,
+  finiteOf,
+  nameOf,
+  uint32Of,
+  unexpected,
+  zxidOf,
+} from './field.js'
 import { INCARNATION } from './identity.js'
 import type { Reader } from './reader.js'
 import { Slabs } from './slab.js'
@@ -61,6 +70,8 @@ const OTHER = union<Exclude<Message, { readonly kind: 'forward' | 'snapNodes' }>
   watching: [24, { added: WATCH_KEY_LIST, removed: WATCH_KEY_LIST }],
   sync: [25, { number: countOf }],
   synced: [26, { number: countOf, zxid: zxidOf }],
+  standing: [28, { zone: nameOf, mainId: uint32Of, startedAt: finiteOf, isLeaving: booleanOf }],
+  verdict: [29, { isSettled: booleanOf, isReleased: booleanOf }],
 })
 
 /**

@@ -103,6 +103,7 @@ const STATUS = record<ReplicaStatus>({
   clusterId: nameOf,
   waitingFor: optional(textOf),
   stalled: optional(list(STALLED)),
+  isSettled: optional(booleanOf),
   counters: COUNTERS,
 })
 

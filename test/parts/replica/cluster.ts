@@ -278,6 +278,12 @@ export class Cluster {
         return
       case 'publish':
       case 'voters':
+      case 'lookUp':
+      case 'probe':
+      case 'dial':
+      case 'warn':
+      case 'left':
+      case 'revived':
       case 'status':
       case 'watchProcess':
       case 'unwatchProcess':

@@ -104,6 +104,14 @@ export const MESSAGES: Makers<Message> = {
   watching,
   sync: (random) => ({ kind: 'sync', number: random.uint32() }),
   synced: (random) => ({ kind: 'synced', number: random.uint32(), zxid: zxid(random) }),
+  standing: (random) => ({
+    kind: 'standing',
+    zone: name(random),
+    mainId: uint32(random),
+    startedAt: count(random),
+    isLeaving: bool(random),
+  }),
+  verdict: (random) => ({ kind: 'verdict', isSettled: bool(random), isReleased: bool(random) }),
 }
 
 function watching(random: Random): Extract<Message, { kind: 'watching' }> {
@@ -133,6 +141,7 @@ export function status(random: Random): ReplicaStatus {
     peers: times(random.integer(4), (index) => peer(random, index + 1)),
     clusterId: name(random),
     waitingFor: bool(random) ? undefined : 'replica 2',
+    isSettled: bool(random) ? bool(random) : undefined,
     stalled: bool(random) ? undefined : [{ id: 2, pid: 4711, reason: 'it is stopped' }],
     counters: { proposals: count(random), 'link.bytes': count(random) },
   }

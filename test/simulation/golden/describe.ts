@@ -173,6 +173,8 @@ export function describeMessage(message: Message): string {
     case 'watching':
     case 'sync':
     case 'synced':
+    case 'standing':
+    case 'verdict':
       return message.kind
     default:
       return unreachable(message)

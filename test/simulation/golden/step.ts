@@ -128,6 +128,12 @@ export class StepRunner {
         return ensemble.later(() => ensemble.crash(id, 0))
       case 'publish':
       case 'voters':
+      case 'lookUp':
+      case 'probe':
+      case 'dial':
+      case 'warn':
+      case 'left':
+      case 'revived':
       case 'status':
       case 'watchProcess':
       case 'unwatchProcess':

@@ -11,8 +11,8 @@ export interface InstanceOptions {
   readonly size: number
   /** The least number of empty instances that found an ensemble; 0 forbids founding. */
   readonly founders: number
-  /** True for the main slot of a directory. Other slots neither found nor get a vote. */
-  readonly isMain: boolean
+  /** The id of the main slot of this replica's directory. Other slots neither found nor get a vote. */
+  readonly mainId: number
 }
 
 export type InstanceInput =

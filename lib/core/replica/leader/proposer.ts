@@ -21,6 +21,7 @@ import {
   prepare,
   prepareCloseSession,
   prepareCreateSession,
+  prepareOwn,
   prepareReconfigure,
   prepareRegister,
 } from '../../tree/leader/prepare.js'
@@ -37,7 +38,7 @@ import { Leases, pingPauseMs } from './leases.js'
 import type { Confirmation, ReportSource } from './leases.js'
 import type { SessionReport } from '../message.js'
 import type { ReplicaOptions } from '../options.js'
-import type { VoterChanges } from './voter-change.js'
+import type { ChangeDecision, OwnChange, VoterChanges } from './voter-change.js'
 
 /** A task that becomes a txn. */
 type Work =
@@ -51,6 +52,7 @@ type Work =
   | { readonly kind: 'register'; readonly member: NewMember; readonly vote: boolean }
   /** Gives a vote to an observer that is to become a voter. */
   | { readonly kind: 'grant'; readonly member: NewMember }
+  | { readonly kind: 'change'; readonly change: OwnChange }
 
 export interface NewMember extends Pick<
   Member,
@@ -78,7 +80,11 @@ export class Proposer {
     SessionId,
     { readonly heartbeat: number; readonly source: ReportSource }
   >()
+  /** False among instances, whose directories a platform may copy. */
+  readonly #trustsRestarts: boolean
   readonly cleaner: Cleaner
+  /** True while a change from `change` waits for its turn. */
+  isChanging = false
   #intake: Work[] = []
 
   constructor(
@@ -86,7 +92,12 @@ export class Proposer {
     leading: Leading<Txn>,
     history: History<Txn>,
     tree: Tree,
-    { bounds, compact, stateLimit }: Pick<ReplicaOptions, 'bounds' | 'compact' | 'stateLimit'>,
+    {
+      bounds,
+      compact,
+      stateLimit,
+      instance,
+    }: Pick<ReplicaOptions, 'bounds' | 'compact' | 'stateLimit' | 'instance'>,
     voterChanges: VoterChanges,
   ) {
     assert(
@@ -101,6 +112,7 @@ export class Proposer {
     this.#voterChanges = voterChanges
     this.#outstandingMax = bounds.outstandingProposalsMax
     this.#compact = compact
+    this.#trustsRestarts = instance === undefined
     this.cleaner = new Cleaner(now, this.#overlay, bounds.containerIntervalMs)
     // A new leader gives every session its full timeout, from the moment it is established.
     for (const { id, timeoutMs } of tree.sessions.values()) this.#open(now, id, timeoutMs)
@@ -202,7 +214,8 @@ export class Proposer {
    * incarnation that is already registered gets no txn.
    */
   register(member: NewMember, vote: boolean): void {
-    const known = this.#tree.members.get(member.replicaId)
+    // A proposed txn may have forgotten the member.
+    const known = this.#overlay.member(member.replicaId) && this.#tree.members.get(member.replicaId)
     const isKnown =
       known !== undefined &&
       known.incarnation.databaseId === member.databaseId &&
@@ -210,10 +223,16 @@ export class Proposer {
     if (isKnown && !vote) return
     // Each session of the earlier incarnation ends in a txn of its own. A single txn with the ephemeral paths of all
     // these sessions could exceed the maximum frame size.
-    if (!isKnown && known?.incarnation.databaseId === member.databaseId) {
+    if (this.#trustsRestarts && !isKnown && known?.incarnation.databaseId === member.databaseId) {
       this.#closeAllOf(member.replicaId, known.incarnation.incarnationKey)
     }
     this.#intake.push({ kind: 'register', member, vote })
+  }
+
+  /** Queues a change of the voters that no session has asked for. If it is refused, there is no txn. */
+  change(change: OwnChange): void {
+    this.isChanging = true
+    this.#intake.push({ kind: 'change', change })
   }
 
   /** The registered replica processes that own sessions. `DeathWatch` watches those that have no link. */
@@ -291,6 +310,7 @@ export class Proposer {
     }
     if (work.kind === 'clean') return this.cleaner.prepare(work.deletion, zxid, wall)
     if (work.kind === 'grant') return this.#prepareRegister(work.member, true, zxid, wall)
+    if (work.kind === 'change') return this.#prepareChange(work.change, zxid, wall)
     if (work.kind === 'register') {
       const { member, vote } = work
       const isRemoved = this.#history.registry.voterIds?.includes(member.replicaId) === false
@@ -310,7 +330,7 @@ export class Proposer {
     const { replicaId: replica, process, databaseId, incarnation, incarnationKey } = member
     const opening = { databaseId, incarnation, incarnationKey }
     const record = { replica, incarnation: opening, process }
-    return prepareRegister(this.#overlay, record, vote, zxid, wall)
+    return prepareRegister(this.#overlay, record, vote, zxid, wall, this.#trustsRestarts)
   }
 
   #prepareReconfigure(
@@ -319,16 +339,31 @@ export class Proposer {
     zxid: Zxid,
     wall: number,
   ): Txn | 'wait' {
-    const verdict = this.#voterChanges.judge(this.#overlay, body, request.auth, zxid)
+    const verdict = this.#act(this.#voterChanges.judge(this.#overlay, body, request.auth, zxid))
+    if (verdict === 'wait') return verdict
+    if (verdict.kind === 'propose')
+      return prepareReconfigure(this.#overlay, request, verdict.txn, zxid, wall)
+    const error = { kind: 'error', code: loggedCodeOf(verdict.code) } as const
+    return prepareReconfigure(this.#overlay, request, error, zxid, wall)
+  }
+
+  #prepareChange(change: OwnChange, zxid: Zxid, wall: number): Txn | 'wait' | undefined {
+    const verdict = this.#act(this.#voterChanges.judgeOwn(this.#overlay, change, zxid))
+    if (verdict === 'wait') return verdict
+    this.isChanging = false
+    return verdict.kind === 'propose'
+      ? prepareOwn(this.#overlay, verdict.txn, zxid, wall)
+      : undefined
+  }
+
+  /** Hands over or grants a vote, if the decision asks for that. */
+  #act(verdict: ChangeDecision): Extract<ChangeDecision, { kind: 'propose' | 'refuse' }> | 'wait' {
     if (verdict.kind === 'handOver')
       this.#leading.handOver('this leader is being removed from the voters')
     if (verdict.kind === 'wait' || verdict.kind === 'handOver') return 'wait'
-    if (verdict.kind === 'propose')
-      return prepareReconfigure(this.#overlay, request, verdict.txn, zxid, wall)
-    const { code, grant } = verdict
-    if (grant !== undefined) this.#intake.push({ kind: 'grant', member: grant })
-    const error = { kind: 'error', code: loggedCodeOf(code) } as const
-    return prepareReconfigure(this.#overlay, request, error, zxid, wall)
+    if (verdict.kind === 'refuse' && verdict.grant !== undefined)
+      this.#intake.push({ kind: 'grant', member: verdict.grant })
+    return verdict
   }
 }
 

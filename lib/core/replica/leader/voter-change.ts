@@ -39,10 +39,18 @@ export type ChangeDecision =
   /** This leader is to be removed, and another voter can lead. */
   | { readonly kind: 'handOver' }
 
+/** A change that the leader of instances makes by itself. */
+export interface OwnChange {
+  readonly add?: number
+  /** A voter, or another member that is to be forgotten. */
+  readonly remove?: number
+  readonly addressOf: (id: number) => string
+}
+
 type VoterChange = Pick<ReconfigureOperation, 'add' | 'remove'>
 type ListOptions = Pick<
   ReplicaOptions,
-  'addresses' | 'areVotersSlots' | 'servers' | 'strictAddresses'
+  'addresses' | 'areVotersSlots' | 'instance' | 'servers' | 'strictAddresses'
 >
 
 export class VoterChanges {
@@ -67,6 +75,29 @@ export class VoterChanges {
     auth: SessionRequest['auth'],
     zxid: Zxid,
   ): ChangeDecision {
+    // The leader of instances would take the change back.
+    if (this.#options.instance !== undefined) return refusal('RECONFIG_DISABLED')
+    const isAllowed = mayDo(overlay.get(CONFIG_PATH)?.acl ?? [], PERMS.WRITE, auth)
+    return this.#decide(overlay, body, isAllowed, zxid)
+  }
+
+  /** Decides by the same rules as `judge`. The new list has the present address of every voter. */
+  judgeOwn(overlay: Overlay, { add, remove, addressOf }: OwnChange, zxid: Zxid): ChangeDecision {
+    const voterOf = (id: number): ListedVoter => ({ id, address: addressOf(id) })
+    const added = add === undefined ? undefined : voterOf(add)
+    const body = { kind: 'reconfigure', add: added, remove, version: -1 } as const
+    const decision = this.#decide(overlay, body, true, zxid)
+    if (decision.kind !== 'propose') return decision
+    const data = encodeVoterList(decision.txn.voterIds.map(voterOf), zxid)
+    return { kind: 'propose', txn: { ...decision.txn, removed: remove, data } }
+  }
+
+  #decide(
+    overlay: Overlay,
+    body: ReconfigureOperation,
+    isAllowed: boolean,
+    zxid: Zxid,
+  ): ChangeDecision {
     const { links, history, voterIds } = this.#zab
     const isOld = links.all().some(({ member }) => member.protocol < MEMBER_CHANGES_PROTOCOL)
     if (isOld || !this.#isPossible(voterChangeOf(body))) return refusal('RECONFIG_DISABLED')
@@ -80,11 +111,11 @@ export class VoterChanges {
     const isNew = add !== undefined && !voterIds.includes(add.id)
     const newcomer = isNew ? this.#inSync(add) : undefined
     if (isNew && newcomer === undefined) return refusal('NEW_CONFIG_NO_QUORUM')
-    if (!mayDo(config?.acl ?? [], PERMS.WRITE, auth)) return refusal('NO_AUTH')
+    if (!isAllowed) return refusal('NO_AUTH')
     if (add !== undefined && this.#isMistyped(add, isNew, serversIn(config)))
       return refusal('BAD_ARGUMENTS')
     if (newcomer !== undefined && !this.#leading.hasVote(newcomer)) return this.#grant(newcomer)
-    const isQuorum = this.#leading.isQuorumOf(ids, (learner) => this.#isNear(learner))
+    const isQuorum = this.#leading.isQuorumOf(ids, (learner) => isNear(this.#zab, learner))
     if (!isQuorum) return refusal('NEW_CONFIG_NO_QUORUM')
     if (!ids.includes(this.#zab.options.id)) return this.#ownRemoval(ids)
     const data = encodeVoterList(servers, zxid)
@@ -111,7 +142,7 @@ export class VoterChanges {
   #inSync({ id, address }: ListedVoter): Learner | undefined {
     return this.#leading.learners.find((each) => {
       const known = each.link.member.address ?? address
-      return each.id === id && mayBeSame(known, address) && this.#isNear(each)
+      return each.id === id && mayBeSame(known, address) && isNear(this.#zab, each)
     })
   }
 
@@ -128,16 +159,6 @@ export class VoterChanges {
     if (isNew) return !isNameAndNumber(told, address)
     // The members dial these addresses already.
     return address !== option && address !== list.find((each) => each.id === id)?.address
-  }
-
-  /**
-   * True if the learner lags by at most one send window (`windowBytes`). A voter that lags more may need seconds to
-   * catch up, and every write could have to wait for it.
-   */
-  #isNear({ acked, phase }: Learner): boolean {
-    const { history, options } = this.#zab
-    if (phase !== 'serving' || acked < history.base) return false
-    return history.bytesBetween(acked, history.lastZxid) <= options.windowBytes
   }
 
   /**
@@ -197,6 +218,15 @@ export class VoterChanges {
     const configured = servers?.find((each) => each.id === id && each.address === address)
     return { ...configured, ...listed, id, address, isObserver: false }
   }
+}
+
+/**
+ * True if the learner lags by at most one send window (`windowBytes`). A voter that lags more may need seconds to
+ * catch up, and every write could have to wait for it.
+ */
+export function isNear({ history, options }: ZabMember<Txn>, { acked, phase }: Learner): boolean {
+  if (phase !== 'serving' || acked < history.base) return false
+  return history.bytesBetween(acked, history.lastZxid) <= options.windowBytes
 }
 
 /** For the voters, listing an observer is the removal of its id. That changes nothing unless it is a voter. */

@@ -60,7 +60,8 @@ export class Overlay implements Store {
   #pruned = 0
   readonly #sessions: Map<SessionId, OverlaySession> = new Map()
   readonly #origins: Map<string, OverlaySession> = new Map()
-  readonly #members: Map<number, { readonly member: MemberRecord; readonly zxid: Zxid }> = new Map()
+  readonly #members: Map<number, { readonly member?: MemberRecord; readonly zxid: Zxid }> =
+    new Map()
   /** The path or session of each proposed change, oldest first, until the tree has applied the change. */
   readonly #touched = new Fifo<{ readonly zxid: Zxid; readonly item: string | OverlaySession }>()
   /**
@@ -431,11 +432,17 @@ export class Overlay implements Store {
   }
 
   member(replica: number): MemberRecord | undefined {
-    return this.#members.get(replica)?.member ?? this.tree.members.get(replica)
+    const proposed = this.#members.get(replica)
+    return proposed === undefined ? this.tree.members.get(replica) : proposed.member
   }
 
   setMember(member: MemberRecord): void {
     assert(this.#zxid !== 0, 'the leader’s proposed state must change only within a txn')
     this.#members.set(member.replica, { member, zxid: this.#zxid })
+  }
+
+  deleteMember(replica: number): void {
+    assert(this.#zxid !== 0, 'the leader’s proposed state must change only within a txn')
+    this.#members.set(replica, { zxid: this.#zxid })
   }
 }

@@ -153,6 +153,8 @@ export function prepareDeleteExpired(
  * Makes the txn that registers an incarnation. If the replica's previous incarnation used the same database, the
  * previous process is certainly gone, so the txn ends its sessions (except remote ones). If the database differs, the
  * previous process may still be running, so its sessions stay.
+ *
+ * @param isRestart  False if the same database may also be a copy beside the running original.
  */
 export function prepareRegister(
   overlay: Overlay,
@@ -160,15 +162,17 @@ export function prepareRegister(
   vote: boolean,
   zxid: Zxid,
   wall: number,
+  isRestart: boolean = true,
 ): Txn {
   const { replica, incarnation, process } = member
-  const closed = predecessorSessions(overlay, member).map((id) => closeSession(overlay, id))
+  const ended = isRestart ? predecessorSessions(overlay, member) : []
+  const closed = ended.map((id) => closeSession(overlay, id))
   const body: TxnBody = { kind: 'register', replica, incarnation, process, vote, closed }
   return prepareOwn(overlay, body, zxid, wall)
 }
 
 /** Makes a txn that is not the answer to a request of an existing session. */
-function prepareOwn(overlay: Overlay, body: TxnBody, zxid: Zxid, wall: number): Txn {
+export function prepareOwn(overlay: Overlay, body: TxnBody, zxid: Zxid, wall: number): Txn {
   overlay.begin(zxid)
   applyBody(overlay, zxid, wall, body)
   overlay.end()

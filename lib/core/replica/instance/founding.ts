@@ -1,0 +1,79 @@
+/** Decides whether an empty instance founds an ensemble, and with whom. docs/internals/discovery.md has the rules. */
+import type { Card } from '../../protocol/card.js'
+import type { InstanceOptions } from './events.js'
+import type { Roster } from './roster.js'
+
+/** The list must have been the same, and no card must have shown data, for this long. */
+export const STEADY_MS = 2000
+
+export interface Proposal {
+  /** The ids with which this instance would found, ascending; none while it must not. */
+  readonly founders: readonly number[]
+  /** True if this instance is one of them, and all of them show the same list. */
+  readonly isAgreed: boolean
+  readonly waitingFor: string
+}
+
+export class Founding {
+  readonly #id: number
+  readonly #options: InstanceOptions
+  #dataSeenAt = -Infinity
+
+  constructor(id: number, options: InstanceOptions) {
+    this.#id = id
+    this.#options = options
+  }
+
+  get isAllowed(): boolean {
+    return this.#options.founders > 0 && this.#id === this.#options.mainId
+  }
+
+  /** @param cards  Those of the other instances. */
+  propose(now: number, roster: Roster, cards: readonly Card[]): Proposal {
+    const { founders: least, size } = this.#options
+    const holders = cards.filter(({ hasData, clusterId }) => hasData || clusterId !== '')
+    if (holders.length > 0) this.#dataSeenAt = now
+    if (now - this.#dataSeenAt < STEADY_MS) return waiting(ensembleIn(holders))
+    if (least === 0) return waiting('an ensemble to join: it has found none, and `founders` is 0')
+    const doubt = roster.doubt(now, STEADY_MS)
+    if (doubt !== undefined) return waiting(doubt)
+    const empty = cards.filter(({ founders }) => founders !== undefined)
+    const ids = [...empty.map(({ id }) => id), ...(this.isAllowed ? [this.#id] : [])]
+    if (ids.length < least) {
+      return waiting(
+        `an ensemble to join, or ${least} empty instances to found one (there are ${ids.length}; the option \`founders\` sets that number)`,
+      )
+    }
+    const founders = ids.sort((a, b) => a - b).slice(0, size)
+    const agreeing = empty.filter((card) => {
+      return founders.includes(card.id) && card.founders?.join() === founders.join()
+    })
+    const isAgreed = founders.includes(this.#id) && agreeing.length + 1 === founders.length
+    return {
+      founders,
+      isAgreed,
+      waitingFor: `instances ${founders.join(', ')} to found an ensemble`,
+    }
+  }
+}
+
+/** The cards of established leaders, one for each ensemble. */
+export function leadersIn(cards: readonly Card[]): Card[] {
+  const leaders = cards.filter(({ id, leader }) => leader === id).sort((a, b) => a.epoch - b.epoch)
+  return [...new Map(leaders.map((card) => [card.clusterId, card])).values()]
+}
+
+function ensembleIn(holders: readonly Card[]): string {
+  const leaders = leadersIn(holders).map(({ address }) => address)
+  if (leaders.length > 1)
+    return `one of two ensembles to end: their leaders are at ${leaders.join(' and ')}, and it joins neither`
+  if (leaders.length === 1) return `a link to the leader at ${leaders.join()}`
+  const [holder] = holders
+  return holder === undefined
+    ? 'an ensemble that it has seen a moment ago'
+    : `a leader of the ensemble to which the instance at ${holder.address} belongs`
+}
+
+function waiting(waitingFor: string): Proposal {
+  return { founders: [], isAgreed: false, waitingFor }
+}

@@ -1,0 +1,329 @@
+/**
+ * The part of a replica that finds the other instances of its service, and founds, joins, leaves or revives their ensemble.
+ * It outlasts the loads of the disk. docs/internals/discovery.md has the rules.
+ */
+import { unreachable } from '../../base/assert.js'
+import type { Card } from '../../protocol/card.js'
+import { CONFIG_PATH, votersIn } from '../../protocol/voter-list.js'
+import { clockZxid } from '../../protocol/zxid.js'
+import type { Txn } from '../../tree/txn.js'
+import { majorityOf } from '../../zab/election.js'
+import { Following } from '../../zab/following.js'
+import { Leading } from '../../zab/leading.js'
+import { Looking } from '../../zab/looking.js'
+import type { ZabMember } from '../../zab/member.js'
+import type { Effect } from '../effect.js'
+import type { Instant, LinkNumber, Ticket } from '../input.js'
+import type { Proposer } from '../leader/proposer.js'
+import type { LoadedReplica } from '../loaded-replica.js'
+import type { Standing, StandingMessage, Verdict, VerdictMessage } from '../message.js'
+import { leaderOf } from '../status.js'
+import type { ReplicaStatus } from '../view-message.js'
+import type { InstanceInput, InstanceOptions } from './events.js'
+import { Founding, STEADY_MS, leadersIn } from './founding.js'
+import type { Proposal } from './founding.js'
+import { continues } from './lineage.js'
+import { peersOf, warningOf } from './neighbors.js'
+import { Revival, revive } from './revival.js'
+import { Roster } from './roster.js'
+import type { Pace } from './roster.js'
+import { VoteKeeper } from './vote-keeper.js'
+
+const SEARCHING: Pace = { lookUpMs: 500, roundMs: 250, probes: 16 }
+const WAITING: Pace = { lookUpMs: 2000, roundMs: 1000, probes: 16 }
+const SERVED: Pace = { lookUpMs: 5000, roundMs: 5000, probes: 4 }
+/** An ordinary election ends within this time, and needs no probes. */
+const ELECTION_MS = 500
+/** After this long without a leader, an instance warns and searches more slowly. */
+const OUTAGE_MS = 10_000
+/** A founding that has no txn after this long has broken off. */
+const FOUNDING_MS = 5000
+/** A voter that leaves waits this long for links to a majority, without which nobody can take its vote. */
+const ALONE_MS = 1000
+const KEEPER_MS = 100
+const WARN_AGAIN_MS = 600_000
+
+export class Instance {
+  readonly #id: number
+  readonly #options: InstanceOptions
+  readonly #roster: Roster
+  readonly #founding: Founding
+  readonly #revival = new Revival()
+  readonly #warnedAt = new Map<string, number>()
+  readonly #emit = (effect: Effect): void => void this.#effects.push(effect)
+  #effects: Effect[] = []
+  #keeper: { readonly proposer: Proposer; readonly votes: VoteKeeper } | undefined
+  #proposal: Proposal | undefined
+  #startedAt: number | undefined
+  /** `undefined` while a leader serves this replica. */
+  #leaderlessSince: number | undefined
+  #hasServed = false
+  /** The role in which the present standing was sent to the leader. */
+  #toldIn: Following<Txn> | undefined
+  #dialled = ''
+  /** Says what an operator can do, once the ensemble has had no leader for long. */
+  #advice: string | undefined
+  #reviving: { readonly zab: ZabMember<Txn>; readonly ticket: Ticket } | undefined
+  #isSettled = false
+  #state: 'staying' | 'leaving' | 'left' = 'staying'
+  #decidedAt = 0
+  #isDue = true
+  #advancedAt = -Infinity
+  #deadline = Infinity
+
+  constructor(id: number, options: InstanceOptions) {
+    this.#id = id
+    this.#options = options
+    this.#roster = new Roster(options.service, this.#emit)
+    this.#founding = new Founding(id, options)
+  }
+
+  get deadline(): number {
+    return this.#deadline
+  }
+
+  cardOf({ zab }: LoadedReplica): Card {
+    const { history } = zab
+    const hasData = history.lastZxid > 0 || history.isDamaged
+    const mayFound = this.#founding.isAllowed && this.#state === 'staying'
+    return {
+      service: this.#options.service,
+      id: this.#id,
+      incarnationKey: zab.incarnation().incarnationKey,
+      address: this.#options.address,
+      clusterId: history.meta.clusterId,
+      hasData,
+      // A wrong log cannot revive an ensemble.
+      epoch: history.needsSnapshot ? 0 : history.meta.currentEpoch,
+      zxid: history.needsSnapshot ? 0 : history.lastZxid,
+      voter: history.isVoter,
+      leader: leaderOf(zab),
+      founders: mayFound && !hasData ? (this.#proposal?.founders ?? []) : undefined,
+      known: this.#roster.known,
+    }
+  }
+
+  /** Adds to a status what only an instance knows. */
+  explain(status: ReplicaStatus): ReplicaStatus {
+    const { waitingFor: own } = status
+    const isEmpty = status.role === 'looking' && status.clusterId === ''
+    const advised =
+      own === undefined || this.#advice === undefined ? own : `${own}. ${this.#advice}`
+    const waitingFor = isEmpty ? (this.#proposal?.waitingFor ?? 'an ensemble to join') : advised
+    return { ...status, waitingFor, isSettled: this.#isSettled }
+  }
+
+  /** @param loaded  `undefined` while the disk is being loaded. */
+  accept(now: Instant, input: InstanceInput, loaded: LoadedReplica | undefined): void {
+    this.#isDue = true
+    switch (input.kind) {
+      case 'listed':
+        return this.#roster.onListed(now.mono, input.addresses, input.failure)
+      case 'card':
+        this.#roster.onCard(now.mono, input.address, input.card, input.failure)
+        if (loaded !== undefined && input.card?.service === this.#options.service)
+          this.#warn(now, warningOf(this.cardOf(loaded), input.card))
+        return
+      case 'probed':
+        return this.#roster.onProbed(input.address, input.incarnationKey)
+      case 'leave':
+        if (this.#state === 'staying') this.#state = 'leaving'
+        this.#toldIn = undefined
+        return
+      case 'revive':
+        return this.#revive(now, loaded)
+      default:
+        return unreachable(input)
+    }
+  }
+
+  onMessage(
+    loaded: LoadedReplica,
+    link: LinkNumber,
+    message: StandingMessage | VerdictMessage,
+  ): void {
+    const { role } = loaded.zab
+    this.#isDue = true
+    if (message.kind === 'standing') this.#keeperOf(loaded)?.onStanding(link, message)
+    else if (role instanceof Following && role.link.link === link) this.#onVerdict(loaded, message)
+  }
+
+  /** Call it at the end of each turn, before the replica proposes its txns. */
+  advance(now: Instant, loaded: LoadedReplica): void {
+    const { zab } = loaded
+    const isServed = leaderOf(zab) !== undefined
+    const keeper = this.#keeperOf(loaded)
+    const isTold = !(zab.role instanceof Following) || this.#toldIn === zab.role
+    const isKept =
+      keeper === undefined || (!keeper.isBusy && now.mono < this.#advancedAt + KEEPER_MS)
+    const isCalm = isServed && this.#leaderlessSince === undefined && isTold && isKept
+    const { committed, registry } = zab.history
+    // Each decided change of the voters may bring a new address to dial.
+    const decidedAt = Math.min(registry.changedAt, committed)
+    if (isCalm && !this.#isDue && now.mono < this.#deadline && decidedAt === this.#decidedAt) return
+    this.#decidedAt = decidedAt
+    this.#isDue = false
+    this.#advancedAt = now.mono
+    zab.now = now.mono
+    this.#startedAt ??= now.wall
+    if (zab.history.lastZxid === 0) zab.firstZxid = clockZxid(now.wall, zab.options.counterMax)
+    this.#finishRevival(zab)
+    const cards = this.#roster.cards.filter(({ id }) => id !== this.#id)
+    if (isServed) this.#serve(now, loaded, keeper)
+    else this.#search(now, loaded, cards)
+    const stored = votersIn(loaded.tree.get(CONFIG_PATH))
+    this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, stored))
+    const addresses = isServed ? [] : stored.map(({ address }) => address).filter(Boolean)
+    const next = this.#roster.advance(now.mono, this.#paceAt(now), addresses)
+    this.#deadline = isServed ? next : Math.min(next, now.mono + SEARCHING.roundMs)
+  }
+
+  take(): Effect[] {
+    const effects = this.#effects
+    this.#effects = []
+    return effects
+  }
+
+  #paceAt({ mono }: Instant): Pace {
+    const leaderlessMs = mono - (this.#leaderlessSince ?? mono)
+    if (this.#hasServed && leaderlessMs < ELECTION_MS) return SERVED
+    return leaderlessMs < OUTAGE_MS ? SEARCHING : WAITING
+  }
+
+  #keeperOf({ zab, proposer }: LoadedReplica): VoteKeeper | undefined {
+    if (proposer === undefined || !(zab.role instanceof Leading)) this.#keeper = undefined
+    else if (this.#keeper?.proposer !== proposer) {
+      const parts = { options: this.#options, zab, leading: zab.role, proposer, emit: this.#emit }
+      this.#keeper = { proposer, votes: new VoteKeeper(parts) }
+    }
+    return this.#keeper?.votes
+  }
+
+  get #standing(): Standing {
+    const { zone, mainId } = this.#options
+    return { zone, mainId, startedAt: this.#startedAt ?? 0, isLeaving: this.#state !== 'staying' }
+  }
+
+  #serve(now: Instant, loaded: LoadedReplica, keeper: VoteKeeper | undefined): void {
+    const { role, history, founders } = loaded.zab
+    if (founders.length > 0) {
+      const text = `instances ${founders.join(', ')} have founded a new, empty ensemble. That is right at the first start of a service. Otherwise the former ensemble is lost or cannot be reached`
+      if (founders.join() === history.registry.voterIds?.join()) this.#emit({ kind: 'warn', text })
+      loaded.zab.founders = []
+    }
+    this.#hasServed = true
+    this.#leaderlessSince = undefined
+    this.#advice = undefined
+    this.#proposal = undefined
+    if (keeper !== undefined)
+      return this.#onVerdict(loaded, keeper.advance(now.mono, loaded.tree, this.#standing))
+    if (!(role instanceof Following) || this.#toldIn === role) return
+    this.#toldIn = role
+    const message = { kind: 'standing', ...this.#standing } as const
+    this.#emit({ kind: 'send', link: role.link.link, message })
+  }
+
+  #onVerdict(loaded: LoadedReplica, { isSettled, isReleased }: Verdict): void {
+    if (isSettled && !this.#isSettled) loaded.reportStatus()
+    this.#isSettled ||= isSettled
+    if (isReleased) this.#end()
+  }
+
+  #end(): void {
+    if (this.#state !== 'leaving') return
+    this.#state = 'left'
+    this.#emit({ kind: 'left' })
+  }
+
+  #search(now: Instant, loaded: LoadedReplica, cards: readonly Card[]): void {
+    const { zab } = loaded
+    const own = this.cardOf(loaded)
+    const leaderlessMs = now.mono - (this.#leaderlessSince ??= now.mono)
+    const linked = zab.voterIds.filter((id) => id === this.#id || zab.links.of(id) !== undefined)
+    const isAlone = linked.length < majorityOf(zab.voterIds.length) && leaderlessMs >= ALONE_MS
+    if (!own.hasData || !zab.isBound || isAlone) this.#end()
+    if (own.hasData) this.#revival.see(now.mono, own, cards, zab.voterIds)
+    if (!(zab.role instanceof Looking)) return
+    if (own.clusterId === '') return this.#found(now, zab, own, cards)
+    if (!own.hasData)
+      return leaderlessMs < FOUNDING_MS ? undefined : this.#giveUp(now, zab, own, cards)
+    const { meta, lastZxid } = zab.history
+    const position = { clusterId: meta.clusterId, epoch: meta.currentEpoch, zxid: lastZxid }
+    const revived = leadersIn(cards).find(({ clusterId }) => continues(clusterId, position))
+    if (revived !== undefined) {
+      zab.history.setMeta({ clusterId: revived.clusterId, voter: false })
+      zab.restart('the ensemble was revived')
+    } else if (leaderlessMs >= OUTAGE_MS) this.#advise(now, own)
+  }
+
+  #found(now: Instant, zab: ZabMember<Txn>, own: Card, cards: readonly Card[]): void {
+    const proposal = this.#founding.propose(now.mono, this.#roster, cards)
+    const founders = proposal.isAgreed && own.founders !== undefined ? proposal.founders : []
+    this.#proposal = proposal
+    if (founders.join() === zab.founders.join()) return
+    zab.founders = founders
+    zab.look()
+  }
+
+  /** Makes the database empty again after a founding that has broken off, unless a founder may have a txn. */
+  #giveUp(now: Instant, zab: ZabMember<Txn>, own: Card, cards: readonly Card[]): void {
+    if (cards.some(({ clusterId, hasData }) => clusterId === own.clusterId && hasData)) return
+    const isSure = this.#roster.doubt(now.mono, STEADY_MS) === undefined
+    if (!isSure && leadersIn(cards).length === 0) return
+    zab.founders = []
+    zab.history.setMeta({ registry: { asOf: 0, voters: [] } })
+    zab.renounceVote(`database ${now.wall}`, 'the founding has broken off')
+    this.#leaderlessSince = now.mono
+  }
+
+  #advise(now: Instant, own: Card): void {
+    const refusal = this.#revival.refusal(now.mono, own, this.#leaderlessSince)
+    const advice =
+      refusal === undefined
+        ? 'If the other voters are gone for good, keep this instance running, and run `vivarium revive` in it. The newest writes may then be lost'
+        : `It cannot be revived from here: ${refusal}`
+    if (advice === this.#advice) return
+    this.#advice = advice
+    this.#warn(now, {
+      topic: advice,
+      text: `the ensemble has no leader, so writes wait. ${advice}`,
+    })
+  }
+
+  #revive(now: Instant, loaded: LoadedReplica | undefined): void {
+    if (loaded === undefined || this.#reviving !== undefined)
+      return this.#emit({ kind: 'revived', refusal: 'it waits for its disk' })
+    const { zab } = loaded
+    const own = this.cardOf(loaded)
+    const since = own.leader === undefined ? (this.#leaderlessSince ?? now.mono) : undefined
+    const refusal = this.#revival.refusal(now.mono, own, since)
+    if (refusal !== undefined) return this.#emit({ kind: 'revived', refusal })
+    zab.now = now.mono
+    this.#reviving = { zab, ticket: revive(zab, own) }
+  }
+
+  #finishRevival(zab: ZabMember<Txn>): void {
+    if (this.#reviving === undefined) return
+    const isLost = this.#reviving.zab !== zab
+    if (!isLost && !zab.journal.isDurable(this.#reviving.ticket)) return
+    this.#reviving = undefined
+    // An observer has its vote only now, and so was no candidate before.
+    if (zab.role instanceof Looking) zab.look()
+    this.#emit({ kind: 'revived', refusal: isLost ? 'its disk has failed' : undefined })
+  }
+
+  #dial(peers: ReadonlyMap<number, string>): void {
+    const text = [...peers].join()
+    if (text === this.#dialled) return
+    this.#dialled = text
+    this.#emit({ kind: 'dial', peers })
+  }
+
+  #warn({ mono }: Instant, warning: { topic: string; text: string } | undefined): void {
+    for (const [topic, at] of this.#warnedAt)
+      if (mono - at >= WARN_AGAIN_MS) this.#warnedAt.delete(topic)
+    if (warning === undefined || this.#warnedAt.has(warning.topic)) return
+    this.#warnedAt.set(warning.topic, mono)
+    this.#emit({ kind: 'warn', text: warning.text })
+  }
+}

@@ -1,0 +1,58 @@
+/** What the cards of other instances mean for this one: whom it dials, and of what it warns. */
+import type { Card } from '../../protocol/card.js'
+import type { ListedVoter } from '../../protocol/voter-list.js'
+import { leadersIn } from './founding.js'
+import { continues } from './lineage.js'
+
+/**
+ * Returns the addresses of the members to dial, by id.
+ *
+ * @param voterIds  By the log, or the agreed founders.
+ * @param stored  The voters in the state. Their addresses may be out of date.
+ */
+export function peersOf(
+  own: Card,
+  cards: readonly Card[],
+  voterIds: readonly number[],
+  stored: readonly ListedVoter[],
+): Map<number, string> {
+  const addresses = new Map([...stored, ...cards].map(({ id, address }) => [id, address]))
+  const ids = [...voterIds, ...(own.leader === undefined ? electorsIn(own, cards) : [])]
+  const peers = new Map<number, string>()
+  for (const id of ids.sort((a, b) => a - b)) {
+    const address = addresses.get(id) ?? ''
+    if (id !== own.id && address !== '') peers.set(id, address)
+  }
+  return peers
+}
+
+/** The members that may lead this one, although its log does not list them. */
+function electorsIn(own: Card, cards: readonly Card[]): number[] {
+  if (own.clusterId !== '')
+    return cards
+      .filter((each) => each.clusterId === own.clusterId && each.voter)
+      .map(({ id }) => id)
+  const leaders = leadersIn(cards)
+  return leaders.length === 1 ? leaders.map(({ id }) => id) : []
+}
+
+/** Returns the warning that a fresh card of the same service deserves, if any. Its `topic` is the same for all repetitions. */
+export function warningOf(own: Card, card: Card): { topic: string; text: string } | undefined {
+  if (card.id === own.id && card.incarnationKey !== own.incarnationKey) {
+    return {
+      topic: 'twin',
+      text: `the instance at ${card.address} has the same id as this one (${own.id}), so one directory is probably a copy of the other. Their data and their locks may be separate. End one of them, and give each instance a directory of its own`,
+    }
+  }
+  const isApart = own.hasData && card.hasData && own.clusterId !== '' && card.clusterId !== ''
+  if (!isApart || card.clusterId === own.clusterId || mayJoin(own, card) || mayJoin(card, own))
+    return undefined
+  return {
+    topic: card.clusterId,
+    text: `this service has two ensembles, with separate data and locks: this instance belongs to ${own.clusterId}, and the one at ${card.address} to ${card.clusterId}. Nothing is merged or deleted. Make a backup of both, and choose one. End all instances of the other at once, and only then start empty ones in their place`,
+  }
+}
+
+function mayJoin(member: Card, revived: Card): boolean {
+  return member.leader === undefined && continues(revived.clusterId, member)
+}

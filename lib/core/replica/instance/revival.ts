@@ -1,0 +1,65 @@
+/** Decides whether a survivor may become the only voter, and makes it that. docs/internals/discovery.md has the rules. */
+import type { Card } from '../../protocol/card.js'
+import { majorityOf } from '../../zab/election.js'
+import type { Ticket } from '../../zab/journal.js'
+import type { ZabMember } from '../../zab/member.js'
+import { comparePositions, revivalOf, revivedClusterId } from './lineage.js'
+
+/** One failed probe must not let a second survivor revive. So an objection holds this long after it was last seen. */
+const OBJECTION_MS = 10_000
+/** A survivor needs this long without a leader to probe the others. */
+const OUTAGE_MS = 5000
+/** The lost voters may have held this many elections that no survivor has heard of. */
+const SKIPPED_EPOCHS = 100
+
+export class Revival {
+  #objection: { readonly text: string; readonly at: number } | undefined
+
+  /** Call it with the cards of the others while there is no leader. */
+  see(now: number, own: Card, cards: readonly Card[], voterIds: readonly number[]): void {
+    const text = objectionIn(own, cards, voterIds)
+    if (text !== undefined) this.#objection = { text, at: now }
+  }
+
+  /** Says why this instance must not revive the ensemble now; `undefined` if it may. */
+  refusal(now: number, own: Card, leaderlessSince: number | undefined): string | undefined {
+    if (leaderlessSince === undefined) return 'the ensemble has a leader'
+    if (own.zxid === 0) return 'this instance has no data'
+    if (this.#objection !== undefined && now - this.#objection.at < OBJECTION_MS)
+      return this.#objection.text
+    return now - leaderlessSince < OUTAGE_MS ? 'it still looks for the other instances' : undefined
+  }
+}
+
+function objectionIn(
+  own: Card,
+  cards: readonly Card[],
+  voterIds: readonly number[],
+): string | undefined {
+  const revived = cards.find(({ clusterId }) => revivalOf(clusterId, own.clusterId) !== undefined)
+  if (revived !== undefined) return `the instance at ${revived.address} has been revived already`
+  const survivors = [own, ...cards.filter(({ clusterId }) => clusterId === own.clusterId)]
+  const led = survivors.find(({ leader }) => leader !== undefined)
+  if (led !== undefined) return `the instance at ${led.address} has a leader`
+  const voters = survivors.filter(({ id, voter }) => voter && voterIds.includes(id))
+  if (voters.length >= majorityOf(voterIds.length)) return 'a majority of the voters answers'
+  const [best = own] = survivors.sort((a, b) => comparePositions(b, a) || a.id - b.id)
+  return best === own
+    ? undefined
+    : `the instance at ${best.address} has the newest state, so only it can revive the ensemble`
+}
+
+/** Makes the member the only voter of a new ensemble with its whole log. It can lead once the ticket is durable. */
+export function revive<T>(zab: ZabMember<T>, own: Card): Ticket {
+  const { history, random } = zab
+  const hex = [0, 0].map(() => random.uint32().toString(16).padStart(8, '0')).join('')
+  const row = { replica: own.id, ...zab.incarnation() }
+  const ticket = history.setMeta({
+    clusterId: revivedClusterId(hex, own),
+    voter: true,
+    acceptedEpoch: history.meta.acceptedEpoch + SKIPPED_EPOCHS,
+    registry: { asOf: history.lastZxid, voters: [row], voterIds: [own.id] },
+  })
+  zab.restart('the ensemble is being revived')
+  return ticket
+}

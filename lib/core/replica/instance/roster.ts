@@ -1,0 +1,151 @@
+/** The addresses that an instance knows, and the last answer of each. It decides when to look up the list and whom to probe. */
+import { CARD_ADDRESSES_MAX } from '../../protocol/card.js'
+import type { Card } from '../../protocol/card.js'
+import type { InstanceEffect } from './events.js'
+
+export interface Pace {
+  readonly lookUpMs: number
+  readonly roundMs: number
+  /** A round probes this many of the known addresses again. */
+  readonly probes: number
+}
+
+interface Entry {
+  /** `undefined` if the last probe has failed, or none has ended. */
+  card: Card | undefined
+  failure: string | undefined
+  /** The time at which the last probe began; -Infinity if one is wanted at once. */
+  probedAt: number
+  answeredAt: number
+  isPending: boolean
+}
+
+/** Limits the memory for a list or for cards that name ever more addresses. */
+const ADDRESSES_MAX = 1024
+const PENDING_MAX = 32
+
+export class Roster {
+  readonly #service: string
+  readonly #emit: (effect: InstanceEffect) => void
+  readonly #entries = new Map<string, Entry>()
+  #listed: ReadonlySet<string> = new Set()
+  /** Why the last lookup gave no list. */
+  #failure: string | undefined = 'it has not answered yet'
+  #changedAt = 0
+  #lookedUpAt = -Infinity
+  #isLookingUp = false
+  #roundAt = -Infinity
+
+  constructor(service: string, emit: (effect: InstanceEffect) => void) {
+    this.#service = service
+    this.#emit = emit
+  }
+
+  /** The newest card of each id of this service. */
+  get cards(): Card[] {
+    const byAge = [...this.#entries.values()].sort((a, b) => a.answeredAt - b.answeredAt)
+    const byId = new Map<number, Card>()
+    for (const { card } of byAge) if (card?.service === this.#service) byId.set(card.id, card)
+    return [...byId.values()]
+  }
+
+  /** The addresses for this instance's card. Leaders and voters come first, because a newcomer needs them. */
+  get known(): string[] {
+    const rank = (card: Card): number => Number(card.leader === card.id) + Number(card.voter)
+    const cards = this.cards.sort((a, b) => rank(b) - rank(a))
+    return cards.slice(0, CARD_ADDRESSES_MAX).map(({ address }) => address)
+  }
+
+  /** Says why an instance with data may be among the listed ones, unseen; `undefined` if all of them are known. */
+  doubt(now: number, steadyMs: number): string | undefined {
+    if (this.#failure !== undefined) return `the list of instances (${this.#failure})`
+    const silent = [...this.#listed].flatMap((address) => {
+      const { card, failure = 'no answer yet' } = this.#entries.get(address) ?? {}
+      return card === undefined ? [`${address} (${failure})`] : []
+    })
+    const more = silent.length > 3 ? ` and ${silent.length - 3} more` : ''
+    if (silent.length > 0) return `an answer from ${silent.slice(0, 3).join(', ')}${more}`
+    return now - this.#changedAt < steadyMs ? 'the list of instances to stay the same' : undefined
+  }
+
+  /** After a failure the former list stays, because its instances may still run. */
+  onListed(now: number, addresses: readonly string[], failure: string | undefined): void {
+    const listed = failure === undefined ? new Set(addresses) : this.#listed
+    const isSame =
+      listed.size === this.#listed.size && [...listed].every((each) => this.#listed.has(each))
+    if (!isSame || this.#failure !== undefined) this.#changedAt = now
+    this.#isLookingUp = false
+    this.#failure = failure
+    this.#listed = listed
+    for (const address of listed) this.#add(address)
+  }
+
+  onCard(now: number, address: string, card: Card | undefined, failure: string | undefined): void {
+    const entry = this.#entries.get(address)
+    if (entry === undefined) return
+    Object.assign(entry, { card, failure, answeredAt: now, isPending: false })
+    if (card?.service === this.#service) for (const each of card.known) this.#add(each)
+  }
+
+  /** An incarnation that is not known at its address is probed at once. */
+  onProbed(address: string, incarnationKey: number): void {
+    const entry = this.#add(address)
+    if (entry && entry.card?.incarnationKey !== incarnationKey) entry.probedAt = -Infinity
+  }
+
+  /**
+   * Asks for the lookup and the probes that are due.
+   *
+   * @param stored  The addresses of the voters in the state.
+   * @returns The time of the next call.
+   */
+  advance(now: number, pace: Pace, stored: readonly string[]): number {
+    if (!this.#isLookingUp && now >= this.#lookedUpAt + pace.lookUpMs) {
+      this.#isLookingUp = true
+      this.#lookedUpAt = now
+      this.#emit({ kind: 'lookUp' })
+    }
+    const isRound = now >= this.#roundAt + pace.roundMs
+    if (isRound) this.#beginRound(now, stored)
+    this.#probe(now, isRound ? pace.probes : 0)
+    const lookUpAt = this.#isLookingUp ? Infinity : this.#lookedUpAt + pace.lookUpMs
+    return Math.min(lookUpAt, this.#roundAt + pace.roundMs)
+  }
+
+  /** Addresses are forgotten only here. Otherwise two services that probe each other in turn would never stop. */
+  #beginRound(now: number, stored: readonly string[]): void {
+    this.#roundAt = now
+    for (const [address, { card, isPending, probedAt }] of this.#entries) {
+      const isInUse = isPending || probedAt === -Infinity || card?.service === this.#service
+      if (!isInUse && !this.#listed.has(address)) this.#entries.delete(address)
+    }
+    for (const address of [...this.#listed, ...stored]) this.#add(address)
+  }
+
+  /** Probes the new addresses, and `repeats` of the others: those that have waited longest. */
+  #probe(now: number, repeats: number): void {
+    const idle = [...this.#entries].filter(([, { isPending }]) => !isPending)
+    const fresh = idle.filter(([, { probedAt }]) => probedAt === -Infinity)
+    const others = idle.filter(([, { probedAt }]) => probedAt !== -Infinity)
+    others.sort(([, a], [, b]) => a.probedAt - b.probedAt)
+    const room = PENDING_MAX - (this.#entries.size - idle.length)
+    for (const [address, entry] of [...fresh, ...others.slice(0, repeats)].slice(0, room)) {
+      entry.isPending = true
+      entry.probedAt = now
+      this.#emit({ kind: 'probe', address })
+    }
+  }
+
+  #add(address: string): Entry | undefined {
+    if (!this.#entries.has(address) && this.#entries.size < ADDRESSES_MAX) {
+      const times = { probedAt: -Infinity, answeredAt: 0 }
+      this.#entries.set(address, {
+        card: undefined,
+        failure: undefined,
+        isPending: false,
+        ...times,
+      })
+    }
+    return this.#entries.get(address)
+  }
+}
