@@ -42,7 +42,16 @@ export type Deployment =
 
 const OWN = ['timeout', 'onError', 'resume']
 /** These make the process a replica. Its other options have no effect in a client, so that one program can be both. */
-const OF_REPLICAS = ['dir', 'size', 'id', 'listen', 'peers', 'observer', 'port'] as const
+const OF_REPLICAS = [
+  'dir',
+  'discover',
+  'size',
+  'id',
+  'listen',
+  'peers',
+  'observer',
+  'port',
+] as const
 const NAMES = [...JOIN_OPTIONS, ...OWN, 'port', 'connect', 'session', 'auth', 'maxRequestBytes']
 
 export function checkOpenOptions(options: OpenOptions): void {
@@ -100,10 +109,12 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
     tls = variables.memberTls(),
     peers = variables.peers(),
     id = variables.id(),
-    listen = variables.listen(),
-    size = variables.size(),
+    discover = variables.discover(),
   } = options
   const common = { ...options, dir, secret, tls }
+  if (discover !== undefined)
+    return instanceOptionsOf({ ...common, discover, peers, id }, variables)
+  const { listen = variables.listen(), size = variables.size() } = options
   const source = (name: string): string => variables.sourceOf(name)
   if (peers === undefined) {
     const lone = id === undefined ? listen && 'listen' : 'id'
@@ -125,4 +136,20 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
     )
   const { strictAddresses = true } = options
   return { ...common, id, peers, listen: own, strictAddresses }
+}
+
+function instanceOptionsOf(options: JoinOptions, variables: Variables): JoinOptions {
+  const {
+    size = variables.voters(),
+    founders = variables.founders(),
+    listen = variables.ofInstance('listen'),
+    advertise = variables.ofInstance('advertise'),
+    name = variables.ofInstance('name'),
+    zone = variables.ofInstance('zone'),
+  } = options
+  if (size === undefined && (variables.size() ?? 1) !== 1)
+    throw badArguments(
+      'VIVARIUM_SIZE is for one directory. The number of voters among instances is in VIVARIUM_VOTERS',
+    )
+  return { ...options, size, founders, listen, advertise, name, zone }
 }

@@ -10,6 +10,7 @@ import type { MemberTlsOptions } from '../app/join/join-options.js'
 import { parseConnectString } from '../client/link/connect-string.js'
 import type { ClientTlsOptions } from '../client/link/network.js'
 import { parseAddress } from '../shell/transport/address.js'
+import { placesIn } from '../app/join/discover-options.js'
 
 const PEERS_EXAMPLE = '{"1":"tcp://10.0.0.1:2888","2":"tcp://10.0.0.2:2888"}'
 const TLS_FILES = { ca: 'ca.crt', cert: 'tls.crt', key: 'tls.key' } as const
@@ -41,6 +42,24 @@ export class Variables {
 
   listen(): string | undefined {
     return this.#read('listen', (text) => parseAddress(text) && text)
+  }
+
+  discover(): string | undefined {
+    return this.#read('discover', (text) => placesIn(text) && text)
+  }
+
+  /** `VIVARIUM_SIZE` cannot serve instances, because `startWorkers` sets it. */
+  voters(): number | undefined {
+    return this.#read('voters', parseCount)
+  }
+
+  founders(): number | undefined {
+    return this.#read('founders', (text) => (text === '0' ? 0 : parseCount(text)))
+  }
+
+  /** `join` checks these. */
+  ofInstance(option: 'listen' | 'advertise' | 'name' | 'zone'): string | undefined {
+    return this.#read(option, (text) => text)
   }
 
   peers(): Record<number, string> | undefined {
@@ -75,7 +94,7 @@ export class Variables {
 
   /** Returns the name of a variable that is set and has a meaning only for a replica. */
   ofReplicas(): string | undefined {
-    const options = ['dir', 'peers', 'id', 'listen', 'size']
+    const options = ['dir', 'discover', 'peers', 'id', 'listen', 'size']
     return options.map(variableOf).find((name) => this.#text(name) !== '')
   }
 
@@ -90,6 +109,8 @@ export class Variables {
     const { message, stack } = error
     const named = [...this.#used].filter((option) => new RegExp(`'${option}\\b`).test(message))
     const hints = named.map((option) => `option '${option}' comes from ${variableOf(option)}`)
+    if (this.#used.has('voters') && message.includes("'size'"))
+      hints.push("option 'size' comes from VIVARIUM_VOTERS")
     if (codeOf(error) === 'INSECURE') hints.push('open reads VIVARIUM_SECRET and VIVARIUM_TLS')
     if (hints.length === 0) return error
     const longer = `${message} (${hints.join('; ')})`

@@ -1,6 +1,6 @@
 /** The advice in the warning of a `join` that waits. It must be safe to follow in every state of the directory. */
 import { readdirSync } from 'node:fs'
-import type { Ensemble } from '../../shell/directory/slots.js'
+import type { GivenEnsemble } from './join-options.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
 
 /** A database, or a damaged one that was put aside. */
@@ -9,8 +9,9 @@ const DATABASE = /^\d+\.db(\.damaged)?$/
 const MAY_BE_NEW = 'if the ensemble is new'
 
 /** Returns sentences that continue the warning; '' if there is no advice. */
-export function adviceFor(reported: ReplicaStatus, ensemble: Ensemble, dir: string): string {
+export function adviceFor(reported: ReplicaStatus, ensemble: GivenEnsemble, dir: string): string {
   const { id, connected, voters, established, waitingFor = '' } = reported
+  if (ensemble.kind === 'discover') return ''
   if (ensemble.kind === 'listed') {
     if (id === ensemble.id) return ''
     return (

@@ -17,6 +17,8 @@ import {
   describe,
 } from '../api/arguments.js'
 import { SESSION_TIMEOUT_MS_DEFAULT } from '../api/lease.js'
+import { DISCOVER_OPTIONS, checkDiscover } from './discover-options.js'
+import type { CheckedDiscover, Discover } from './discover-options.js'
 
 /** `ca` is required, because members always check each other's certificates. */
 export type MemberTlsOptions = TlsOptions & Required<Pick<TlsOptions, 'ca'>>
@@ -26,15 +28,28 @@ export interface JoinOptions {
   readonly dir: string
   /**
    * The number of voters among the processes that share `dir`. Default: 1. All processes must use the same value. After
-   * the first start, only `replica.reconfigure` can change the number.
+   * the first start, only `replica.reconfigure` can change the number. With `discover`: the number of voters to keep. Default: 3.
    */
   readonly size?: number | undefined
   /** This member's own id. Requires `listen` and `peers`. */
   readonly id?: number | undefined
-  /** `tcp://host:port` or `unix:/path`. Voters connect to an observer at this address. */
+  /** `tcp://host:port` or `unix:/path`. Voters connect to an observer at this address. With `discover`, the default is its port on all addresses. */
   readonly listen?: string | undefined
   /** Addresses of all voters by id, including this member's if it votes. All members must use the same list. */
   readonly peers?: Readonly<Record<number, string>> | undefined
+  /**
+   * Makes this process one of several identical instances, which form their ensemble by themselves. It is `host:port` for
+   * all addresses of a name, a list of addresses, or a function that returns such a list. It is asked again and again.
+   */
+  readonly discover?: Discover | undefined
+  /** With `discover`: the `host` or `host:port` at which the others reach this instance. Default: it finds its address. */
+  readonly advertise?: string | undefined
+  /** With `discover`: only instances with the same name form an ensemble. Default: the host name in `discover`, if it has one. */
+  readonly name?: string | undefined
+  /** With `discover`: the votes are spread over the zones. */
+  readonly zone?: string | undefined
+  /** With `discover`: the least number of empty instances that found an ensemble. 0 forbids founding. Default: `size`. */
+  readonly founders?: number | undefined
   /**
    * Join without a vote. Reads, watches, writes and sessions work as usual, and no write waits for this member's
    * disk. In a shared directory, processes beyond `size` are observers automatically.
@@ -90,6 +105,8 @@ export const JOIN_OPTIONS: readonly string[] = [
   'id',
   'listen',
   'peers',
+  'discover',
+  ...DISCOVER_OPTIONS,
   'observer',
   'sessionTimeout',
   'resume',
@@ -118,10 +135,12 @@ export interface CheckedSession {
   readonly signal: AbortSignal | undefined
 }
 
+export type GivenEnsemble = Exclude<Ensemble, { readonly kind: 'instance' }> | CheckedDiscover
+
 /** The checked options of `join`, with defaults. */
 export interface CheckedJoin extends CheckedSession {
   readonly dir: string
-  readonly ensemble: Ensemble
+  readonly ensemble: GivenEnsemble
   readonly secret: Uint8Array | undefined
   /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
   readonly tls: unknown
@@ -173,7 +192,11 @@ function checkSessionOptions(given: Given): CheckedSession {
   }
 }
 
-function checkEnsemble(given: Given): Ensemble {
+function checkEnsemble(given: Given): GivenEnsemble {
+  if (given.discover !== undefined) return checkDiscover(given)
+  const lone = DISCOVER_OPTIONS.find((name) => given[name] !== undefined)
+  if (lone !== undefined)
+    throw badArguments(`option '${lone}' is for instances, and needs 'discover'`)
   const { size, id, listen, peers } = given
   const observer = given.observer === true
   if (id === undefined && listen === undefined && peers === undefined) {

@@ -5,7 +5,6 @@
  */
 import { channel } from 'node:diagnostics_channel'
 import { reasonOf } from '../../core/base/kind.js'
-import type { Ensemble } from '../../shell/directory/slots.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { ReplicaStatus } from '../../core/replica/view-message.js'
@@ -22,6 +21,7 @@ import type {
   CheckedAttach,
   CheckedJoin,
   CheckedSession,
+  GivenEnsemble,
   JoinOptions,
 } from './join-options.js'
 import type { OpenReplica } from './replica-handle.js'
@@ -119,8 +119,12 @@ export async function joinWith(options: JoinOptions, internals: JoinInternals): 
 
 function settingsOf(checked: CheckedJoin): Settings {
   const { ensemble, secret, tls, insecure, maxStateBytes, strictAddresses } = checked
-  const [shared, listed] = ensemble.kind === 'shared' ? [ensemble] : [undefined, ensemble]
+  const shared = ensemble.kind === 'shared' ? ensemble : undefined
+  const listed = ensemble.kind === 'listed' ? ensemble : undefined
+  // A module that is loaded again has another function for `discover`.
+  const instance = ensemble.kind === 'discover' ? { ...ensemble, source: undefined } : undefined
   return {
+    discover: instance,
     peers: listed?.peers,
     id: listed?.id,
     listen: listed?.listen,
@@ -175,7 +179,6 @@ async function start(
   const threadOptions = {
     ...others,
     dir,
-    ensemble,
     ...formsOfSecret(secret, isSecretFromFile),
     insecure,
     tls,
@@ -188,7 +191,13 @@ async function start(
   const onEnd = (): void => shared.ended()
   // Loaded here and not at import, so that importing the package loads no native code.
   const replica = await import('./start-replica.js')
-    .then(({ startReplica }) => startReplica(threadOptions, { readOnly, superDigest }, onEnd))
+    .then(({ startReplica }) =>
+      startReplica(
+        { ...threadOptions, ensemble, signal: checked.signal },
+        { readOnly, superDigest },
+        onEnd,
+      ),
+    )
     .catch((error: unknown) => {
       onEnd()
       throw error
@@ -284,7 +293,7 @@ async function attachedShare(
  * Warns if the ensemble's voters do not match the option `size` or `peers`. Either `replica.reconfigure` has changed or
  * is changing the voters, or the option is wrong.
  */
-function warnOfOtherVoters({ replica }: Session, dir: string, ensemble: Ensemble): void {
+function warnOfOtherVoters({ replica }: Session, dir: string, ensemble: GivenEnsemble): void {
   const message = differenceOf(replica.status().voters, dir, ensemble)
   if (message !== undefined) process.emitWarning(message, { type: 'VivariumWarning' })
 }
@@ -292,8 +301,9 @@ function warnOfOtherVoters({ replica }: Session, dir: string, ensemble: Ensemble
 function differenceOf(
   voters: readonly number[],
   dir: string,
-  ensemble: Ensemble,
+  ensemble: GivenEnsemble,
 ): string | undefined {
+  if (ensemble.kind === 'discover') return undefined
   if (ensemble.kind === 'shared') {
     if (ensemble.size === voters.length) return undefined
     return `the size of ${dir} was changed to ${voters.length}: this process was started with size ${ensemble.size}`

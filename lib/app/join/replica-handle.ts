@@ -155,6 +155,12 @@ export class OpenReplica implements ReplicaHandle {
     return reconfigure(this, this.#thread.dir, systemClock, change)
   }
 
+  /** Begins to hand over the vote of an instance. A drain waits for that like for a job. */
+  leave(): void {
+    const left = this.#thread.leave()
+    if (left !== undefined) void left.then(this.jobs.begin({ name: 'the hand-over of the vote' }))
+  }
+
   close(): Promise<void> {
     return this.closeWithin(CLOSE_TIMEOUT_MS)
   }
@@ -191,6 +197,7 @@ export class OpenReplica implements ReplicaHandle {
 
   async #end(timeoutMs: number): Promise<void> {
     const begun = systemClock.mono()
+    void this.#thread.leave()
     await this.#view.closeSessions(timeoutMs)
     this.#pulse.close()
     this.#view.close()

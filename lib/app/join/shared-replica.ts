@@ -112,6 +112,7 @@ export class SharedReplica {
     const leave = (): boolean => {
       if (isStaying) this.#staying -= 1
       isStaying = false
+      if (this.#staying === 0) replica.leave()
       return this.#staying === 0
     }
     const close = async (timeoutMs: number): Promise<void> => {

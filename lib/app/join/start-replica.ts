@@ -5,6 +5,12 @@ import type { ThreadOptions } from '../../shell/thread/thread-options.js'
 import { subscribedKinds } from '../view/replica-traces.js'
 import type { OpenReplica, ReplicaViewOptions } from './replica-handle.js'
 import { ThreadPort } from './thread-port.js'
+import type { GivenEnsemble } from './join-options.js'
+
+type StartOptions = Omit<ThreadOptions, 'ensemble'> & {
+  readonly ensemble: GivenEnsemble
+  readonly signal: AbortSignal | undefined
+}
 
 /**
  * Starts the replica's thread. While that thread loads, this thread loads the code of the View.
@@ -13,11 +19,16 @@ import { ThreadPort } from './thread-port.js'
  * @throws ZooKeeperError when the replica cannot start. Its files and its thread are released then.
  */
 export async function startReplica(
-  options: ThreadOptions,
+  { ensemble: given, signal, ...others }: StartOptions,
   viewOptions: ReplicaViewOptions,
   onEnd: () => void,
 ): Promise<OpenReplica> {
-  const port = new ThreadPort()
+  const { ensemble, lookUp } =
+    given.kind === 'discover'
+      ? await (await import('./start-instance.js')).prepareInstance(given, others, signal)
+      : { ensemble: given, lookUp: undefined }
+  const options = { ...others, ensemble }
+  const port = new ThreadPort(lookUp)
   // The first election may be over before the View exists.
   const traced = subscribedKinds()
   const starting = ReplicaThread.start({ ...options, traced, heapBytes: heapRoomBytes() }, port)

@@ -13,6 +13,11 @@ export class ThreadPort implements ThreadEvents {
   #onBatch: ((batch: ArrayBuffer) => void) | undefined
   #early: ArrayBuffer[] = []
   #isClosed = false
+  readonly lookUp: ThreadEvents['lookUp']
+
+  constructor(lookUp?: ThreadEvents['lookUp']) {
+    this.lookUp = lookUp
+  }
 
   /** Sets the only receiver. It first gets the batches that arrived earlier, in order. */
   receive(onBatch: (batch: ArrayBuffer) => void): void {

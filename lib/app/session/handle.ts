@@ -62,6 +62,8 @@ export interface Status extends AlwaysSet<Stalls, readonly StalledVoter[]> {
    * a number. Only a test double may leave it out.
    */
   readonly bytesLimit?: Unchecked
+  /** Only with `discover`: true once the platform may stop another instance. It stays true. */
+  readonly settled?: boolean
   /** Why the replica has stopped for good. It then has no role, no leader and no links. */
   readonly error?: Error
   /** Wall clock, ms, of the replica's last report; 0 before the first. */

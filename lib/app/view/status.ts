@@ -52,7 +52,7 @@ export function statusOf(
   error: Error | undefined,
 ): Status {
   const { localState, sessionCount, isOver } = view
-  const { counters, ...shown } = isOver ? stopped(reported) : reported
+  const { counters, isSettled, ...shown } = isOver ? stopped(reported) : reported
   const { lastZxid, digest, sessions, size: znodes, bytes } = localState.tree
   return {
     ...shown,
@@ -68,6 +68,7 @@ export function statusOf(
     bytes,
     bytesLimit: counters['treeBytesLimit'] ?? Number.MAX_SAFE_INTEGER,
     at,
+    ...(isSettled === undefined ? {} : { settled: isSettled }),
     ...(error === undefined ? {} : { error }),
   }
 }

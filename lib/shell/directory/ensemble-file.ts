@@ -306,9 +306,16 @@ function propose(dir: string, file: EnsembleFile): EnsembleFile {
   return read(dir) ?? file
 }
 
-/** Writes the file under a temporary name and then renames or links it, so that it is never incomplete. */
 function write(dir: string, file: object, put: (from: string, to: string) => void): void {
-  const path = join(dir, FILE)
+  writeJson(join(dir, FILE), file, put)
+}
+
+/** Writes the file under a temporary name and then renames or links it, so that it is never incomplete. */
+export function writeJson(
+  path: string,
+  file: object,
+  put: (from: string, to: string) => void,
+): void {
   const own = `${path}.${randomBytes(8).toString('hex')}`
   const opened = openNewFile(own)
   try {

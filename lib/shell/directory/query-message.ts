@@ -2,7 +2,7 @@
  * The queries that another process of this machine can send to a replica without being a member. Queries and answers
  * are JSON values, one per line.
  *
- * A query creates no session, vote or txn and changes no file. ACLs are not checked, because a process that may use the
+ * Except for `revive`, a query creates no session, vote or txn and changes no file. ACLs are not checked, because a process that may use the
  * socket may also read the files beside it.
  */
 import type { Acl } from '../../core/protocol/acl.js'
@@ -21,6 +21,8 @@ export type Query =
   | { readonly ask: 'children'; readonly path: string }
   /** The frames of a backup follow the answer. */
   | { readonly ask: 'backup' }
+  /** Makes an instance the only voter of its ensemble. This is the only query that changes anything. */
+  | { readonly ask: 'revive' }
 
 export interface StatusAnswer extends ReplicaStatus {
   /** The pid of the replica's process. */
@@ -68,6 +70,8 @@ export type Answer =
   | { readonly znode: ZnodeAnswer | null }
   | { readonly children: ChildrenAnswer | null }
   | { readonly backup: true }
+  /** `null` if the replica is now the only voter; otherwise why it has refused. */
+  | { readonly refusal: string | null }
   | { readonly error: string }
 
 /** Returns the name of a replica's socket for queries. It is in the directory of the database. */

@@ -16,9 +16,25 @@ import type { ListedVoter } from '../../core/protocol/voter-list.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { agreeOn, isResized, recordSize, sizeOf } from './ensemble-file.js'
 import { SharedDirectory } from './shared-directory.js'
+import { instanceIdsOf } from './instance-file.js'
 
-/** The ensemble: processes that share a directory, or a fixed list of members. */
+/** The checked options of an instance. */
+export interface InstanceEnsemble {
+  readonly kind: 'instance'
+  readonly service: string
+  readonly listen: string
+  /** The address at which others reach the main slot. */
+  readonly address: string
+  readonly zone: string
+  readonly size: number
+  readonly founders: number
+  /** The host name in `discover`, for which all instances show their certificates. */
+  readonly commonHost: string | undefined
+}
+
+/** The ensemble: processes that share a directory, a fixed list of members, or instances that find each other. */
 export type Ensemble =
+  | InstanceEnsemble
   | { readonly kind: 'shared'; readonly size: number; readonly observer: boolean }
   | {
       readonly kind: 'listed'
@@ -62,6 +78,8 @@ export interface Slot {
   readonly isListenGiven: boolean
   /** The address that this member tells others; `undefined` if they know it from the id. */
   readonly announced: string | undefined
+  /** Only for an instance: the id of its main slot. */
+  readonly mainId?: number | undefined
   /** The addresses of all voters by id. */
   readonly peers: ReadonlyMap<number, string>
   /** True if the directory was resized, so its databases may have been created for another list of voters. */
@@ -271,6 +289,52 @@ export class ListedSlots implements Slots {
 
   close(): void {
     // `ListedSlots` keeps no files open.
+  }
+}
+
+/** The slots of an instance: the main one, and one for each additional process. The core decides who votes and whom to dial. */
+export class InstanceSlots implements Slots {
+  readonly dir: string
+  /** Only the main slot may vote. It is kept running also without a vote, because it answers on the known port. */
+  readonly voterIds: readonly number[]
+  readonly localVoterIds: readonly number[]
+  readonly observerIds: readonly number[]
+  readonly wantedPath: string
+  readonly #ensemble: InstanceEnsemble
+
+  constructor(dir: string, ensemble: InstanceEnsemble) {
+    const { id, block } = instanceIdsOf(dir)
+    this.dir = dir
+    this.voterIds = [id]
+    this.localVoterIds = [id]
+    this.observerIds = Array.from({ length: SLOTS_MAX }, (_, index) => block + index + 1)
+    this.wantedPath = join(dir, 'wanted.lock')
+    this.#ensemble = ensemble
+  }
+
+  slot(id: number): Slot {
+    const isMain = this.voterIds.includes(id)
+    const port = randomInt(PORT_MIN, PORT_MAX + 1)
+    const place = (address: string): string => (isMain ? address : addressBeside(address, id, port))
+    return {
+      id,
+      voterIds: [],
+      path: databasePathOf(this.dir, id),
+      lockPath: lockPathOf(this.dir, id),
+      listen: place(this.#ensemble.listen),
+      isListenGiven: isMain,
+      announced: place(this.#ensemble.address),
+      mainId: this.voterIds[0],
+      peers: new Map(),
+      haveVotersChanged: true,
+      onVoters: (voters) => voters,
+      newerVoters: () => undefined,
+      guests: ({ address }) => address,
+    }
+  }
+
+  close(): void {
+    // `InstanceSlots` keeps no files open.
   }
 }
 

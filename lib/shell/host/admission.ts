@@ -114,6 +114,11 @@ function judge(own: Member, peer: Member, haveVotersChanged: boolean): Objection
       isForeign: false,
     }
   }
+  if (peer.service !== own.service) {
+    const kindOf = ({ service }: Member): string =>
+      service === undefined ? 'no instance' : `an instance of ${JSON.stringify(service)}`
+    return { reason: `it is ${kindOf(peer)}, and this member is ${kindOf(own)}`, isForeign: false }
+  }
   const isOld = [own, peer].some(({ protocol }) => protocol < MEMBER_CHANGES_PROTOCOL)
   if (isOld && haveVotersChanged) {
     const reason = 'the voters have changed, and its release does not know such changes: upgrade it'

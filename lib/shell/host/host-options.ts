@@ -41,6 +41,10 @@ export interface HostOptions {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
   /** Called with each status of the replica, before any View gets it. */
   readonly status: (status: ReplicaStatus) => void
+  /** Gives a warning to the application. */
+  readonly warn?: ((text: string) => void) | undefined
+  /** Only for an instance: asks the option `discover` for its addresses. */
+  readonly lookUp?: (() => Promise<readonly string[]>) | undefined
   /** The replica has stopped for good. Its database is released right after this call. */
   readonly failed: (code: ErrorCode, reason: string) => void
 }

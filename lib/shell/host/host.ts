@@ -40,6 +40,7 @@ import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
 import { Traffic } from './traffic.js'
 import { ViewBatches } from './view-batches.js'
+import { HostInstance } from './host-instance.js'
 
 const log = createDebug('vivarium:host')
 
@@ -50,6 +51,8 @@ function persisted(ticket: Ticket): Input {
 export class Host {
   /** The voters whose processes do not answer. The next status shows them. */
   stalled: readonly StalledVoter[] = []
+  /** `undefined` unless the replica is an instance. */
+  readonly instance: HostInstance | undefined
   readonly #options: Omit<HostOptions, 'opened'>
   readonly #replica: Replica
   readonly #transport: Transport
@@ -103,6 +106,9 @@ export class Host {
       identity: () => this.#identity,
       accept: (peer) => this.#objectionTo(peer),
     })
+    this.instance =
+      options.replica.instance &&
+      new HostInstance(options, this.#transport, (input) => this.#enqueue(input))
   }
 
   /** Rejects if the host cannot listen on its address. The caller must then close the storage. */
@@ -117,6 +123,11 @@ export class Host {
         this.#admission.refused(refusal, detail)
       },
       heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
+      probed: (asker) => {
+        const card = this.#isOver ? undefined : this.#replica.card
+        if (card !== undefined) this.#enqueue({ kind: 'probed', ...asker })
+        return card
+      },
     })
     assert(this.#recovered !== undefined, 'a host must be started only once')
     // A link may be up already, but `start` must be the first input.
@@ -199,6 +210,7 @@ export class Host {
     clearImmediate(this.#turn)
     this.#timer.set(Infinity)
     this.#processes.close()
+    this.instance?.close()
   }
 
   #enqueue(input: Input): void {
@@ -312,7 +324,7 @@ export class Host {
       case 'warn':
       case 'left':
       case 'revived':
-        return
+        return this.instance?.execute(effect)
       default:
         return unreachable(effect)
     }
@@ -369,7 +381,7 @@ export class Host {
    * the replica first has a leader. After that, members of other clusters are just refused.
    */
   #checkCluster(): void {
-    if (this.#hasServed) return
+    if (this.#hasServed || this.instance !== undefined) return
     const reason = this.#admission.foreignMajority()
     if (reason !== undefined) this.#fail('FOREIGN_CLUSTER', reason)
   }
@@ -385,6 +397,7 @@ export class Host {
    * contain the leader.
    */
   #lookForVoters(): void {
+    if (this.instance !== undefined) return
     const voters = this.#options.newerVoters?.()
     if (voters !== undefined) this.#setVoters(voters)
     const told = this.#voters.told(this.#peers.links.map(({ peer }) => peer))
@@ -392,6 +405,8 @@ export class Host {
   }
 
   #setVoters(voters: readonly ListedVoter[]): void {
+    // An instance tells by itself whom it dials.
+    if (this.instance !== undefined) return
     this.#admission.changed(voters.map(({ id }) => id))
     // Handshakes omit the socket addresses of a shared directory, because they are valid only in this process.
     const { address } = this.#options.place

@@ -11,7 +11,7 @@ export type DatabaseIdentity = Pick<Member, 'clusterId' | 'databaseId' | 'empty'
 export type ReplicaLocation = Pick<Member, 'address' | 'adopter'>
 
 export function identityOf(
-  { id, voterIds, process }: ReplicaOptions,
+  { id, voterIds, process, instance }: ReplicaOptions,
   place: ReplicaLocation,
   recovered: Recovered,
 ): Member {
@@ -31,6 +31,7 @@ export function identityOf(
     empty: false,
     process,
     ...place,
+    ...(instance && { service: instance.service }),
   }
 }
 

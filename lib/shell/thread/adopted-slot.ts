@@ -5,6 +5,7 @@ import { lentPathOf } from '../directory/lent-slots.js'
 import type { Slots } from '../directory/slots.js'
 import { ReplicaThread } from './thread.js'
 import type { ThreadOptions } from './thread-options.js'
+import type { ParentCalls } from './parent-calls.js'
 
 const log = createDebug('vivarium:adoption')
 
@@ -47,6 +48,7 @@ export class AdoptedSlot {
     id: number,
     adopter: number,
     failed: () => void,
+    parent?: ParentCalls,
   ): Promise<AdoptedSlot | undefined> {
     const lent = new SlotLock(lentPathOf(slots.dir, id))
     if (!lent.tryAcquire()) return undefined
@@ -56,6 +58,8 @@ export class AdoptedSlot {
         { ...options, dir: slots.dir, hosted: { id, adopter } },
         {
           batch: () => undefined,
+          warn: parent?.warn,
+          lookUp: parent?.lookUp,
           voters: (voterIds) => {
             found.voterIds = voterIds
           },
@@ -81,6 +85,11 @@ export class AdoptedSlot {
       this.#lent.release()
       this.#isOffered = false
     }
+  }
+
+  /** Hands over the vote of an instance. */
+  async leave(): Promise<void> {
+    await this.#thread.leave()
   }
 
   /** Closes the replica. Resolves when another process can open the slot. */

@@ -19,6 +19,7 @@ import { adoptionDelayMs } from './adoption-delay.js'
 import { lentSlots } from '../directory/lent-slots.js'
 import type { Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
+import type { ParentCalls } from './parent-calls.js'
 
 const log = createDebug('vivarium:adoption')
 
@@ -63,6 +64,7 @@ export class Adoption {
   /** The target number of voting slots while this process resizes the ensemble; 0 at all other times. */
   #wantedSize = 0
   readonly #onVacant: () => void
+  readonly #parent: ParentCalls | undefined
   /**
    * True if the process that waits for a voting slot gets no further slot handed back. Either one was already released
    * for it, or it failed to take a free slot and is assumed to hang.
@@ -83,14 +85,25 @@ export class Adoption {
     ownId: number,
     slots: Slots,
     onVacant: () => void,
+    parent?: ParentCalls,
   ): Adoption | undefined {
     const { ensemble, hosted } = options
-    const isMember = ensemble.kind === 'listed' && ensemble.id === ownId
+    const isMember =
+      ensemble.kind === 'listed'
+        ? ensemble.id === ownId
+        : ensemble.kind === 'instance' && slots.voterIds.includes(ownId)
     if (hosted !== undefined || isMember || options.isVisitor === true) return undefined
-    return new Adoption(options, slots, ownId, onVacant)
+    return new Adoption(options, slots, ownId, onVacant, parent)
   }
 
-  private constructor(options: ThreadOptions, slots: Slots, ownId: number, onVacant: () => void) {
+  private constructor(
+    options: ThreadOptions,
+    slots: Slots,
+    ownId: number,
+    onVacant: () => void,
+    parent: ParentCalls | undefined,
+  ) {
+    this.#parent = parent
     this.#options = options
     this.#slots = slots
     this.#ownId = ownId
@@ -128,14 +141,14 @@ export class Adoption {
    */
   get #voterIds(): readonly number[] {
     const decided = this.#slots.voterIds
-    if (this.#isLed) return decided
+    if (this.#isLed || this.#options.ensemble.kind === 'instance') return decided
     const hosted = [...this.#adopted.values()].flatMap(({ voterIds }) => voterIds)
     return [...new Set([...decided, ...this.#logged, ...hosted])].sort((a, b) => a - b)
   }
 
   #isLocal(id: number): boolean {
     const { ensemble } = this.#options
-    return ensemble.kind === 'shared' || ensemble.id === id
+    return ensemble.kind !== 'listed' || ensemble.id === id
   }
 
   /** Runs replicas in the free slots that a change to `size` voters needs. `wantSize(0)` cancels this. */
@@ -144,6 +157,14 @@ export class Adoption {
     if (wanted === this.#wantedSize) return
     this.#wantedSize = wanted
     this.#changed()
+  }
+
+  /** Adopts no further slot, and hands over the votes of the hosted ones. */
+  async leave(): Promise<void> {
+    this.#isOver = true
+    clearTimeout(this.#timer)
+    await this.#working
+    await Promise.all([...this.#adopted.values()].map((slot) => slot.leave()))
   }
 
   /** Closes the hosted slots. Resolves when all their files are closed. */
@@ -298,10 +319,17 @@ export class Adoption {
 
   async #adopt(id: number): Promise<void> {
     try {
-      const slot = await AdoptedSlot.open(this.#options, this.#slots, id, this.#ownId, () => {
-        this.#adopted.delete(id)
-        this.#notBefore.set(id, performance.now() + RETRY_MS)
-      })
+      const slot = await AdoptedSlot.open(
+        this.#options,
+        this.#slots,
+        id,
+        this.#ownId,
+        () => {
+          this.#adopted.delete(id)
+          this.#notBefore.set(id, performance.now() + RETRY_MS)
+        },
+        this.#parent,
+      )
       // Another process is already adopting the slot.
       if (slot === undefined) return
       log('replica %d hosts slot %d', this.#ownId, id)

@@ -11,9 +11,17 @@ import {
 import { openLentSlot } from '../directory/lent-slots.js'
 import { isTaken, openSlot } from './open-slot.js'
 import type { HostEvents, OpenedSlot } from './open-slot.js'
-import { LISTED_IDS, ListedSlots, SLOTS_MAX, SharedSlots } from '../directory/slots.js'
+import {
+  InstanceSlots,
+  LISTED_IDS,
+  ListedSlots,
+  SLOTS_MAX,
+  SharedSlots,
+} from '../directory/slots.js'
 import type { Slot, Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
+import { isInstance } from '../directory/instance-file.js'
+import { StorageError } from '../storage/storage-error.js'
 
 /**
  * How long to wait for an exiting process to free its listen address. Such a process releases its file locks shortly
@@ -44,10 +52,7 @@ export async function openReplica(
   const wasShared = isShared(dir)
   const events =
     ensemble.kind === 'listed' && wasShared ? unsharing(dir, ensemble.id, given) : given
-  const slots =
-    ensemble.kind === 'listed'
-      ? new ListedSlots(dir, ensemble)
-      : new SharedSlots(dir, ensemble.size)
+  const slots = slotsOf(options)
   try {
     const opened =
       hosted === undefined
@@ -60,6 +65,18 @@ export async function openReplica(
     if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !isInhabited(dir)) unshare(dir)
     throw error
   }
+}
+
+function slotsOf({ dir, ensemble }: ThreadOptions): Slots {
+  if (ensemble.kind === 'instance') return new InstanceSlots(dir, ensemble)
+  if (isInstance(dir))
+    throw new StorageError(
+      'FOREIGN_REPLICA',
+      `${dir} belongs to an instance: join it with the option \`discover\``,
+    )
+  return ensemble.kind === 'listed'
+    ? new ListedSlots(dir, ensemble)
+    : new SharedSlots(dir, ensemble.size)
 }
 
 /**

@@ -34,6 +34,8 @@ export interface HostEvents {
   /** Called with each status of the replica, before any View gets it. */
   readonly status: (status: ReplicaStatus) => void
   readonly failed: (code: ErrorCode, reason: string) => void
+  readonly warn?: (text: string) => void
+  readonly lookUp?: () => Promise<readonly string[]>
 }
 
 export interface OpenedSlot {
@@ -72,7 +74,8 @@ export async function openSlot(
     if (options.ensemble.kind === 'shared') checkSharedVoters(slot, opened.recovered)
     // A replica that was down during a voter change may be restarted with a `peers` list that its log does not have
     // yet. So quorums are counted with the voters stored in the database, except in a resized shared directory.
-    const counted = haveVotersChanged ? voterIds : (opened.recovered.voterIds ?? voterIds)
+    const isResized = haveVotersChanged && options.ensemble.kind === 'shared'
+    const counted = isResized ? voterIds : (opened.recovered.voterIds ?? voterIds)
     // If the database is lost while the replica runs, the new one must be made for the same voters.
     identity = { ...identity, voterIds: counted }
     const writer = new ZxidWriter(slot, opened.recovered.incarnationKey)
@@ -99,6 +102,8 @@ export async function openSlot(
           group: groupOf(slot.lockPath),
           peers,
           guests,
+          commonHost:
+            options.ensemble.kind === 'instance' ? options.ensemble.commonHost : undefined,
           ...securityOf(options),
         })
       },
@@ -158,10 +163,13 @@ export function isTaken(error: unknown): boolean {
   return isCoded && (error.code === 'SLOT_TAKEN' || error.code === 'ADDRESS_IN_USE')
 }
 
-function replicaOptions(options: ThreadOptions, { id, voterIds, peers }: Slot): ReplicaOptions {
+function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
+  const { id, voterIds, peers, announced: address = '', mainId = id } = slot
+  const { ensemble } = options
   return {
     id,
     voterIds,
+    instance: ensemble.kind === 'instance' ? { ...ensemble, address, mainId } : undefined,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
     servers: options.servers,
     strictAddresses: options.strictAddresses,

@@ -120,7 +120,12 @@ export class QueryServer {
     for (const line of lines) {
       if (socket.destroyed) return false
       const query = queryOf(Buffer.from(line, 'latin1').toString())
-      const answer = query === undefined ? { error: 'unknown query' } : this.#answerTo(query)
+      const answer =
+        query === undefined
+          ? { error: 'unknown query' }
+          : query.ask === 'revive'
+            ? await this.#revive()
+            : this.#answerTo(query)
       await written(socket, `${JSON.stringify(answer)}\n`)
       if (!('backup' in answer) || socket.destroyed) continue
       this.#sendBackup(socket)
@@ -129,7 +134,13 @@ export class QueryServer {
     return false
   }
 
-  #answerTo(query: Query): Answer {
+  async #revive(): Promise<Answer> {
+    const { instance } = this.#host
+    if (instance === undefined) return { refusal: 'it was not started with the option `discover`' }
+    return { refusal: (await instance.revive()) ?? null }
+  }
+
+  #answerTo(query: Exclude<Query, { ask: 'revive' }>): Answer {
     const tree = this.#host.state
     if (query.ask === 'status') {
       const status = this.#status(query.withNote === true)
@@ -262,7 +273,7 @@ function queryOf(line: string): Query | undefined {
     const value = JSON.parse(line) as Partial<Record<string, unknown>> | null
     const { ask, path, withNote } = value ?? {}
     if (ask === 'status') return { ask, withNote: withNote === true }
-    if (ask === 'backup') return { ask }
+    if (ask === 'backup' || ask === 'revive') return { ask }
     if ((ask === 'znode' || ask === 'children') && typeof path === 'string') return { ask, path }
   } catch {
     // The line is not JSON. The caller answers with an error.

@@ -98,7 +98,19 @@ export interface CloseMessage {
 }
 
 /** Messages from the application's thread to the replica's thread. An ArrayBuffer is a batch of outputs of the View. */
-export type ToThread = FromView | CloseMessage | { readonly kind: 'exit' }
+export type ToThread =
+  | FromView
+  | CloseMessage
+  | { readonly kind: 'exit' }
+  /** An instance begins to hand over its vote. `left` answers. */
+  | { readonly kind: 'leave' }
+  /** Answers the `lookUp` with that number. */
+  | {
+      readonly kind: 'listed'
+      readonly number: number
+      readonly addresses: readonly string[]
+      readonly failure?: string
+    }
 
 /** Messages from the replica's thread to the application's thread. An ArrayBuffer is a batch of inputs for the View. */
 export type FromThread =
@@ -112,3 +124,7 @@ export type FromThread =
   | { readonly kind: 'vacant' }
   /** The voters in the log of a hosted replica, including changes that are not decided yet. */
   | { readonly kind: 'voters'; readonly voterIds: readonly number[] }
+  | { readonly kind: 'warn'; readonly text: string }
+  /** An instance asks for the addresses of the option `discover`, whose function runs in the application's thread. */
+  | { readonly kind: 'lookUp'; readonly number: number }
+  | { readonly kind: 'left' }

@@ -15,6 +15,7 @@ import { releaseThreads } from './thread.js'
 import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
 import { FIRST_BACKUP_VIEW } from '../host/view-batches.js'
+import { ParentCalls } from './parent-calls.js'
 
 /** The number of the main thread's View, which is attached first. */
 const MAIN_VIEW = 0
@@ -39,6 +40,8 @@ export class ThreadSide {
     () => this.#host,
     (size) => this.#adoption?.wantSize(size),
   )
+  readonly #parent = new ParentCalls((message) => this.#post(message))
+  #leaving: Promise<void> | undefined
   #host: Host | undefined
   #adoption: Adoption | undefined
   #stallWatch: StallWatch | undefined
@@ -56,6 +59,8 @@ export class ThreadSide {
       toView: (view, inputs, isPreload) => this.#toView(view, inputs, isPreload),
       status: (status) => this.#onStatus(status),
       failed: (code, reason) => this.failed(code, reason),
+      warn: this.#parent.warn,
+      lookUp: this.#parent.lookUp,
     })
   }
 
@@ -74,7 +79,13 @@ export class ThreadSide {
         this.#stallWatch = new StallWatch(slots, id, (stalled) => (host.stalled = stalled))
         beat(this.#flags)
       }
-      this.#adoption = Adoption.of(this.#options, id, slots, () => this.#post({ kind: 'vacant' }))
+      this.#adoption = Adoption.of(
+        this.#options,
+        id,
+        slots,
+        () => this.#post({ kind: 'vacant' }),
+        this.#parent,
+      )
       this.#post({ kind: 'ready', id })
     } catch (error) {
       await this.#host?.close()
@@ -89,7 +100,30 @@ export class ThreadSide {
       if (!this.#isEnding) this.#attached.onMessage(MAIN_VIEW, message)
     } else if (message.kind === 'attach') this.#attached.onMessage(MAIN_VIEW, message)
     else if (message.kind === 'close') void this.#end(message.timeoutMs)
+    else if (message.kind === 'listed') this.#parent.onListed(message)
+    else if (message.kind === 'leave') this.#leaving ??= this.#leave()
     else this.#exit()
+  }
+
+  async #leave(): Promise<void> {
+    await Promise.all([this.#host?.instance?.leave(), this.#adoption?.leave()])
+    this.#leaving = undefined
+    this.#post({ kind: 'left' })
+  }
+
+  /** Waits for a hand-over that has begun, and warns if it does not end in time. */
+  async #awaitLeaving(timeoutMs: number): Promise<void> {
+    if (this.#leaving === undefined) return
+    let timer: NodeJS.Timeout | undefined
+    await Promise.race([
+      this.#leaving,
+      new Promise((resolve) => (timer = setTimeout(resolve, timeoutMs))),
+    ])
+    clearTimeout(timer)
+    if (this.#leaving !== undefined && this.#host?.status?.voter === true)
+      this.#parent.warn(
+        'this instance ends before it could hand over its vote. The others treat that as a crash',
+      )
   }
 
   #post(message: FromThread): void {
@@ -130,7 +164,8 @@ export class ThreadSide {
     if (this.#isEnding) return
     this.#isEnding = true
     // Asks the Views to end their sessions, unless `FLAG_GONE` has already told them that the replica failed.
-    if (Atomics.load(this.#flags, FLAG_GONE) === 0) await this.#attached.close(timeoutMs)
+    if (Atomics.load(this.#flags, FLAG_GONE) === 0)
+      await Promise.all([this.#attached.close(timeoutMs), this.#awaitLeaving(timeoutMs)])
     // The flag is set first, so that `session.alive` is false before another process can take the slot.
     Atomics.store(this.#flags, FLAG_GONE, 1)
     const opened = await this.#opening.catch(() => undefined)

@@ -8,7 +8,7 @@
 import { Worker } from 'node:worker_threads'
 import type { WorkerOptions } from 'node:worker_threads'
 import zlib from 'node:zlib'
-import { codeOf } from '../../core/base/kind.js'
+import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { heapFlagsEnv } from '../memory/heap-room.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
@@ -41,6 +41,10 @@ export interface ThreadEvents {
   vacant?(): void
   /** Only for the replica of an adopted slot: called with the voters in its log, including undecided changes. */
   voters?(voterIds: readonly number[]): void
+  /** Default: a `VivariumWarning` in this thread. */
+  readonly warn?: ((text: string) => void) | undefined
+  /** Only for an instance: asks the option `discover` for its addresses. */
+  readonly lookUp?: (() => Promise<readonly string[]>) | undefined
 }
 
 export class ReplicaThread extends ViewChannel {
@@ -53,7 +57,10 @@ export class ReplicaThread extends ViewChannel {
   readonly #events: ThreadEvents
   /** False for the replica of an adopted slot. */
   readonly #hasViews: boolean
+  readonly #isInstance: boolean
   #endLifeSign: (() => void) | undefined
+  #left: Promise<void> | undefined
+  #onLeft: (() => void) | undefined
   #isClosing = false
   #settle: ((error: ZooKeeperError | undefined) => void) | undefined
 
@@ -61,6 +68,7 @@ export class ReplicaThread extends ViewChannel {
     super()
     this.#events = events
     this.dir = options.dir
+    this.#isInstance = options.ensemble.kind === 'instance'
     this.#hasViews = options.hosted === undefined
     this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
     const { NODE_OPTIONS: _, ...env } = process.env
@@ -123,6 +131,16 @@ export class ReplicaThread extends ViewChannel {
     return this.ended
   }
 
+  override leave(): Promise<void> | undefined {
+    if (!this.#isInstance) return undefined
+    this.#left ??= new Promise((resolve) => {
+      this.#onLeft = resolve
+      void this.ended.then(resolve)
+      this.#post({ kind: 'leave' })
+    })
+    return this.#left
+  }
+
   #post(message: ToThread): void {
     this.port.postMessage(message)
   }
@@ -135,7 +153,18 @@ export class ReplicaThread extends ViewChannel {
     if (message.kind === 'ready') return this.#onReady(message.id)
     if (message.kind === 'vacant') return this.#events.vacant?.()
     if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
+    if (message.kind === 'warn') return (this.#events.warn ?? emitWarning)(message.text)
+    if (message.kind === 'lookUp') return this.#lookUp(message.number)
+    if (message.kind === 'left') return this.#onLeft?.()
     this.#fail(message.code, message.reason)
+  }
+
+  #lookUp(number: number): void {
+    this.#events.lookUp?.().then(
+      (addresses) => this.#post({ kind: 'listed', number, addresses }),
+      (error: unknown) =>
+        this.#post({ kind: 'listed', number, addresses: [], failure: reasonOf(error) }),
+    )
   }
 
   #onReady(id: number): void {
@@ -173,6 +202,10 @@ export class ReplicaThread extends ViewChannel {
     // `wait` returns at once if the flag is already set.
     Atomics.wait(this.gone, FLAG_RELEASED, 0, Math.max(0, end - performance.now()))
   }
+}
+
+function emitWarning(text: string): void {
+  process.emitWarning(text, { type: 'VivariumWarning' })
 }
 
 /** @throws ZooKeeperError INSTALLATION if Node's permission model forbids threads. */
@@ -232,7 +265,7 @@ export function checkPlatform(
   if (!hasChecksums) {
     throw refusal(`a replica needs Node 20.19, 22.2 or later, and this is ${process.version}`)
   }
-  if (platform === 'win32' && ensemble.kind !== 'listed') {
+  if (platform === 'win32' && ensemble.kind === 'shared') {
     const reason = 'processes share a directory through Unix sockets in it'
     throw refusal(`Windows is not supported: ${reason}. Use WSL, or a container`)
   }

@@ -27,6 +27,11 @@ export abstract class ViewChannel {
   /** Ends the connection. Idempotent. */
   abstract close(timeoutMs: number): Promise<void>
 
+  /** Hands over the vote of an instance. `undefined` if this channel does not end an instance's replica. */
+  leave(): Promise<void> | undefined {
+    return undefined
+  }
+
   /** @param batch The encoded outputs of the View. The caller must not use the buffer again. */
   send(batch: ArrayBuffer): void {
     postBatch(this.port, batch)

@@ -99,6 +99,8 @@ function checkSide(options: object, needsPair: boolean): CheckedSide {
 }
 
 export class Credentials {
+  /** If set, the other side must show a certificate for this name instead of the host that was dialled. */
+  readonly commonHost: string | undefined
   readonly #tls: CheckedSide
   #prepared: Prepared
   /** Identifies the versions of the files in use (`stampOf`). */
@@ -108,7 +110,8 @@ export class Credentials {
   #checkedAtMs: number = performance.now()
 
   /** @throws Error if a file cannot be used. */
-  constructor(tls: CheckedSide) {
+  constructor(tls: CheckedSide, commonHost?: string) {
+    this.commonHost = commonHost
     this.#tls = tls
     this.#stamp = stampOf(tls)
     this.#prepared = prepared(load(tls))

@@ -18,15 +18,7 @@ export function encrypt(
   credentials: Credentials,
   events: EncryptEvents,
 ): void {
-  const servername = isIP(host) === 0 ? host : undefined
-  const secured = connect({
-    ...credentials.context,
-    socket,
-    host,
-    ...(servername === undefined ? {} : { servername }),
-    rejectUnauthorized: true,
-    checkServerIdentity: checkName,
-  })
+  const secured = secure(socket, host, credentials)
   secured.once('secureConnect', () => events.opened(secured))
   secured.on('error', (error) => {
     const objection = objectionIn(error)
@@ -39,4 +31,17 @@ export function encrypt(
     socket.destroy()
   })
   secured.once('end', () => socket.destroy())
+}
+
+/** Begins the handshake. It fails unless the other side shows a certificate for `host`. */
+export function secure(socket: Socket, host: string, credentials: Credentials): TLSSocket {
+  const name = credentials.commonHost ?? host
+  return connect({
+    ...credentials.context,
+    socket,
+    host: name,
+    ...(isIP(name) === 0 ? { servername: name } : {}),
+    rejectUnauthorized: true,
+    checkServerIdentity: checkName,
+  })
 }

@@ -29,6 +29,8 @@ export interface GuestOptions {
    * required, and is empty otherwise.
    */
   readonly provedHosts: ReadonlySet<string>
+  /** True if TLS is required, and all members show certificates for one name. */
+  readonly isNameProved: boolean
 }
 
 export class Guests {
@@ -119,8 +121,8 @@ export class Guests {
    * file mode (socket-file.ts).
    */
   #isSafe(address: Address): boolean {
-    const { listen, insecure, provedHosts } = this.#options
-    if (this.#context.secret.length > 0 || insecure) return true
+    const { listen, insecure, provedHosts, isNameProved } = this.#options
+    if (this.#context.secret.length > 0 || insecure || isNameProved) return true
     if (address.kind === 'tcp' && provedHosts.has(address.host)) return true
     return listen.kind === 'unix' && address.kind === 'unix'
   }

@@ -227,6 +227,7 @@ function decodeMember(text: string, oldest: number): Member {
     process: raw['process'] === undefined ? undefined : decodeProcess(raw['process']),
     address: raw['address'] === undefined ? undefined : decodeAddress(raw['address']),
     ...(raw['adopter'] === undefined ? {} : { adopter: integerOf(raw, 'adopter', 1) }),
+    ...(raw['service'] === undefined ? {} : { service: serviceOf(raw['service']) }),
     ...(raw['voterAddresses'] === undefined
       ? {}
       : { voterAddresses: decodeVoters(raw['voterAddresses']) }),
@@ -247,6 +248,11 @@ function decodeAddress(value: unknown): string {
   }
   readAddress(value)
   return value
+}
+
+function serviceOf(value: unknown): string {
+  if (typeof value === 'string' && value.length <= ADDRESS_UNITS_MAX) return value
+  throw malformed("'service' in the peer's HELLO must be a string of at most 300 characters")
 }
 
 function decodeProcess(value: unknown): ProcessIdentity {

@@ -12,6 +12,7 @@ import type { Address } from './address.js'
 import { HANDSHAKE_FRAME_BYTES_MAX, HandshakeError, type Hello } from './handshake.js'
 import { PARTS_VERSION, PartReader, type PartEvents } from './parts.js'
 import type { Refusal } from './transport.js'
+import { finish } from '../tls/finish.js'
 
 /** The shortest interval between two `heard` events, which report that the peer is still sending. */
 const HEARD_EVERY_MS = 250
@@ -93,7 +94,7 @@ export class Inbound {
   /**
    * @throws HandshakeError if the socket is encrypted and its certificate is not that of a member at these addresses.
    */
-  checkCertificate(replicaId: number, addresses: readonly Address[]): void {
+  checkCertificate(peer: number | string, addresses: readonly Address[]): void {
     const socket = this.#socket
     if (!(socket instanceof TLSSocket)) return
     const objections = addresses.map((address) => {
@@ -104,7 +105,16 @@ export class Inbound {
     const [objection] = objections
     if (objection === undefined || objections.includes(undefined)) return
     this.#explanation = objection
-    throw new HandshakeError('BAD_CERTIFICATE', `peer ${replicaId} was refused: ${objection}`)
+    throw new HandshakeError('BAD_CERTIFICATE', `peer ${peer} was refused: ${objection}`)
+  }
+
+  /** Sends the answer to a probe, and ends the socket without an event. */
+  answer(bytes: Uint8Array): void {
+    this.#isClosed = true
+    clearTimeout(this.#timer)
+    this.#reader.stop()
+    this.#socket.write(bytes)
+    finish(this.#socket)
   }
 
   /** Ends the socket because of invalid input. */

@@ -15,7 +15,7 @@ import { assert } from '../../core/base/assert.js'
 import { commonProtocol } from '../../core/protocol/member.js'
 import type { Member } from '../../core/protocol/member.js'
 import type { Credentials } from '../tls/credentials.js'
-import type { Address } from './address.js'
+import { formatAddress, type Address } from './address.js'
 import { encodeAnswer, encodeWelcome, isSame, prove, type Answer, type Hello } from './handshake.js'
 import type { Inbound } from './inbound.js'
 import { Outbound } from './outbound.js'
@@ -64,6 +64,7 @@ export interface GuestEvents {
 }
 
 interface Attempt {
+  readonly address: Address
   readonly outbound: Outbound
   /** The identity of this replica in the HELLO that it has sent. */
   readonly member: Member
@@ -124,7 +125,16 @@ export class Pairing {
   list(addresses: readonly Address[]): void {
     this.#addresses = addresses
     this.#guest = undefined
-    if (this.#link === undefined) this.#scheduleDial(0)
+    if (this.#link !== undefined) return
+    // An attempt at an address whose machine is gone would block the new address until its timeout.
+    const dialled = this.#attempt?.address
+    if (
+      dialled &&
+      !addresses.some((each) => formatAddress(each) === formatAddress(dialled)) &&
+      this.#attempt?.outbound.wasOpened === false
+    )
+      this.#endAttempt()
+    this.#scheduleDial(0)
   }
 
   /** The peer is a guest from now on: it is not dialled again once its link has ended. */
@@ -288,7 +298,7 @@ export class Pairing {
       () => this.#failAttempt('the peer does not answer'),
       context.handshakeTimeoutMs,
     )
-    this.#attempt = { outbound, member, timer, partner: undefined }
+    this.#attempt = { address, outbound, member, timer, partner: undefined }
     context.onSocket(outbound)
   }
 

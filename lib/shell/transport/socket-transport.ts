@@ -11,12 +11,13 @@ import { Acceptor } from '../tls/acceptor.js'
 import { Credentials, type CheckedTls } from '../tls/credentials.js'
 import { addressIn, isLoopback, parseAddress, type Address } from './address.js'
 import { Guests } from './guests.js'
-import { HandshakeError, decodeHandshake, isSealed, type Hello } from './handshake.js'
+import { HandshakeError, decodeHandshake, isSealed, readAddress, type Hello } from './handshake.js'
 import { Inbound, type InboundEvents } from './inbound.js'
 import { listen, type Listener } from './ipc.js'
 import { Pairing, type PairingContext } from './pairing.js'
 import { TransportError, realPathsIn } from './transport-error.js'
 import type { Refusal, Transport, TransportEvents } from './transport.js'
+import { isQuestion, probe, readQuestion, type ProbeResult } from './probe.js'
 
 const log = createDebug('vivarium:transport')
 
@@ -42,6 +43,8 @@ export interface SocketTransportOptions {
   readonly otherSecrets?: readonly Uint8Array[] | undefined
   /** Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`. */
   readonly tls?: CheckedTls | undefined
+  /** If set, all members show certificates for this name instead of their own hosts. */
+  readonly commonHost?: string | undefined
   /** Even without a secret or TLS, allows a TCP listener that other machines can reach, and `guests` over TCP. */
   readonly insecure?: boolean | undefined
   /**
@@ -77,6 +80,7 @@ export class SocketTransport implements Transport {
   #context: PairingContext | undefined
   /** The accepted sockets that are still in their handshake, oldest first. A socket is removed when its link is up. */
   readonly #unproven = new Set<Inbound>()
+  readonly #probes = new Set<Socket>()
   /** All sockets that are not closed yet. */
   readonly #sockets = new Set<Socket>()
   #events: TransportEvents | undefined
@@ -97,7 +101,7 @@ export class SocketTransport implements Transport {
     const peers = [...options.peers].filter(([id]) => id !== this.#ownId)
     this.#peers = new Map(peers.map(([id, address]) => [id, parseAddress(address)]))
     checkSecurity(this.#address, options)
-    this.#credentials = options.tls && new Credentials(options.tls)
+    this.#credentials = options.tls && new Credentials(options.tls, options.commonHost)
     assert(
       this.#frameBytesMax + 4 <= this.#queueBytesMax,
       'the largest frame must fit in the send queue',
@@ -140,6 +144,32 @@ export class SocketTransport implements Transport {
     }
   }
 
+  /** Tries each form of the secret, and with `allowPlain` also plain TCP, while the other side hangs up. */
+  async probe(text: string): Promise<ProbeResult> {
+    const { address = '', incarnationKey } = this.#options.identity()
+    const onSocket = (socket: Socket): void => {
+      this.#track(socket)
+      this.#probes.add(socket)
+      socket.once('close', () => this.#probes.delete(socket))
+    }
+    const own = this.#credentials
+    let last: ProbeResult = { failure: 'this replica closes' }
+    for (const credentials of own?.allowPlain === true ? [own, undefined] : [own]) {
+      for (const secret of this.#secrets) {
+        if (this.#closing !== undefined) return last
+        const result = await probe(text, {
+          asker: { address, incarnationKey },
+          secret,
+          credentials,
+          onSocket,
+        })
+        if (result.isUnanswered !== true) return result
+        last = result
+      }
+    }
+    return last
+  }
+
   get refusals(): number {
     return this.#refusals
   }
@@ -156,8 +186,9 @@ export class SocketTransport implements Transport {
     const { group, guests, insecure = false } = this.#options
     this.#proveHosts([])
     const provedHosts = this.#provedHosts
+    const isNameProved = isEncrypted(this.#options) && this.#options.commonHost !== undefined
     this.#guests = new Guests(
-      { addressOf: guests, listen: this.#address, insecure, provedHosts },
+      { addressOf: guests, listen: this.#address, insecure, provedHosts, isNameProved },
       context,
     )
     if (this.#credentials !== undefined && this.#address.kind === 'tcp') {
@@ -187,6 +218,7 @@ export class SocketTransport implements Transport {
     await Promise.resolve()
     for (const pairing of this.#pairings.values()) pairing.close('this replica closes')
     this.#guests?.close('this replica closes')
+    for (const socket of this.#probes) socket.destroy()
     // Unfinished handshakes end before the next `await`, because a HELLO during that wait could add another guest.
     for (const inbound of this.#unproven) inbound.hangUp()
     const listener = await this.#listening?.catch(() => undefined)
@@ -260,6 +292,7 @@ export class SocketTransport implements Transport {
   }
 
   #onHandshake(inbound: Inbound, frame: Uint8Array): void {
+    if (inbound.hello === undefined && isQuestion(frame)) return this.#onProbe(inbound, frame)
     const message = decodeHandshake(frame, this.#options.identity())
     if (message.kind === 'hello') return this.#onHello(inbound, message)
     const { hello } = inbound
@@ -280,6 +313,21 @@ export class SocketTransport implements Transport {
     }
   }
 
+  #onProbe(inbound: Inbound, frame: Uint8Array): void {
+    const { asker, answer } = readQuestion(frame, this.#secrets)
+    inbound.checkCertificate(asker.address, this.#certified([readAddress(asker.address)]))
+    const card = this.#events?.probed?.(asker)
+    this.#unproven.delete(inbound)
+    if (card === undefined) inbound.hangUp()
+    else inbound.answer(answer(card))
+  }
+
+  /** Returns the addresses for which a member at `addresses` must show a certificate. */
+  #certified(addresses: readonly Address[]): readonly Address[] {
+    const { commonHost: host } = this.#options
+    return host === undefined ? addresses : [{ kind: 'tcp', host, port: 0 }]
+  }
+
   #onHello(inbound: Inbound, hello: Hello): void {
     if (inbound.hello !== undefined)
       throw new HandshakeError('BAD_HANDSHAKE', 'the peer sent a second HELLO on one socket')
@@ -290,7 +338,7 @@ export class SocketTransport implements Transport {
       throw new HandshakeError('UNKNOWN_PEER', detail)
     }
     const check = (addresses: readonly Address[]): void =>
-      inbound.checkCertificate(member.replicaId, addresses)
+      inbound.checkCertificate(member.replicaId, this.#certified(addresses))
     const known = this.#pairingOf(member)
     if (known !== undefined) check(known.addresses)
     const pairing = known ?? this.#guests?.admit(member, check)
@@ -330,6 +378,10 @@ export class SocketTransport implements Transport {
 
   get #secret(): Uint8Array {
     return this.#options.secret ?? new Uint8Array(0)
+  }
+
+  get #secrets(): readonly Uint8Array[] {
+    return [this.#secret, ...(this.#options.otherSecrets ?? [])]
   }
 
   get #frameBytesMax(): number {

@@ -7,6 +7,9 @@
  */
 import type { Member } from '../../core/protocol/member.js'
 import type { TlsRefusal } from '../tls/acceptor.js'
+import type { Card } from '../../core/protocol/card.js'
+import type { Asker } from '../wire/card.js'
+import type { ProbeResult } from './probe.js'
 
 /**
  * A link has four lanes (send queues). A frame may overtake frames of higher-numbered lanes, but never any other
@@ -72,6 +75,8 @@ export interface TransportEvents {
   down(link: Link, reason: string): void
   /** A connection was refused, or ended because of invalid input. `detail` is for the log and contains no secret. */
   refused(refusal: Refusal, detail: string): void
+  /** An instance asks for this replica's card. Without a card it gets no answer. */
+  probed?(asker: Asker): Card | undefined
 }
 
 export interface Transport {
@@ -86,6 +91,8 @@ export interface Transport {
    * are not in `peers` stay up, but these members become guests: they are dialled only if they dial first.
    */
   setPeers(peers: ReadonlyMap<number, readonly string[]>): void
+  /** Asks an instance for its card. Never rejects. */
+  probe?(address: string): Promise<ProbeResult>
   /** How many connections were refused or ended for invalid input (the count of `refused` events). */
   readonly refusals: number
   /**

@@ -1,0 +1,59 @@
+/** Asks the option `discover` for the addresses of the instances. */
+import type { LookupAddress } from 'node:dns'
+import { isIP } from 'node:net'
+import { lookUp } from '../../shell/dns/lookups.js'
+import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import { placesIn } from './discover-options.js'
+import type { CheckedDiscover, Place } from './discover-options.js'
+
+/** A function that never answers must not end the search. */
+const TIMEOUT_MS = 10_000
+
+/**
+ * A name that cannot be resolved stays in the list, where it counts as an instance that does
+ * not answer.
+ *
+ * @throws Error if the function fails or returns no list of addresses, or if no name can be resolved.
+ */
+export async function listAddresses({ source }: Pick<CheckedDiscover, 'source'>): Promise<Place[]> {
+  const places = typeof source === 'function' ? placesIn(await inTime(source), true) : source
+  const results = await Promise.allSettled(places.map(resolved))
+  const [first] = results
+  if (first?.status === 'rejected' && results.every(({ status }) => status === 'rejected'))
+    throw first.reason
+  return results.flatMap((result, index) =>
+    result.status === 'fulfilled' ? result.value : (places[index] ?? []),
+  )
+}
+
+async function inTime(source: () => unknown): Promise<unknown> {
+  let timer: ReturnType<typeof setTimeout> | undefined
+  const late = new Promise((_, reject) => {
+    timer = setTimeout(
+      () => reject(new Error(`the function has not answered within ${TIMEOUT_MS} ms`)),
+      TIMEOUT_MS,
+    )
+    timer.unref()
+  })
+  try {
+    return await Promise.race([source(), late])
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+/** A name with both kinds of addresses gives only those of IPv4, so that each instance is listed once. */
+function resolved(place: Place): Promise<Place[]> {
+  if (isIP(place.host) !== 0) return Promise.resolve([place])
+  return new Promise((resolve, reject) => {
+    const done = (error: Error | null, found: string | LookupAddress[]): void => {
+      if (error !== null) return reject(error)
+      const all = found as LookupAddress[]
+      const chosen = all.some(({ family }) => family === 4)
+        ? all.filter(({ family }) => family === 4)
+        : all
+      resolve(chosen.map(({ address }) => ({ host: address, port: place.port })))
+    }
+    lookUp(place.host, { all: true }, { done, isWaiting: () => true })
+  })
+}

@@ -1,0 +1,149 @@
+/** Checks the options of `join` that make the process an instance. */
+import { isIP } from 'node:net'
+import { VOTERS_MAX } from '../../core/protocol/voter-list.js'
+import type { InstanceEnsemble } from '../../shell/directory/slots.js'
+import { badArguments, checkInteger, describe } from '../api/arguments.js'
+
+export type Discover =
+  | string
+  | readonly string[]
+  | (() => readonly string[] | Promise<readonly string[]>)
+
+export interface Place {
+  readonly host: string
+  readonly port: number
+}
+
+/** An instance whose own address may still be unknown. */
+export interface CheckedDiscover extends Omit<InstanceEnsemble, 'listen' | 'address' | 'kind'> {
+  readonly kind: 'discover'
+  readonly source: readonly Place[] | (() => unknown)
+  /** The host is empty for all addresses of the machine. */
+  readonly listen: Place
+  readonly advertise: Place | undefined
+}
+
+export const DISCOVER_OPTIONS = ['advertise', 'name', 'zone', 'founders'] as const
+
+type Given = Readonly<
+  Partial<
+    Record<
+      | (typeof DISCOVER_OPTIONS)[number]
+      | 'discover'
+      | 'listen'
+      | 'size'
+      | 'id'
+      | 'peers'
+      | 'observer',
+      unknown
+    >
+  >
+>
+
+const SIZE_DEFAULT = 3
+const NAME_UNITS_MAX = 253
+const ZONE_UNITS_MAX = 100
+const PLACE = /^(?:tcp:\/\/)?(?:\[([\da-f:.]+)\]|([\w.-]+))(?::(\d{1,5}))?$/
+const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::'])
+
+/** @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid. The message names the option. */
+export function checkDiscover(given: Given): CheckedDiscover {
+  for (const name of ['id', 'peers', 'observer'] as const) {
+    if (given[name] !== undefined && given[name] !== false)
+      throw badArguments(
+        `option '${name}' does not go with 'discover': instances choose their ids and voters`,
+      )
+  }
+  const source =
+    typeof given.discover === 'function'
+      ? (given.discover as () => unknown)
+      : placesIn(given.discover)
+  const places = typeof source === 'function' ? [] : source
+  const [port, ...otherPorts] = new Set(places.map((place) => place.port))
+  const [host = '', ...otherHosts] = new Set(places.map((place) => place.host))
+  const commonHost = otherHosts.length === 0 && host !== '' && isIP(host) === 0 ? host : undefined
+  const size = checkInteger('size', given.size ?? SIZE_DEFAULT, VOTERS_MAX - 1)
+  return {
+    kind: 'discover',
+    source,
+    ...ownPlacesOf(given, otherPorts.length === 0 ? port : undefined),
+    service: textOf('name', given.name ?? commonHost?.replace(/\.$/, '') ?? '', NAME_UNITS_MAX),
+    zone: textOf('zone', given.zone ?? '', ZONE_UNITS_MAX),
+    size,
+    founders: given.founders === 0 ? 0 : checkInteger('founders', given.founders ?? size, size),
+    commonHost,
+  }
+}
+
+function ownPlacesOf(
+  given: Given,
+  common: number | undefined,
+): Pick<CheckedDiscover, 'listen' | 'advertise'> {
+  const portIn = (value: unknown): number | undefined => partsOf(value)?.port
+  const port = portIn(given.listen) ?? portIn(given.advertise) ?? common
+  const listen =
+    given.listen === undefined ? { host: '', port } : placeOf('listen', given.listen, port)
+  const advertise =
+    given.advertise === undefined ? undefined : reachable('advertise', given.advertise, port)
+  if (listen.port === undefined)
+    throw badArguments(
+      "option 'listen' must name the port of this instance, because 'discover' has no single port",
+    )
+  return { listen: { host: listen.host, port: listen.port }, advertise }
+}
+
+/** Reads a list of addresses, or a text in which commas or blanks separate them. */
+export function placesIn(value: unknown, mayBeEmpty: boolean = false): Place[] {
+  const items: unknown = typeof value === 'string' ? value.split(/[\s,]+/).filter(Boolean) : value
+  if (Array.isArray(items) && (mayBeEmpty || items.length > 0))
+    return items.map((item) => reachable('discover', item, undefined))
+  throw badArguments(
+    `option 'discover' must be 'host:port', a list of such addresses, or a function that returns a list, not ${describe(value)}`,
+  )
+}
+
+export function isWildcard(host: string): boolean {
+  return host === '' || WILDCARDS.has(host)
+}
+
+export function textOfPlace({ host, port }: Place): string {
+  return `tcp://${host.includes(':') ? `[${host}]` : host}:${port}`
+}
+
+function reachable(name: string, value: unknown, port: number | undefined): Place {
+  const place = placeOf(name, value, port)
+  if (!isWildcard(place.host)) return place
+  throw badArguments(
+    `option '${name}' must have an address that other instances can reach, not ${describe(value)}`,
+  )
+}
+
+function placeOf(name: string, value: unknown, fallback: number | undefined): Place {
+  const { host = '', port = fallback } = partsOf(value) ?? {}
+  const isHost =
+    isIP(host) !== 0 || (/^[^:]*[a-z][^:]*$/.test(host) && host.length <= NAME_UNITS_MAX)
+  if (isHost && port !== undefined && port >= 1 && port <= 65_535) return { host, port }
+  throw badArguments(
+    `option '${name}' must have an address such as 'shop.internal:2888', not ${describe(value)}`,
+  )
+}
+
+function partsOf(value: unknown): { host: string; port: number | undefined } | undefined {
+  if (typeof value !== 'string') return undefined
+  const text = value.trim().toLowerCase()
+  // A platform gives the address of an instance without brackets.
+  if (isIP(text) === 6) return { host: text, port: undefined }
+  const [, bracketed, plain, digits] = PLACE.exec(text) ?? []
+  const host = bracketed ?? plain
+  return host === undefined
+    ? undefined
+    : { host, port: digits === undefined ? undefined : Number(digits) }
+}
+
+function textOf(name: string, value: unknown, unitsMax: number): string {
+  if (typeof value === 'string' && value.length <= unitsMax && !/\p{Cc}/u.test(value.trim()))
+    return value.trim().toLowerCase()
+  throw badArguments(
+    `option '${name}' must be a text of at most ${unitsMax} characters, not ${describe(value)}`,
+  )
+}

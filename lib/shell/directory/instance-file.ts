@@ -1,0 +1,90 @@
+/** The file `instance.json`, which has the ids of an instance. The first process of the directory creates it. */
+import { randomInt } from 'node:crypto'
+import { existsSync, linkSync, readFileSync, readdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { codeOf } from '../../core/base/kind.js'
+import { INSTANCE_ID_MIN } from '../../core/protocol/card.js'
+import { syncDirectory } from '../storage/database-file.js'
+import { StorageError } from '../storage/storage-error.js'
+import { isInhabited, isShared, sizeOf, unshare, writeJson } from './ensemble-file.js'
+
+const FILE = 'instance.json'
+const VERSION = 1
+const BLOCK_IDS = 256
+
+export interface InstanceIds {
+  /** The id of the main slot: the first of the block, or 1 if the data comes from the only voter of a shared directory. */
+  readonly id: number
+  /** The first of the 256 ids of this directory. */
+  readonly block: number
+}
+
+export function isInstance(dir: string): boolean {
+  return existsSync(join(dir, FILE))
+}
+
+/**
+ * Returns the ids of the directory, and draws them if it has none.
+ *
+ * @throws StorageError FOREIGN_REPLICA if the directory has the data of several voters, or is still shared.
+ * @throws StorageError DAMAGED or NEWER_FORMAT if the file cannot be read.
+ */
+export function instanceIdsOf(dir: string): InstanceIds {
+  const path = join(dir, FILE)
+  if (!isInstance(dir)) create(dir, path)
+  const ids = read(path)
+  if (isShared(dir)) unshare(dir)
+  return ids
+}
+
+function create(dir: string, path: string): void {
+  try {
+    writeJson(path, { version: VERSION, ...firstIdsOf(dir) }, linkSync)
+    syncDirectory(path)
+  } catch (error) {
+    // Another process of the directory was faster, and may have opened its database since.
+    if (codeOf(error) !== 'EEXIST' && !isInstance(dir)) throw error
+  }
+}
+
+function firstIdsOf(dir: string): InstanceIds {
+  const ids = readdirSync(dir)
+    .flatMap((name) => /^(\d+)\.db$/.exec(name)?.[1] ?? [])
+    .map(Number)
+  const own = ids.find((id) => id >= INSTANCE_ID_MIN)
+  // If only the file is lost, the names of the databases tell the block.
+  const number = own === undefined ? randomInt(INSTANCE_ID_MIN, 2 ** 32) : own
+  const block = number - (number % BLOCK_IDS)
+  if (ids.every((id) => id >= INSTANCE_ID_MIN)) return { id: block, block }
+  if (sizeOf(dir) === 1 && ids.includes(1) && !isInhabited(dir)) return { id: 1, block }
+  throw new StorageError(
+    'FOREIGN_REPLICA',
+    `${dir} has the data of another kind of ensemble. With the option \`discover\`, a directory must be empty, or be an unused one of size 1. ` +
+      'To take the data along, make a backup, and restore it with `--size 1` into a new directory',
+  )
+}
+
+function read(path: string): InstanceIds {
+  const text = readFileSync(path, 'utf8')
+  const { version, id, block } = fieldsIn(text)
+  if (typeof version === 'number' && version > VERSION) {
+    const message = `${path} has format ${version}, but this version of Vivarium reads only format ${VERSION}: upgrade Vivarium`
+    throw new StorageError('NEWER_FORMAT', message)
+  }
+  const isBlock =
+    typeof block === 'number' &&
+    block >= INSTANCE_ID_MIN &&
+    block < 2 ** 32 &&
+    block % BLOCK_IDS === 0
+  if (version === VERSION && isBlock && (id === 1 || id === block)) return { id, block }
+  const message = `${path} is damaged: expected the ids of the instance as JSON, found: ${text.slice(0, 100)}`
+  throw new StorageError('DAMAGED', message)
+}
+
+function fieldsIn(text: string): Record<string, unknown> {
+  try {
+    return { ...(JSON.parse(text.replace(/^\ufeff/, '')) as object) }
+  } catch {
+    return {}
+  }
+}

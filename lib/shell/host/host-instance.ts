@@ -1,0 +1,80 @@
+/** Executes the effects that only an instance has, and turns their results into inputs. */
+import { reasonOf } from '../../core/base/kind.js'
+import type { InstanceEffect, InstanceInput } from '../../core/replica/instance/events.js'
+import type { Transport } from '../transport/transport.js'
+import type { HostOptions } from './host-options.js'
+
+export class HostInstance {
+  readonly #options: Pick<HostOptions, 'lookUp' | 'warn'>
+  readonly #transport: Transport
+  readonly #enqueue: (input: InstanceInput) => void
+  /** The calls of `revive` without an answer, oldest first. */
+  readonly #revivals: ((refusal: string | undefined) => void)[] = []
+  #left: Promise<void> | undefined
+  #onLeft: (() => void) | undefined
+  #isOver = false
+
+  constructor(
+    options: Pick<HostOptions, 'lookUp' | 'warn'>,
+    transport: Transport,
+    enqueue: (input: InstanceInput) => void,
+  ) {
+    this.#options = options
+    this.#transport = transport
+    this.#enqueue = enqueue
+  }
+
+  /** Resolves when vote and leadership are handed over, nobody can take them, or the replica has ended. */
+  leave(): Promise<void> {
+    if (this.#isOver) return Promise.resolve()
+    this.#left ??= new Promise((resolve) => {
+      this.#onLeft = resolve
+      this.#enqueue({ kind: 'leave' })
+    })
+    return this.#left
+  }
+
+  /** Resolves with the reason of a refusal, or with `undefined` when this replica is the only voter. */
+  revive(): Promise<string | undefined> {
+    if (this.#isOver) return Promise.resolve('it has ended')
+    if (this.#revivals.length > 0) return Promise.resolve('it is being revived already')
+    this.#enqueue({ kind: 'revive' })
+    return new Promise((resolve) => this.#revivals.push(resolve))
+  }
+
+  close(): void {
+    this.#isOver = true
+    this.#onLeft?.()
+    for (const resolve of this.#revivals.splice(0)) resolve('it has ended')
+  }
+
+  execute(effect: InstanceEffect): void {
+    switch (effect.kind) {
+      case 'lookUp':
+        return void this.#options.lookUp?.().then(
+          (addresses) => this.#enqueue({ kind: 'listed', addresses }),
+          (error: unknown) =>
+            this.#enqueue({ kind: 'listed', addresses: [], failure: reasonOf(error) }),
+        )
+      case 'probe':
+        return void this.#transport.probe?.(effect.address).then((result) => {
+          return this.#enqueue({
+            kind: 'card',
+            address: effect.address,
+            card: undefined,
+            ...result,
+          })
+        })
+      case 'dial':
+        return this.#transport.setPeers(
+          new Map(Array.from(effect.peers, ([id, address]) => [id, [address]])),
+        )
+      case 'warn':
+        return this.#options.warn?.(effect.text)
+      case 'left':
+        return this.#onLeft?.()
+      case 'revived':
+        return this.#revivals.shift()?.(effect.refusal)
+    }
+  }
+}

@@ -1,0 +1,149 @@
+/**
+ * Asks an instance for its card, on the port of its links. A probe is one question and one answer on a socket of its own:
+ *
+ *   QUESTION  a nonce, and the asker's address and incarnation key as JSON
+ *   CARD      the card as JSON
+ *
+ * Both end with an HMAC of the secret, which for the card also covers the nonce. So a recorded card proves nothing later,
+ * and a recorded question only makes the instance probe its original sender once.
+ */
+import { createHmac, randomBytes } from 'node:crypto'
+import { connect } from 'node:net'
+import type { Socket } from 'node:net'
+import { reasonOf } from '../../core/base/kind.js'
+import type { Card } from '../../core/protocol/card.js'
+import { lookUp } from '../dns/lookups.js'
+import type { Credentials } from '../tls/credentials.js'
+import { secure } from '../tls/encrypt.js'
+import { objectionIn, printable } from '../tls/objections.js'
+import { decodeAsker, decodeCard } from '../wire/card.js'
+import type { Asker } from '../wire/card.js'
+import { FRAME_HEADER_BYTES, FrameReader, writeFrameHeader } from '../wire/frame.js'
+import { addressIn } from './address.js'
+import { HandshakeError, NONCE_BYTES, isSame } from './handshake.js'
+
+const QUESTION = Buffer.from('vivariumP', 'latin1')
+const SEAL_BYTES = 32
+const CARD_BYTES_MAX = 16 * 1024
+const TIMEOUT_MS = 2000
+
+export type ProbeResult = { readonly card: Card } | { readonly failure: string }
+
+export interface ProbeOptions {
+  readonly asker: Asker
+  /** Empty if there is none. */
+  readonly secret: Uint8Array
+  readonly credentials: Credentials | undefined
+  /** Called with the socket, which the caller may destroy. */
+  readonly onSocket: (socket: Socket) => void
+}
+
+export function isQuestion(frame: Uint8Array): boolean {
+  return QUESTION.equals(frame.subarray(0, QUESTION.length))
+}
+
+/**
+ * Reads a question.
+ *
+ * @param secrets  The forms of the secret. The answer is sealed with the one that the asker has used.
+ * @throws HandshakeError if the question is invalid, or sealed with another secret.
+ */
+export function readQuestion(
+  frame: Uint8Array,
+  secrets: readonly Uint8Array[],
+): { readonly asker: Asker; readonly answer: (card: Card) => Uint8Array } {
+  const nonce = Buffer.from(frame.subarray(QUESTION.length, QUESTION.length + NONCE_BYTES))
+  const secret = secrets.find((form) => isSealed(frame, form, 'question'))
+  if (secret === undefined)
+    throw new HandshakeError('BAD_PROOF', 'a probe came with another secret')
+  try {
+    const asker = decodeAsker(frame.subarray(QUESTION.length + NONCE_BYTES, -SEAL_BYTES))
+    const purpose = `card ${nonce.toString('hex')}`
+    return { asker, answer: (card) => framed(Buffer.from(JSON.stringify(card)), secret, purpose) }
+  } catch (error) {
+    throw new HandshakeError('BAD_HANDSHAKE', `a probe is invalid: ${reasonOf(error)}`)
+  }
+}
+
+/** Never rejects. `isUnanswered` is true if the other side took the question and hung up, as it does for another secret. */
+export function probe(
+  text: string,
+  options: ProbeOptions,
+): Promise<ProbeResult & { readonly isUnanswered?: boolean }> {
+  const address = addressIn(text)
+  if (address?.kind !== 'tcp') return Promise.resolve({ failure: 'it is no address of TCP' })
+  const { asker, secret, credentials } = options
+  const nonce = randomBytes(NONCE_BYTES)
+  const socket: Socket = connect({
+    host: address.host,
+    port: address.port,
+    lookup: (host, given, done) =>
+      lookUp(host, given, { done, isWaiting: () => !socket.destroyed }),
+  })
+  options.onSocket(socket)
+  return new Promise((resolve) => {
+    const timer = setTimeout(
+      () => end({ failure: `no answer within ${TIMEOUT_MS} ms` }),
+      TIMEOUT_MS,
+    )
+    const end = (result: ProbeResult & { readonly isUnanswered?: boolean }): void => {
+      clearTimeout(timer)
+      socket.destroy()
+      resolve(result)
+    }
+    const ask = (open: Socket): void => {
+      const body = Buffer.concat([QUESTION, nonce, Buffer.from(JSON.stringify(asker))])
+      open.write(framed(body, secret, 'question'))
+      const reader = new FrameReader(CARD_BYTES_MAX, (frame) => {
+        const isProved = isSealed(frame, secret, `card ${nonce.toString('hex')}`)
+        end(
+          isProved
+            ? { card: decodeCard(frame.subarray(0, -SEAL_BYTES)) }
+            : { failure: 'it has another secret' },
+        )
+      })
+      open.on('data', (chunk: Buffer) => {
+        try {
+          reader.feed(chunk)
+        } catch {
+          // A replica that refuses a certificate says why in plain text.
+          end({ failure: `it sent no card: ${printable(chunk.toString('latin1'))}` })
+        }
+      })
+    }
+    const failure = 'it hung up: it starts, is no instance, or has another `secret` or `tls`'
+    socket.on('error', (error) => end({ failure: error.message }))
+    socket.once('close', () => end({ failure, isUnanswered: true }))
+    socket.once('connect', () => {
+      if (credentials === undefined) return ask(socket)
+      const secured = secure(socket, address.host, credentials)
+      secured.once('secureConnect', () => ask(secured))
+      secured.once('end', () => socket.destroy())
+      secured.on('error', (error) => {
+        const objection = objectionIn(error)
+        end(objection === undefined ? { failure, isUnanswered: true } : { failure: objection })
+      })
+    })
+  })
+}
+
+function framed(body: Uint8Array, secret: Uint8Array, purpose: string): Uint8Array {
+  const frame = Buffer.concat([
+    Buffer.alloc(FRAME_HEADER_BYTES),
+    body,
+    sealOf(body, secret, purpose),
+  ])
+  writeFrameHeader(frame, 0, frame.length - FRAME_HEADER_BYTES)
+  return frame
+}
+
+function isSealed(frame: Uint8Array, secret: Uint8Array, purpose: string): boolean {
+  return isSame(
+    frame.subarray(-SEAL_BYTES),
+    sealOf(frame.subarray(0, -SEAL_BYTES), secret, purpose),
+  )
+}
+
+function sealOf(body: Uint8Array, secret: Uint8Array, purpose: string): Uint8Array {
+  return createHmac('sha256', secret).update(`vivarium ${purpose}`).update(body).digest()
+}

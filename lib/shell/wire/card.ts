@@ -1,0 +1,48 @@
+/** Checks the JSON of a probe. Unknown fields are ignored, so that a later release can add some. */
+import { CARD_ADDRESSES_MAX } from '../../core/protocol/card.js'
+import type { Card } from '../../core/protocol/card.js'
+import {
+  booleanOf,
+  epochOf,
+  listOf,
+  nameOf,
+  optionalOf,
+  textOf,
+  uint32Of,
+  zxidOf,
+} from './field.js'
+
+const FOUNDERS_MAX = 255
+
+export type Asker = Pick<Card, 'address' | 'incarnationKey'>
+
+/** @throws Error if the bytes are not such a JSON object. */
+export function decodeAsker(bytes: Uint8Array): Asker {
+  return askerOf(fieldsIn(bytes))
+}
+
+/** @throws Error if the bytes are not such a JSON object. */
+export function decodeCard(bytes: Uint8Array): Card {
+  const raw = fieldsIn(bytes)
+  return {
+    ...askerOf(raw),
+    service: textOf(raw['service']),
+    id: uint32Of(raw['id']),
+    clusterId: nameOf(raw['clusterId']),
+    hasData: booleanOf(raw['hasData']),
+    epoch: epochOf(raw['epoch']),
+    zxid: zxidOf(raw['zxid']),
+    voter: booleanOf(raw['voter']),
+    leader: optionalOf(raw['leader'], uint32Of),
+    founders: optionalOf(raw['founders'], (ids) => listOf(ids, FOUNDERS_MAX, uint32Of)),
+    known: listOf(raw['known'], CARD_ADDRESSES_MAX, textOf),
+  }
+}
+
+function askerOf(raw: Record<string, unknown>): Asker {
+  return { address: textOf(raw['address']), incarnationKey: uint32Of(raw['incarnationKey']) }
+}
+
+function fieldsIn(bytes: Uint8Array): Record<string, unknown> {
+  return { ...(JSON.parse(new TextDecoder().decode(bytes)) as object) }
+}
