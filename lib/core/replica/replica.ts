@@ -84,7 +84,7 @@ export class Replica {
 
   /** The answer to a probe; `undefined` while the disk is being loaded, or if this replica is no instance. */
   get card(): Card | undefined {
-    return this.#loaded && this.#instance?.cardOf(this.#loaded)
+    return this.#loaded && this.#instance?.shownCardOf(this.#loaded)
   }
 
   get status(): ReplicaStatus | undefined {
@@ -176,6 +176,7 @@ export class Replica {
     // throws, and the replica needs a leader's snapshot.
     if (this.#divergence?.remedy === 'reload')
       verifyUnappliedLog(this.#loaded.tree, this.#loaded.history)
+    this.#instance?.onLoad(now, this.#loaded)
     this.#loaded.start(now)
     this.#loaded.carryOut(now)
     return NO_EFFECTS
@@ -243,7 +244,7 @@ export class Replica {
         return loaded.onSynced(now, link, message)
       case 'standing':
       case 'verdict':
-        return this.#instance?.onMessage(loaded, link, message)
+        return this.#instance?.onMessage(now, loaded, link, message)
       default:
         return loaded.onZabMessage(now, link, message)
     }

@@ -53,6 +53,8 @@ export class ZabMember<T> {
   lastResignation: string | undefined
   /** Only for an instance, whose options have no voters: the empty members that have agreed to form a cluster. */
   founders: readonly number[] = []
+  /** True while this member must not stand for election, although it may follow. */
+  isHeldBack = false
   /** The least zxid for the first txn of a new cluster. */
   firstZxid: Zxid = 0
   #role: AnyRole<T> | undefined
@@ -101,9 +103,9 @@ export class ZabMember<T> {
     return this.history.meta.voter || this.isConfiguredVoter
   }
 
-  /** True if this member has just handed over the leadership, and so is no candidate for a while. */
+  /** True if this member is no candidate for a while, as after it has handed over the leadership. */
   get isAbstaining(): boolean {
-    return this.now < this.#abstainsUntil
+    return this.isHeldBack || this.now < this.#abstainsUntil
   }
 
   start(now: number): void {

@@ -1,9 +1,10 @@
 /** Decides whether an empty instance founds an ensemble, and with whom. docs/internals/discovery.md has the rules. */
 import type { Card } from '../../protocol/card.js'
 import type { InstanceOptions } from './events.js'
+import { MEMORY_MS } from './roster.js'
 import type { Roster } from './roster.js'
 
-/** The list must have been the same, and no card must have shown data, for this long. */
+/** The list must have been the same for this long. */
 export const STEADY_MS = 2000
 
 export interface Proposal {
@@ -32,8 +33,9 @@ export class Founding {
   propose(now: number, roster: Roster, cards: readonly Card[]): Proposal {
     const { founders: least, size } = this.#options
     const holders = cards.filter(({ hasData, clusterId }) => hasData || clusterId !== '')
-    if (holders.length > 0) this.#dataSeenAt = now
-    if (now - this.#dataSeenAt < STEADY_MS) return waiting(ensembleIn(holders))
+    if (holders.some(({ hasData }) => hasData)) this.#dataSeenAt = now
+    if (holders.length > 0 || now - this.#dataSeenAt < MEMORY_MS)
+      return waiting(ensembleIn(holders))
     if (least === 0) return waiting('an ensemble to join: it has found none, and `founders` is 0')
     const doubt = roster.doubt(now, STEADY_MS)
     if (doubt !== undefined) return waiting(doubt)

@@ -22,7 +22,7 @@ import type { ReplicaStatus } from '../view-message.js'
 import type { InstanceInput, InstanceOptions } from './events.js'
 import { Founding, STEADY_MS, leadersIn } from './founding.js'
 import type { Proposal } from './founding.js'
-import { continues } from './lineage.js'
+import { continues, revivalOf } from './lineage.js'
 import { peersOf, warningOf } from './neighbors.js'
 import { Revival, revive } from './revival.js'
 import { Roster } from './roster.js'
@@ -39,7 +39,11 @@ const OUTAGE_MS = 10_000
 /** A founding that has no txn after this long has broken off. */
 const FOUNDING_MS = 5000
 /** A voter that leaves waits this long for links to a majority, without which nobody can take its vote. */
-const ALONE_MS = 1000
+const ALONE_MS = 5000
+/** An instance with data looks around for at most this long before it takes part. */
+const SURVEY_MS = 1000
+/** A revival waits for the longest session timeout, but no longer than this. */
+const LEASE_MS_MAX = 120_000
 const KEEPER_MS = 100
 const WARN_AGAIN_MS = 600_000
 
@@ -58,6 +62,8 @@ export class Instance {
   /** `undefined` while a leader serves this replica. */
   #leaderlessSince: number | undefined
   #hasServed = false
+  /** Set while this instance shows no card and dials nobody. It stays hidden beyond that time while it sees a twin. */
+  #hiddenUntil: number | undefined
   /** The role in which the present standing was sent to the leader. */
   #toldIn: Following<Txn> | undefined
   #dialled = ''
@@ -80,6 +86,18 @@ export class Instance {
 
   get deadline(): number {
     return this.#deadline
+  }
+
+  /** Call it before the loaded replica starts. A database with txns first looks for a twin and for a revival. */
+  onLoad(now: Instant, { zab }: LoadedReplica): void {
+    if (this.#startedAt === undefined && zab.history.lastZxid > 0)
+      this.#hiddenUntil = now.mono + SURVEY_MS
+    zab.isHeldBack = this.#hiddenUntil !== undefined
+  }
+
+  /** The answer to a probe. A hidden instance gives none, so that nobody dials it in place of its twin. */
+  shownCardOf(loaded: LoadedReplica): Card | undefined {
+    return this.#hiddenUntil === undefined ? this.cardOf(loaded) : undefined
   }
 
   cardOf({ zab }: LoadedReplica): Card {
@@ -138,13 +156,14 @@ export class Instance {
   }
 
   onMessage(
+    now: Instant,
     loaded: LoadedReplica,
     link: LinkNumber,
     message: StandingMessage | VerdictMessage,
   ): void {
     const { role } = loaded.zab
     this.#isDue = true
-    if (message.kind === 'standing') this.#keeperOf(loaded)?.onStanding(link, message)
+    if (message.kind === 'standing') this.#keeperOf(loaded)?.onStanding(now.mono, link, message)
     else if (role instanceof Following && role.link.link === link) this.#onVerdict(loaded, message)
   }
 
@@ -169,10 +188,12 @@ export class Instance {
     if (zab.history.lastZxid === 0) zab.firstZxid = clockZxid(now.wall, zab.options.counterMax)
     this.#finishRevival(zab)
     const cards = this.#roster.cards.filter(({ id }) => id !== this.#id)
+    this.#holdBack(now, zab, isServed)
     if (isServed) this.#serve(now, loaded, keeper)
     else this.#search(now, loaded, cards)
     const stored = votersIn(loaded.tree.get(CONFIG_PATH))
-    this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, stored))
+    if (this.#hiddenUntil === undefined)
+      this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, stored))
     const addresses = isServed ? [] : stored.map(({ address }) => address).filter(Boolean)
     const next = this.#roster.advance(now.mono, this.#paceAt(now), addresses)
     this.#deadline = isServed ? next : Math.min(next, now.mono + SEARCHING.roundMs)
@@ -182,6 +203,24 @@ export class Instance {
     const effects = this.#effects
     this.#effects = []
     return effects
+  }
+
+  /** A copy beside its original, and a member of an ensemble that was revived without it, must not begin a second history. */
+  #holdBack(now: Instant, zab: ZabMember<Txn>, isServed: boolean): void {
+    const { cards, isSurveyed } = this.#roster
+    const { incarnationKey } = zab.incarnation()
+    const twin = cards.find(
+      (card) => card.id === this.#id && card.incarnationKey !== incarnationKey,
+    )
+    const isOver = isSurveyed || now.mono >= (this.#hiddenUntil ?? 0)
+    if (isServed || (isOver && twin === undefined)) this.#hiddenUntil = undefined
+    const revived = cards.find(({ clusterId }) => revivalOf(clusterId, zab.history.meta.clusterId))
+    const isHeldBack = this.#hiddenUntil !== undefined || revived !== undefined
+    if (twin !== undefined && this.#hiddenUntil !== undefined)
+      this.#advice = `It takes no part while the instance at ${twin.address} has the same id`
+    if (isHeldBack === zab.isHeldBack) return
+    zab.isHeldBack = isHeldBack
+    if (zab.role instanceof Looking) zab.look()
   }
 
   #paceAt({ mono }: Instant): Pace {
@@ -242,6 +281,7 @@ export class Instance {
     const linked = zab.voterIds.filter((id) => id === this.#id || zab.links.of(id) !== undefined)
     const isAlone = linked.length < majorityOf(zab.voterIds.length) && leaderlessMs >= ALONE_MS
     if (!own.hasData || !zab.isBound || isAlone) this.#end()
+    if (this.#hiddenUntil !== undefined) return
     if (own.hasData) this.#revival.see(now.mono, own, cards, zab.voterIds)
     if (!(zab.role instanceof Looking)) return
     if (own.clusterId === '') return this.#found(now, zab, own, cards)
@@ -253,7 +293,7 @@ export class Instance {
     if (revived !== undefined) {
       zab.history.setMeta({ clusterId: revived.clusterId, voter: false })
       zab.restart('the ensemble was revived')
-    } else if (leaderlessMs >= OUTAGE_MS) this.#advise(now, own)
+    } else if (leaderlessMs >= OUTAGE_MS) this.#advise(now, own, loaded)
   }
 
   #found(now: Instant, zab: ZabMember<Txn>, own: Card, cards: readonly Card[]): void {
@@ -271,13 +311,14 @@ export class Instance {
     const isSure = this.#roster.doubt(now.mono, STEADY_MS) === undefined
     if (!isSure && leadersIn(cards).length === 0) return
     zab.founders = []
-    zab.history.setMeta({ registry: { asOf: 0, voters: [] } })
+    // The epochs come from the clock, and may be newer than those of an ensemble that this instance could join.
+    zab.history.setMeta({ registry: { asOf: 0, voters: [] }, acceptedEpoch: 0, currentEpoch: 0 })
     zab.renounceVote(`database ${now.wall}`, 'the founding has broken off')
     this.#leaderlessSince = now.mono
   }
 
-  #advise(now: Instant, own: Card): void {
-    const refusal = this.#revival.refusal(now.mono, own, this.#leaderlessSince)
+  #advise(now: Instant, own: Card, loaded: LoadedReplica): void {
+    const refusal = this.#revival.refusal(now.mono, own, this.#leaderlessSince, leaseMsOf(loaded))
     const advice =
       refusal === undefined
         ? 'If the other voters are gone for good, keep this instance running, and run `vivarium revive` in it. The newest writes may then be lost'
@@ -291,12 +332,14 @@ export class Instance {
   }
 
   #revive(now: Instant, loaded: LoadedReplica | undefined): void {
+    if (this.#hiddenUntil !== undefined)
+      return this.#emit({ kind: 'revived', refusal: 'it starts, or another instance has its id' })
     if (loaded === undefined || this.#reviving !== undefined)
       return this.#emit({ kind: 'revived', refusal: 'it waits for its disk' })
     const { zab } = loaded
     const own = this.cardOf(loaded)
     const since = own.leader === undefined ? (this.#leaderlessSince ?? now.mono) : undefined
-    const refusal = this.#revival.refusal(now.mono, own, since)
+    const refusal = this.#revival.refusal(now.mono, own, since, leaseMsOf(loaded))
     if (refusal !== undefined) return this.#emit({ kind: 'revived', refusal })
     zab.now = now.mono
     this.#reviving = { zab, ticket: revive(zab, own) }
@@ -326,4 +369,11 @@ export class Instance {
     this.#warnedAt.set(warning.topic, mono)
     this.#emit({ kind: 'warn', text: warning.text })
   }
+}
+
+/** The longest session timeout that the state shows, and at least the time that probing the others takes. */
+function leaseMsOf({ tree }: LoadedReplica): number {
+  let leaseMs = OUTAGE_MS
+  for (const { timeoutMs } of tree.sessions.values()) leaseMs = Math.max(leaseMs, timeoutMs)
+  return Math.min(leaseMs, LEASE_MS_MAX)
 }

@@ -7,8 +7,6 @@ import { comparePositions, revivalOf, revivedClusterId } from './lineage.js'
 
 /** One failed probe must not let a second survivor revive. So an objection holds this long after it was last seen. */
 const OBJECTION_MS = 10_000
-/** A survivor needs this long without a leader to probe the others. */
-const OUTAGE_MS = 5000
 /** The lost voters may have held this many elections that no survivor has heard of. */
 const SKIPPED_EPOCHS = 100
 
@@ -21,13 +19,24 @@ export class Revival {
     if (text !== undefined) this.#objection = { text, at: now }
   }
 
-  /** Says why this instance must not revive the ensemble now; `undefined` if it may. */
-  refusal(now: number, own: Card, leaderlessSince: number | undefined): string | undefined {
+  /**
+   * Says why this instance must not revive the ensemble now; `undefined` if it may.
+   *
+   * @param leaseMs  How long a lock that this survivor does not know may still be held.
+   */
+  refusal(
+    now: number,
+    own: Card,
+    leaderlessSince: number | undefined,
+    leaseMs: number,
+  ): string | undefined {
     if (leaderlessSince === undefined) return 'the ensemble has a leader'
     if (own.zxid === 0) return 'this instance has no data'
     if (this.#objection !== undefined && now - this.#objection.at < OBJECTION_MS)
       return this.#objection.text
-    return now - leaderlessSince < OUTAGE_MS ? 'it still looks for the other instances' : undefined
+    return now - leaderlessSince < leaseMs
+      ? `the locks of the lost leader may hold for ${leaseMs} ms after its end`
+      : undefined
   }
 }
 

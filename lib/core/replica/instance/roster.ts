@@ -16,6 +16,7 @@ interface Entry {
   failure: string | undefined
   /** The time at which the last probe began; -Infinity if one is wanted at once. */
   probedAt: number
+  /** The time of the last card of this service; -Infinity before the first. */
   answeredAt: number
   isPending: boolean
 }
@@ -23,6 +24,8 @@ interface Entry {
 /** Limits the memory for a list or for cards that name ever more addresses. */
 const ADDRESSES_MAX = 1024
 const PENDING_MAX = 32
+/** An unlisted address of the service is probed this long after its last answer. Its instance may be cut off, or restart. */
+export const MEMORY_MS = 30_000
 
 export class Roster {
   readonly #service: string
@@ -31,6 +34,7 @@ export class Roster {
   #listed: ReadonlySet<string> = new Set()
   /** Why the last lookup gave no list. */
   #failure: string | undefined = 'it has not answered yet'
+  #hasListed = false
   #changedAt = 0
   #lookedUpAt = -Infinity
   #isLookingUp = false
@@ -56,6 +60,12 @@ export class Roster {
     return cards.slice(0, CARD_ADDRESSES_MAX).map(({ address }) => address)
   }
 
+  /** True once a lookup has ended, and a probe of each known address. */
+  get isSurveyed(): boolean {
+    const entries = [...this.#entries.values()]
+    return this.#hasListed && entries.every(({ card, failure }) => (card ?? failure) !== undefined)
+  }
+
   /** Says why an instance with data may be among the listed ones, unseen; `undefined` if all of them are known. */
   doubt(now: number, steadyMs: number): string | undefined {
     if (this.#failure !== undefined) return `the list of instances (${this.#failure})`
@@ -75,6 +85,7 @@ export class Roster {
       listed.size === this.#listed.size && [...listed].every((each) => this.#listed.has(each))
     if (!isSame || this.#failure !== undefined) this.#changedAt = now
     this.#isLookingUp = false
+    this.#hasListed = true
     this.#failure = failure
     this.#listed = listed
     for (const address of listed) this.#add(address)
@@ -83,8 +94,14 @@ export class Roster {
   onCard(now: number, address: string, card: Card | undefined, failure: string | undefined): void {
     const entry = this.#entries.get(address)
     if (entry === undefined) return
-    Object.assign(entry, { card, failure, answeredAt: now, isPending: false })
-    if (card?.service === this.#service) for (const each of card.known) this.#add(each)
+    Object.assign(entry, {
+      card,
+      failure: card ? undefined : (failure ?? 'no answer'),
+      isPending: false,
+    })
+    if (card?.service !== this.#service) return
+    entry.answeredAt = now
+    for (const each of card.known) this.#add(each)
   }
 
   /** An incarnation that is not known at its address is probed at once. */
@@ -115,8 +132,9 @@ export class Roster {
   /** Addresses are forgotten only here. Otherwise two services that probe each other in turn would never stop. */
   #beginRound(now: number, stored: readonly string[]): void {
     this.#roundAt = now
-    for (const [address, { card, isPending, probedAt }] of this.#entries) {
-      const isInUse = isPending || probedAt === -Infinity || card?.service === this.#service
+    for (const [address, { card, isPending, probedAt, answeredAt }] of this.#entries) {
+      const isKnown = card?.service === this.#service || now - answeredAt < MEMORY_MS
+      const isInUse = isPending || probedAt === -Infinity || isKnown
       if (!isInUse && !this.#listed.has(address)) this.#entries.delete(address)
     }
     for (const address of [...this.#listed, ...stored]) this.#add(address)
@@ -138,7 +156,7 @@ export class Roster {
 
   #add(address: string): Entry | undefined {
     if (!this.#entries.has(address) && this.#entries.size < ADDRESSES_MAX) {
-      const times = { probedAt: -Infinity, answeredAt: 0 }
+      const times = { probedAt: -Infinity, answeredAt: -Infinity }
       this.#entries.set(address, {
         card: undefined,
         failure: undefined,

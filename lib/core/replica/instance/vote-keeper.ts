@@ -33,6 +33,10 @@ export class VoteKeeper {
   readonly #parts: KeeperParts
   readonly #standings = new WeakMap<Learner, Standing>()
   readonly #verdicts = new WeakMap<Learner, Verdict>()
+  /** The time of each learner's first standing. */
+  readonly #arrivals = new WeakMap<Learner, number>()
+  /** The members whose last standing said that they leave. Nobody waits for their return. */
+  #leavers = new Set<number>()
   /** The time since which each voter, and each recorded member, has not been present. */
   #missingSince = new Map<number, number>()
 
@@ -40,9 +44,11 @@ export class VoteKeeper {
     this.#parts = parts
   }
 
-  onStanding(link: LinkNumber, standing: Standing): void {
+  onStanding(now: number, link: LinkNumber, standing: Standing): void {
     const learner = this.#parts.leading.learners.find((each) => each.link.link === link)
-    if (learner?.phase === 'serving') this.#standings.set(learner, standing)
+    if (learner?.phase !== 'serving') return
+    this.#standings.set(learner, standing)
+    if (!this.#arrivals.has(learner)) this.#arrivals.set(learner, now)
   }
 
   /** Takes the next step. Returns the verdict for the leader itself. */
@@ -80,6 +86,7 @@ export class VoteKeeper {
     const { id: self } = zab.options
     const ids = new Set([...zab.voterIds, ...learners.keys(), ...tree.members.keys()])
     const missingSince = new Map<number, number>()
+    const leavers = new Set<number>()
     const seats = [...ids].map((id): Seat => {
       const learner = learners.get(id)
       const standing = id === self ? own : learner && this.#standings.get(learner)
@@ -89,13 +96,16 @@ export class VoteKeeper {
       const isPresent = standing !== undefined && isInSync && (hasVote || !isListed)
       if (!isPresent) missingSince.set(id, this.#missingSince.get(id) ?? now)
       const missingMs = now - (missingSince.get(id) ?? now)
-      // A learner may want a vote until it has said otherwise. So may a voter that is about to follow again.
-      const isExpected = learner !== undefined || (isListed && missingMs < MISSING_MS)
+      if (standing?.isLeaving ?? (learner === undefined && this.#leavers.has(id))) leavers.add(id)
+      // A learner may want a vote until it has said otherwise. So may a member that is about to follow again.
+      const mayReturn = !leavers.has(id) && missingMs < (isListed ? GONE_MS : MISSING_MS)
+      const isExpected = learner !== undefined || mayReturn
       const wantsVote = standing ? !standing.isLeaving && standing.mainId === id : isExpected
       const { zone = '', startedAt = 0 } = standing ?? {}
       return { id, isListed, hasVote, isPresent, missingMs, wantsVote, zone, startedAt }
     })
     this.#missingSince = missingSince
+    this.#leavers = leavers
     return seats
   }
 
@@ -103,10 +113,21 @@ export class VoteKeeper {
     const byId = new Map(seats.map((seat) => [seat.id, seat]))
     const staying = seats.filter((each) => each.isListed && each.isPresent && each.wantsVote)
     const isFull = staying.length >= this.#parts.options.size
+    // Without a spare, waiting for a voter that is gone would gain nothing.
+    const isImproving = seats.some(
+      ({ isListed, isPresent, wantsVote }) => wantsVote && isListed !== isPresent,
+    )
+    const { learners } = this.#parts.leading
+    const voters = learners.filter((each) => staying.some(({ id }) => id === each.id))
+    const heardAt = Math.min(...voters.map(({ link }) => link.heardAt))
+    const arrivals = new Map(learners.map((each) => [each.id, this.#arrivals.get(each)]))
     const isAbandoned = !seats.some(({ wantsVote }) => wantsVote)
     return (id, { mainId, isLeaving }) => {
       const main = byId.get(mainId)
-      const isSettled = isDecided && main?.isPresent === true && (main.isListed || isFull)
+      // A voter whose machine has vanished seems present for some seconds. So each must have answered since this arrival.
+      const isProved = isDecided && heardAt >= (arrivals.get(id) ?? -Infinity)
+      const isSettled =
+        isProved && main?.isPresent === true && (isFull || (main.isListed && !isImproving))
       const isFree = isDecided && byId.get(id)?.isListed === false
       return { isSettled, isReleased: isLeaving && (isFree || isAbandoned) }
     }

@@ -47,7 +47,7 @@ export function planChange(
 
   if (voters.length > size && staying.length > 0)
     return removalOf(isWhole ? crowded : [...missing, ...leaving], voters)
-  const gone = missing.filter(({ missingMs }) => missingMs >= GONE_MS)
+  const gone = missing.filter(({ missingMs }) => missingMs >= GONE_MS || leaving.length > 0)
   // The first request to add a member only grants its vote.
   if (spare !== undefined && gone.length > 0)
     return spare.hasVote ? removalOf(gone, voters) : { add: spare.id }
