@@ -56,6 +56,7 @@ const LONG = {
   'parts/transport': 'bad-input guests lines/slow-lines pairing send-queue tls unix',
   'simulation/explore': '*',
   'simulation/sim': 'twice',
+  'system/discover': '*',
   'system/disk': '*',
   'system/ensemble': '*',
   'system/examples': 'broker examples production readme recipes shop tutorial',

@@ -1,5 +1,6 @@
 /** Receives the messages of the replica's thread for a View. Keeps the messages that arrive before the View exists. */
 import type { ThreadEvents } from '../../shell/thread/thread.js'
+import { warn } from '../api/warning.js'
 
 export class ThreadPort implements ThreadEvents {
   readonly vacancy: AbortController = new AbortController()
@@ -13,6 +14,7 @@ export class ThreadPort implements ThreadEvents {
   #onBatch: ((batch: ArrayBuffer) => void) | undefined
   #early: ArrayBuffer[] = []
   #isClosed = false
+  readonly warn: ThreadEvents['warn'] = warn
   readonly lookUp: ThreadEvents['lookUp']
 
   constructor(lookUp?: ThreadEvents['lookUp']) {

@@ -41,7 +41,7 @@ export interface ThreadEvents {
   vacant?(): void
   /** Only for the replica of an adopted slot: called with the voters in its log, including undecided changes. */
   voters?(voterIds: readonly number[]): void
-  /** Default: a `VivariumWarning` in this thread. */
+  /** Called with a warning for the application. It may contain text from other members. */
   readonly warn?: ((text: string) => void) | undefined
   /** Only for an instance: asks the option `discover` for its addresses. */
   readonly lookUp?: (() => Promise<readonly string[]>) | undefined
@@ -153,7 +153,7 @@ export class ReplicaThread extends ViewChannel {
     if (message.kind === 'ready') return this.#onReady(message.id)
     if (message.kind === 'vacant') return this.#events.vacant?.()
     if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
-    if (message.kind === 'warn') return (this.#events.warn ?? emitWarning)(message.text)
+    if (message.kind === 'warn') return this.#events.warn?.(message.text)
     if (message.kind === 'lookUp') return this.#lookUp(message.number)
     if (message.kind === 'left') return this.#onLeft?.()
     this.#fail(message.code, message.reason)
@@ -202,10 +202,6 @@ export class ReplicaThread extends ViewChannel {
     // `wait` returns at once if the flag is already set.
     Atomics.wait(this.gone, FLAG_RELEASED, 0, Math.max(0, end - performance.now()))
   }
-}
-
-function emitWarning(text: string): void {
-  process.emitWarning(text, { type: 'VivariumWarning' })
 }
 
 /** @throws ZooKeeperError INSTALLATION if Node's permission model forbids threads. */
