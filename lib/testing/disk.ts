@@ -7,7 +7,7 @@
 import { assert, unreachable } from '../core/base/assert.js'
 import type { Random } from '../core/base/random.js'
 import type { Zxid } from '../core/protocol/zxid.js'
-import { counterOf, epochOf } from '../core/protocol/zxid.js'
+import { epochOf, follows } from '../core/protocol/zxid.js'
 import type { Write } from '../core/replica/effect.js'
 import type { Recovered } from '../core/replica/load.js'
 import type { SnapshotTail, ZnodeRecord } from '../core/tree/record.js'
@@ -173,10 +173,8 @@ export class Disk {
 
   #append(entries: readonly Entry<Txn>[]): void {
     for (const entry of entries) {
-      const last = this.lastZxid
-      const isNext = entry.zxid === last + 1
-      const isFirst = epochOf(entry.zxid) > epochOf(last) && counterOf(entry.zxid) === 1
-      assert(isNext || isFirst, 'an appended txn must directly follow the last txn of the log')
+      const isNext = follows(this.lastZxid, entry.zxid)
+      assert(isNext, 'an appended txn must directly follow the last txn of the log')
       this.entries.push(entry)
     }
   }

@@ -1,5 +1,6 @@
 /** A simulated machine: the disk and the clocks of one replica id, and their faults. It remains when a process ends. */
 import type { Random } from '../core/base/random.js'
+import type { InstanceOptions } from '../core/replica/instance/events.js'
 import type { Message } from '../core/replica/message.js'
 import type { Txn } from '../core/tree/txn.js'
 import type { History } from '../core/zab/history.js'
@@ -22,6 +23,8 @@ export class Machine {
   /** True for a voter, false for an observer. Initially the machines with the lowest ids are the voters. */
   isVoter: boolean
   disk: Disk
+  /** Set if the next process here finds its ensemble by itself. */
+  instance: InstanceOptions | undefined
   /** The machine's own process, or one that has adopted its database (`World.adopt`). */
   process: Process | undefined
   /** The number of processes started here. */

@@ -317,11 +317,16 @@ export class Network {
     const one = this.#endpoints.get(a)
     const other = this.#endpoints.get(b)
     if (one === undefined || other === undefined) return
-    if (this.#isLinked(one, other)) return
-    const members = [one.member(), other.member()] as const
+    if (this.isLinked(one, other)) return
     const isCut = this.#faults.isBlocked(a, b) || this.#faults.isBlocked(b, a)
     const areLoaded = one.isLoaded && other.isLoaded
-    if (isCut || !areLoaded || !isWelcome(members[0], members[1])) return this.#dialLater(a, b)
+    if (isCut || !areLoaded || !isWelcome(one.member(), other.member()))
+      return this.#dialLater(a, b)
+    this.link(one, other)
+  }
+
+  /** Opens a link. The network opens it again after a break only if both endpoints were added. */
+  link(one: Endpoint, other: Endpoint): void {
     this.#newest += 1
     const link: Link = {
       number: this.#newest,
@@ -329,11 +334,11 @@ export class Network {
       isBroken: false,
     }
     this.#links.set(link.number, link)
-    this.#put(link.ways[0], { kind: 'up', member: members[0] })
-    this.#put(link.ways[1], { kind: 'up', member: members[1] })
+    this.#put(link.ways[0], { kind: 'up', member: one.member() })
+    this.#put(link.ways[1], { kind: 'up', member: other.member() })
   }
 
-  #isLinked(one: Endpoint, other: Endpoint): boolean {
+  isLinked(one: Endpoint, other: Endpoint): boolean {
     return [...this.#links.values()].some(({ isBroken, ways: [{ from, to }] }) => {
       return !isBroken && ((from === one && to === other) || (from === other && to === one))
     })

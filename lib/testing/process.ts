@@ -97,6 +97,7 @@ export class Process implements Endpoint {
     const replicaOptions = {
       id: machine.id,
       voterIds: world.firstVoterIds,
+      instance: machine.instance,
       areVotersSlots: !options.canVotersChange,
       areViewsWaiting: options.areViewsWaiting,
       publishes: options.publishes,
@@ -145,7 +146,8 @@ export class Process implements Endpoint {
       incarnation: this.#incarnation,
       incarnationKey: this.incarnationKey,
       process: this.identity,
-      address: undefined,
+      address: this.machine.instance?.address,
+      service: this.machine.instance?.service,
       adopter: this.isAdopted ? this.host.id : undefined,
     }
   }
