@@ -5,6 +5,11 @@ import { root } from './shared.js'
 /** Each run has a description, and its programs below `dist/test`. */
 const RUNS = {
   sim: ['the simulator: whole ensembles under seeded faults', 'simulation/sim/run.js'],
+  platform: ['identical instances that scale, roll and fail', 'simulation/platform/run.js'],
+  'planted-platform': [
+    'plants bugs that this platform must catch',
+    'simulation/platform/planted.js',
+  ],
   explore: ['every interleaving of small state spaces', 'simulation/explore/run.js'],
   scripts: ['rewrites the traces of the golden scripts', 'simulation/golden/rewrite.js'],
   mutants: ['plants bugs that the simulator must catch', 'simulation/sim/mutants/mutants.js'],

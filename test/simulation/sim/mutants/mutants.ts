@@ -9,19 +9,16 @@
  * A change whose text is no longer found is an error: the list must follow the code.
  */
 import { spawn } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { MUTANTS } from './mutant-list.js'
 import type { Mutant } from './mutant-list.js'
+import { plantAll } from './plant.js'
 import { checkerOf } from '../report.js'
 
 const MINUTES = 1
-
-const built = fileURLToPath(new URL('../../../../', import.meta.url))
-const root = fileURLToPath(new URL('../../../../../', import.meta.url))
 
 interface Verdict {
   /** The violation that was found first, `undefined` if none was. */
@@ -59,25 +56,6 @@ for (const mutant of MUTANTS) {
   } finally {
     rmSync(folder, { recursive: true })
   }
-}
-
-function plantAll(mutant: Mutant, folder: string): void {
-  for (const part of ['lib', 'test/simulation'])
-    cpSync(join(built, part), join(folder, 'dist', part), { recursive: true })
-  writeFileSync(join(folder, 'package.json'), '{ "type": "module" }')
-  symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-  for (const { file, edits } of [mutant, ...(mutant.also === undefined ? [] : [mutant.also])])
-    plant(edits, join(folder, 'dist/lib', file))
-}
-
-function plant(edits: Mutant['edits'], file: string): void {
-  let text = readFileSync(file, 'utf8')
-  for (const [from, to] of edits) {
-    if (text.split(from).length !== 2)
-      throw new Error(`the text to change is not there once: ${from}`)
-    text = text.replace(from, () => to)
-  }
-  writeFileSync(file, text)
 }
 
 /** Runs brisk seeds from 1 on all cores, until one fails or the time is up. */

@@ -1,0 +1,53 @@
+/** Bugs in the rules of instances, as edits of the compiled code. The platform must catch each. */
+import type { Mutant } from '../sim/mutants/mutant-list.js'
+
+export const PLANTED: readonly Mutant[] = [
+  {
+    name: 'founds-beside-silence',
+    bug: 'instances found an ensemble although a listed address is silent',
+    file: 'core/replica/instance/roster.js',
+    edits: [['if (silent.length > 0)', 'if (false)']],
+  },
+  {
+    name: 'founds-beside-data',
+    bug: 'only a leader keeps empty instances from founding',
+    file: 'core/replica/instance/founding.js',
+    edits: [['const holders = cards.filter(', 'const holders = leadersIn(cards).filter(']],
+  },
+  {
+    name: 'keeps-dead-voter',
+    bug: 'a dead voter keeps its place beside a spare',
+    file: 'core/replica/instance/vote-plan.js',
+    edits: [['missingMs >= GONE_MS || ', '']],
+  },
+  {
+    name: 'ignores-zones',
+    bug: 'the votes stay in one zone',
+    file: 'core/replica/instance/vote-plan.js',
+    edits: [['isWhole && isUneven === true', 'false']],
+  },
+  {
+    name: 'released-at-once',
+    bug: 'a voter ends before its removal is decided',
+    file: 'core/replica/instance/vote-keeper.js',
+    edits: [['isLeaving && (isFree || isAbandoned)', 'isLeaving']],
+  },
+  {
+    name: 'ready-too-early',
+    bug: 'an instance is ready while a dead voter still has its place',
+    file: 'core/replica/instance/vote-keeper.js',
+    edits: [['(isFull || (main.isListed && !isImproving))', 'true']],
+  },
+  {
+    name: 'any-survivor-revives',
+    bug: 'a survivor revives the ensemble beside one with a newer state',
+    file: 'core/replica/instance/revival.js',
+    edits: [['return best === own', 'return true']],
+  },
+  {
+    name: 'never-forgets',
+    bug: 'the state keeps a record of every instance',
+    file: 'core/replica/instance/vote-keeper.js',
+    edits: [['if (gone.length === 0)', 'if (true)']],
+  },
+]

@@ -1,0 +1,86 @@
+/** Some seeds of the platform, and a short story for each rule of instances. `npm run long -- platform` runs 500 seeds. */
+import test from 'ava'
+import { IS_THOROUGH } from '../../thorough.js'
+import { begin, stop } from './episodes.js'
+import { becomesHealthy, leaderOf } from './health.js'
+import type { InstanceHost } from './instance-host.js'
+import { revive } from './operator.js'
+import { Platform, SERVICE } from './platform.js'
+import { simulate } from './simulation.js'
+
+function emptyPlatform(founders = 3): Platform {
+  return new Platform({ seed: 1, size: 3, founders, zones: 1 })
+}
+
+async function platformWith(count: number): Promise<Platform> {
+  const platform = emptyPlatform()
+  await begin(platform, count, 0)
+  await becomesHealthy(platform)
+  await platform.pass(1000)
+  return platform
+}
+
+function votersOf(platform: Platform): InstanceHost[] {
+  return platform.instances.filter(({ id }) => leaderOf(platform)?.voterIds.includes(id))
+}
+
+for (let seed = 1; seed <= (IS_THOROUGH ? 40 : 2); seed += 1) {
+  test(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
+    const { violation } = await simulate(seed)
+    t.is(violation, undefined, `replay with: npm run long -- platform --seed ${seed}`)
+  })
+}
+
+test('empty instances found nothing while a listed address is silent', async (t) => {
+  const platform = emptyPlatform()
+  platform.names.add(SERVICE, 'tcp://silent:2888')
+  await begin(platform, 3, 0)
+  await platform.pass(4000)
+  t.is(platform.ledger.ensembles.size, 0)
+  platform.names.remove('tcp://silent:2888')
+  t.is((await becomesHealthy(platform)).voterIds.length, 3)
+})
+
+test('with founders 0, empty instances found nothing', async (t) => {
+  const platform = emptyPlatform(0)
+  await begin(platform, 3, 0)
+  await platform.pass(4000)
+  t.is(platform.ledger.ensembles.size, 0)
+})
+
+test('a spare in another zone gets the vote of a dead voter', async (t) => {
+  const platform = await platformWith(4)
+  for (const zone of ['b', 'b']) platform.start({ zone })
+  await becomesHealthy(platform)
+  for (const each of votersOf(platform)) if (each.options.zone === 'b') platform.kill(each)
+  await becomesHealthy(platform)
+  const zones = votersOf(platform).map(({ options }) => options.zone)
+  t.deepEqual(zones.sort(), ['b', 'zone 0', 'zone 0'])
+})
+
+test('when all voters leave at once, the only observer takes over', async (t) => {
+  const platform = await platformWith(4)
+  const { clusterId } = await becomesHealthy(platform)
+  await stop(platform, votersOf(platform))
+  const leader = await becomesHealthy(platform)
+  t.deepEqual([leader.clusterId, leader.voterIds], [clusterId, [leader.id]])
+  t.is(platform.writers.failures, 0)
+})
+
+test('the ensemble returns when its instances restart at each other’s addresses', async (t) => {
+  const platform = await platformWith(3)
+  const { clusterId } = await becomesHealthy(platform)
+  const { instances } = platform
+  for (const each of instances) platform.kill(each)
+  for (const [index, { machine }] of instances.entries())
+    platform.start({ machine, address: instances.at(index - 1)?.options.address ?? '' })
+  t.is((await becomesHealthy(platform)).clusterId, clusterId)
+})
+
+test('one of two survivors revives the ensemble, and the other joins it', async (t) => {
+  const platform = await platformWith(5)
+  for (const each of votersOf(platform)) platform.kill(each)
+  await platform.pass(25_000)
+  await revive(platform)
+  t.is((await becomesHealthy(platform)).voterIds.length, 2)
+})
