@@ -58,7 +58,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 8
+export const PROTOCOL_VERSION = 9
 /** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 

@@ -9,7 +9,7 @@ import { finish } from '../tls/finish.js'
 import type { Address } from './address.js'
 import { NONCE_BYTES, encodeHello } from './handshake.js'
 import { dial } from './ipc.js'
-import { SendQueue } from './send-queue.js'
+import { SendQueue, type Sign } from './send-queue.js'
 import type { Lane } from './transport.js'
 
 export interface OutboundOptions {
@@ -116,6 +116,11 @@ export class Outbound {
   /** Counts bytes that were received from the peer, and acknowledges them once there are enough. */
   report(bytes: number): void {
     if (!this.#isClosed) this.#opened.report(bytes)
+  }
+
+  /** Sends a sign of life. */
+  sign(sign: Sign): void {
+    if (!this.#isClosed) this.#opened.sign(sign)
   }
 
   /**

@@ -4,7 +4,7 @@
  *
  * A part has a header of three numbers of four bytes each, and its content:
  *
- *   word     first byte: the lane or RECEIPT, plus GOES_ON if another part of the frame follows;
+ *   word     first byte: the lane, RECEIPT or QUESTION, plus GOES_ON if another part of the frame follows;
  *            then the length of the content
  *   ~word    the inverted word. A wrong length is found at once, and not after that many bytes
  *   CRC-32   of the word, the part's number on this socket, and the content. So a lost, repeated or
@@ -17,6 +17,8 @@ import { free } from '../memory/free.js'
 
 /** The first protocol version that splits frames into checksummed parts. */
 export const PARTS_VERSION = 4
+/** The first protocol version that answers a QUESTION. */
+export const QUESTION_VERSION = 9
 /** The length of the content of each part. Only the last part of a frame may be shorter. */
 export const PART_BYTES: number = 16 * 1024
 export const PART_HEADER_BYTES = 12
@@ -27,6 +29,8 @@ export const LANES = 4
  * received since the last receipt.
  */
 const RECEIPT = 0x0f
+/** A receipt that the other side answers at once with a receipt of its own, as a sign of life. */
+const QUESTION = 0x0e
 const GOES_ON = 0x80
 const RECEIPT_BYTES = 4
 
@@ -68,12 +72,12 @@ export function sealPart(part: Part, lane: number, goesOn: boolean, number: numb
   writeHeader(part, goesOn ? lane | GOES_ON : lane, number)
 }
 
-/** Returns a part that acknowledges `bytes` received bytes. */
-export function receiptOf(bytes: number, number: number): Part {
+/** Returns a part that acknowledges `bytes` received bytes. With `asks`, the other side must answer it. */
+export function receiptOf(bytes: number, number: number, asks: boolean = false): Part {
   const content = Buffer.allocUnsafe(RECEIPT_BYTES)
   content.writeUInt32BE(bytes)
   const part = joinedPart(content)
-  writeHeader(part, RECEIPT, number)
+  writeHeader(part, asks ? QUESTION : RECEIPT, number)
   return part
 }
 
@@ -133,6 +137,8 @@ export interface PartEvents {
    * @returns false if they were never sent.
    */
   receipt(bytes: number): boolean
+  /** The other side asks for a sign of life. */
+  asked(): void
 }
 
 /** Reassembles frames from the parts of one stream. Checks the length, lane and checksum of each part. */
@@ -249,7 +255,8 @@ export class PartReader {
       throw this.#damaged('a received frame part')
     this.#parts += 1
     const kind = word >>> 24
-    if (kind === RECEIPT && content.length === RECEIPT_BYTES) {
+    if ((kind === RECEIPT || kind === QUESTION) && content.length === RECEIPT_BYTES) {
+      if (kind === QUESTION) this.#events.asked()
       const bytes = readWord(content, 0)
       if (this.#events.receipt(bytes)) return
       throw this.#fail(

@@ -23,6 +23,9 @@ export interface Sink {
   write(bytes: Uint8Array): unknown
 }
 
+/** A receipt that is sent as a sign of life. The other side answers a question with such a receipt. */
+export type Sign = 'question' | 'answer'
+
 interface Held {
   /** The number of the frame. A newer frame has a greater one. */
   readonly number: number
@@ -60,6 +63,8 @@ export class SendQueue {
   #turnBytes = 0
   /** The received bytes that were not acknowledged to the other side yet. */
   #unreportedBytes = 0
+  /** The sign of life that waits to be written. */
+  #sign: Sign | undefined
   #isStopped = false
 
   constructor(socket: Sink, queueBytesMax: number, clock = (): number => performance.now()) {
@@ -107,6 +112,12 @@ export class SendQueue {
     if (this.#unreportedBytes >= RECEIPT_BYTES_MIN) this.#flush()
   }
 
+  /** Sends a sign of life before all queued frames. */
+  sign(sign: Sign): void {
+    if (this.#sign !== 'question') this.#sign = sign
+    this.#flush()
+  }
+
   /**
    * The other side has received this many more bytes.
    *
@@ -140,7 +151,7 @@ export class SendQueue {
 
   #flush(): void {
     if (this.#isStopped) return
-    const isDue = this.#unreportedBytes >= RECEIPT_BYTES_MIN
+    const isDue = this.#unreportedBytes >= RECEIPT_BYTES_MIN || this.#sign !== undefined
     if (this.#heldBytes === 0 && !isDue) return
     // While the kernel takes no more data, frames wait here until `drain` calls this method again. `writableNeedDrain`
     // alone is not enough: it stays true until the next turn even if the kernel has taken everything.
@@ -195,8 +206,9 @@ export class SendQueue {
   }
 
   #writeReceipt(): void {
-    this.#write(receiptOf(this.#unreportedBytes, this.#parts++))
+    this.#write(receiptOf(this.#unreportedBytes, this.#parts++, this.#sign === 'question'))
     this.#unreportedBytes = 0
+    this.#sign = undefined
   }
 
   #write({ header, content, joined }: Part): void {

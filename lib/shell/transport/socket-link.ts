@@ -3,7 +3,8 @@ import { assert } from '../../core/base/assert.js'
 import type { Member } from '../../core/protocol/member.js'
 import type { Inbound } from './inbound.js'
 import type { Outbound } from './outbound.js'
-import { PARTS_VERSION } from './parts.js'
+import { PARTS_VERSION, QUESTION_VERSION } from './parts.js'
+import { SilenceWatch } from './silence-watch.js'
 import type { Lane, Link, TransportEvents } from './transport.js'
 
 export interface SocketLinkOptions {
@@ -26,6 +27,7 @@ export class SocketLink implements Link {
   readonly inbound: Inbound
   readonly outbound: Outbound
   readonly #options: SocketLinkOptions
+  readonly #silence: SilenceWatch | undefined
   #state: 'up' | 'closing' | 'down' = 'up'
 
   constructor(options: SocketLinkOptions) {
@@ -36,15 +38,25 @@ export class SocketLink implements Link {
     this.outbound = options.outbound
     this.#options = options
     if (this.version >= PARTS_VERSION) this.outbound.cut()
+    // A peer without an address shares this directory. Its sockets close when it ends, and it cannot be moved.
+    if (this.version >= QUESTION_VERSION && this.peer.address !== undefined) {
+      this.#silence = new SilenceWatch({
+        quiet: () => this.outbound.sign('question'),
+        silent: () => this.close('the peer is silent'),
+      })
+    }
     this.inbound.promote(this.version, options.frameBytesMax, {
       frame: (frame) => {
+        this.#silence?.heard()
         if (this.#state === 'up') options.events.frame(this, frame)
       },
       heard: () => {
+        this.#silence?.heard()
         if (this.#state === 'up') options.events.heard(this)
       },
       received: (bytes) => this.outbound.report(bytes),
       receipt: (bytes) => this.outbound.received(bytes),
+      asked: () => this.outbound.sign('answer'),
     })
   }
 
@@ -82,6 +94,7 @@ export class SocketLink implements Link {
    * soon as either socket closes.
    */
   #hangUp(): void {
+    this.#silence?.stop()
     this.outbound.hangUp()
     this.inbound.hangUp(this.outbound.socket)
   }

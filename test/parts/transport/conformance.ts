@@ -374,7 +374,7 @@ function checkRefusals(check: Check): void {
   check('members of different protocol versions say so and have no link', async (t, bench) => {
     const one = await bench.start(1)
     const two = await bench.start(2, {
-      identity: () => memberOf(2, { protocol: 9, oldestProtocol: 9 }),
+      identity: () => memberOf(2, { protocol: 99, oldestProtocol: 99 }),
     })
     await one.host.until(() => one.host.refusals.length >= 2)
     await two.host.until(() => two.host.refusals.length >= 2)
@@ -382,7 +382,7 @@ function checkRefusals(check: Check): void {
       t.deepEqual([...new Set(host.refusals)], ['PROTOCOL_VERSION'])
       t.is(host.of('up').length, 0)
     }
-    t.regex(one.host.of('refused')[0]!.detail, /version 9/)
+    t.regex(one.host.of('refused')[0]!.detail, /version 99/)
   })
 }
 

@@ -47,6 +47,7 @@ function read(...chunks: Uint8Array[]): { readonly heard: (string | number)[]; r
     frame: (frame) => void heard.push(Buffer.from(frame).toString('latin1')),
     received: () => undefined,
     receipt: (bytes) => heard.push(bytes) > 0,
+    asked: () => undefined,
   })
   try {
     for (const chunk of chunks) reader.feed(chunk)

@@ -114,6 +114,7 @@ export function connect(
       frame: (frame) => receivers[own].frame(frame),
       received: (bytes) => queue.report(bytes),
       receipt: (bytes) => queue.received(bytes),
+      asked: () => queue.sign('answer'),
     })
     ways[own === 0 ? 1 : 0].onBytes = (bytes) => {
       reader.feed(bytes)

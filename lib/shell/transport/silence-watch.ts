@@ -1,0 +1,56 @@
+/**
+ * Finds links whose other end has gone without closing its sockets. Zab notices that only between a leader and its
+ * learners, and TCP's keep-alive does not notice a process that hangs.
+ *
+ * The watch counts checks and not time. So a pause of this process or of the whole machine counts as one check.
+ */
+
+const CHECK_MS = 2000
+/** After this many checks without bytes, the peer is asked for a sign of life. */
+const ASK_AT_MISSES = 2
+const MISSES_MAX = 5
+
+export interface SilenceEvents {
+  /** The peer has sent nothing for about 4 s. */
+  quiet(): void
+  /** The peer has sent nothing for about 10 s. The watch has stopped. */
+  silent(): void
+}
+
+/** All watches of a thread share one timer, so that an idle thread wakes seldom. */
+const watches = new Set<SilenceWatch>()
+let timer: NodeJS.Timeout | undefined
+
+export class SilenceWatch {
+  readonly #events: SilenceEvents
+  #misses = 0
+  #wasHeard = true
+
+  constructor(events: SilenceEvents) {
+    this.#events = events
+    watches.add(this)
+    timer ??= setInterval(() => {
+      for (const watch of watches) watch.#check()
+    }, CHECK_MS)
+  }
+
+  heard(): void {
+    this.#wasHeard = true
+  }
+
+  stop(): void {
+    watches.delete(this)
+    if (watches.size > 0) return
+    clearInterval(timer)
+    timer = undefined
+  }
+
+  #check(): void {
+    this.#misses = this.#wasHeard ? 0 : this.#misses + 1
+    this.#wasHeard = false
+    if (this.#misses === ASK_AT_MISSES) this.#events.quiet()
+    if (this.#misses < MISSES_MAX) return
+    this.stop()
+    this.#events.silent()
+  }
+}
