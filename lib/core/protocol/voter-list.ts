@@ -79,7 +79,7 @@ export function decodeVoterList(data: Uint8Array | undefined): ListedVoter[] {
 
 function decodeServers(data: Uint8Array | undefined): ListedServer[] {
   const text = data === undefined ? '' : new TextDecoder().decode(data)
-  const servers = text.split('\n').flatMap((line) => parseServer(line, INSTANCE_ID_END) ?? [])
+  const servers = text.split('\n').flatMap((line) => serverIn(line, INSTANCE_ID_END) ?? [])
   return servers.sort((a, b) => a.id - b.id)
 }
 
@@ -145,7 +145,11 @@ export function parseVoter(line: string): ListedVoter | undefined {
 }
 
 /** `undefined` if the line describes neither a voter nor an observer. */
-export function parseServer(line: string, idEnd: number = ID_END): ListedServer | undefined {
+export function parseServer(line: string): ListedServer | undefined {
+  return serverIn(line, ID_END)
+}
+
+function serverIn(line: string, idEnd: number): ListedServer | undefined {
   const [, digits, value = ''] = SERVER.exec(line.trim()) ?? []
   const id = Number(digits)
   if (!(id > 0 && id < idEnd)) return undefined

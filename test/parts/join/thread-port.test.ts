@@ -25,6 +25,7 @@ test('a replica whose first batch came before its handle opens as usual', async 
     ended: Promise.resolve(),
     send: () => undefined,
     free: () => undefined,
+    leave: () => undefined,
     close: () => Promise.resolve(),
   }
   const replica = new OpenReplica(thread as unknown as ViewChannel, port, {}, () => undefined)

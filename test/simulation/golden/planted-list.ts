@@ -403,13 +403,13 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       file: 'core/replica/leader/proposer.js',
       edits: [
         [
-          'if (!isKnown && known?.incarnation',
-          'if (!isKnown && member.adopter === undefined && known?.incarnation',
+          '!isKnown && known?.incarnation',
+          '!isKnown && member.adopter === undefined && known?.incarnation',
         ],
       ],
       also: {
         file: 'core/tree/leader/prepare.js',
-        edits: [['predecessorSessions(overlay, member).map(', '[].map(']],
+        edits: [['ended.map(', '[].map(']],
       },
     },
   ],
@@ -465,7 +465,7 @@ const OWN: readonly (readonly [script: string, mutant: Mutant])[] = [
       ],
       also: {
         file: 'core/tree/leader/prepare.js',
-        edits: [['predecessorSessions(overlay, member).map(', '[].map(']],
+        edits: [['ended.map(', '[].map(']],
       },
     },
   ],
