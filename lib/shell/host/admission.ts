@@ -4,7 +4,7 @@
  */
 import { MEMBER_CHANGES_PROTOCOL } from '../../core/protocol/member.js'
 import type { Member } from '../../core/protocol/member.js'
-import type { Refusal } from '../transport/transport.js'
+import { ID_IN_USE, type Refusal } from '../transport/transport.js'
 
 interface Objection {
   readonly reason: string
@@ -22,15 +22,23 @@ const CONFIGURATION: ReadonlySet<Refusal> = new Set([
   'UNKNOWN_PEER',
 ])
 
+const EITHER_SIDE =
+  'Either side may have the data that you need: `vivarium inspect` shows the log of a stopped member'
+/** The greatest number of other clusters of which a replica warns. */
+const WARNINGS_MAX = 16
+
 export class Admission {
   readonly #objections = new Map<number, Objection>()
   #lastRefusal: string | undefined
+  readonly #warn: ((text: string) => void) | undefined
+  readonly #warnedClusters = new Set<string>()
   readonly #firstVoterIds: readonly number[]
   /** The latest decided list of voters; `undefined` if the voters have never changed. */
   #voterIds: readonly number[] | undefined
 
   /** @param firstVoterIds The voters in the options. */
-  constructor(firstVoterIds: readonly number[]) {
+  constructor(firstVoterIds: readonly number[], warn?: (text: string) => void) {
+    this.#warn = warn
     this.#firstVoterIds = firstVoterIds
   }
 
@@ -48,7 +56,18 @@ export class Admission {
     if (objection === undefined) this.#objections.delete(peer.replicaId)
     // Only refusals of voters are recorded: they can explain a missing quorum, and any program can claim to observe.
     else if (this.#isVoter(peer)) this.#objections.set(peer.replicaId, objection)
+    // Instances have their own warning.
+    if (objection?.isForeign === true && own.service === undefined) this.#warnOf(peer, objection)
     return objection?.reason
+  }
+
+  /** Warns once of each other cluster. A member that has a leader would not show the refusal otherwise. */
+  #warnOf({ clusterId, replicaId }: Member, { reason }: Objection): void {
+    if (this.#warnedClusters.has(clusterId) || this.#warnedClusters.size >= WARNINGS_MAX) return
+    this.#warnedClusters.add(clusterId)
+    this.#warn?.(
+      `two ensembles have met, and replica ${replicaId} is refused: ${reason}. Nothing is merged or deleted. ${EITHER_SIDE}`,
+    )
   }
 
   /**
@@ -64,7 +83,7 @@ export class Admission {
     const isTaken = linked.some((each) => {
       return each.replicaId === replicaId && each.databaseId !== databaseId
     })
-    return isTaken ? `another database is linked as replica ${replicaId}` : undefined
+    return isTaken ? ID_IN_USE : undefined
   }
 
   /** Records a refusal that happened before the peer proved its identity. */
@@ -88,7 +107,7 @@ export class Admission {
     const quorum = Math.floor(voterIds.length / 2) + 1
     if (foreign.length === 0 || voterIds.length - foreign.length >= quorum) return undefined
     const refusals = foreign.map(([id, { reason }]) => `replica ${id} was refused: ${reason}`)
-    return `${refusals.join('; ')}. Either side may have the data that you need: \`vivarium inspect\` shows the log of a stopped member`
+    return `${refusals.join('; ')}. ${EITHER_SIDE}`
   }
 
   /** Describes the refusals, for the status of a waiting replica; '' if there were none. */

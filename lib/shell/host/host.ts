@@ -39,6 +39,7 @@ import { Peers } from './peers.js'
 import { ProcessWatch } from './process-watch.js'
 import type { Retry } from './retries.js'
 import { Traffic } from './traffic.js'
+import { Twins } from './twins.js'
 import { ViewBatches } from './view-batches.js'
 import { HostInstance } from './host-instance.js'
 
@@ -58,6 +59,7 @@ export class Host {
   readonly #transport: Transport
   readonly #views = new ViewBatches()
   readonly #admission: Admission
+  readonly #twins = new Twins((text) => this.#options.warn?.(text))
   readonly #voters: KnownVoters
   readonly #processes = new ProcessWatch(
     (replica, incarnationKey) => this.#enqueue({ kind: 'processGone', replica, incarnationKey }),
@@ -84,7 +86,7 @@ export class Host {
 
   constructor({ opened, ...options }: HostOptions) {
     this.#options = options
-    this.#admission = new Admission(options.replica.voterIds)
+    this.#admission = new Admission(options.replica.voterIds, options.warn)
     this.#voters = new KnownVoters(options.replica.addresses, options.replica.areVotersSlots)
     const { recovered, storage } = opened
     this.#recovered = recovered
@@ -121,6 +123,7 @@ export class Host {
         log('refused: %s: %s', refusal, detail)
         this.#traffic.refused(refusal)
         this.#admission.refused(refusal, detail)
+        if (refusal === 'ID_IN_USE') this.#twins.refused(mono(), detail)
       },
       heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
       probed: (asker) => {
@@ -362,7 +365,9 @@ export class Host {
     if (status.waitingFor === undefined) return { ...status, counters }
     const { stalled } = this
     const reasons = this.#admission.describe() + stalled.map((each) => `; ${each.reason}`).join('')
-    const waitingFor = status.waitingFor + this.#voters.describe(status) + reasons
+    // A twin is refused at the right addresses, so it gets no advice about them.
+    const cause = this.#twins.describe(mono()) || this.#voters.describe(status)
+    const waitingFor = status.waitingFor + cause + reasons
     return { ...status, waitingFor, stalled, counters }
   }
 

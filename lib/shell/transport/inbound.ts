@@ -47,7 +47,7 @@ export class Inbound {
   /** True if a frame was completed by the latest bytes. */
   #hasFrame = false
   #heardAt = -Infinity
-  /** Why the peer's certificate was refused. The text is sent to the peer before the socket is closed. */
+  /** Why the peer was refused. The text is sent to the peer before the socket is closed. */
   #explanation: string | undefined
   #isClosed = false
 
@@ -117,9 +117,10 @@ export class Inbound {
     finish(this.#socket)
   }
 
-  /** Ends the socket because of invalid input. */
-  refuse(refusal: Refusal, detail: string): void {
+  /** Ends the socket because of invalid input. The peer gets the `explanation`. */
+  refuse(refusal: Refusal, detail: string, explanation?: string): void {
     if (this.#isClosed) return
+    this.#explanation ??= explanation
     this.#events.refused(refusal, detail)
     this.#finish(detail)
   }

@@ -39,7 +39,7 @@ export interface DialEvents {
   /** Called when the socket has closed, even if this side closed it. This is the last event. */
   ended(reason: string): void
   /** The other side has written to this socket, which it should only read. */
-  unexpectedBytes(): void
+  unexpectedBytes(bytes: Buffer): void
 }
 
 /**
@@ -62,7 +62,7 @@ export function dial(address: Address, events: DialEvents): Socket {
   let reason = 'the socket was closed'
   // Replace node-ipc's `data` listener. A socket without a `data` listener would not report its end.
   socket.removeAllListeners('data')
-  socket.on('data', () => events.unexpectedBytes())
+  socket.on('data', (bytes: Buffer) => events.unexpectedBytes(bytes))
   // The socket is closed at once, because the peer will not read the queued data.
   socket.once('end', () => socket.destroy())
   client.on('error', (error) => {

@@ -10,7 +10,7 @@ import type { Address } from './address.js'
 import { NONCE_BYTES, encodeHello } from './handshake.js'
 import { dial } from './ipc.js'
 import { SendQueue, type Sign } from './send-queue.js'
-import type { Lane } from './transport.js'
+import { ID_IN_USE, type Lane } from './transport.js'
 
 export interface OutboundOptions {
   readonly address: Address
@@ -32,6 +32,8 @@ export interface OutboundEvents {
   unexpectedBytes(outbound: Outbound): void
   /** One side has refused the certificate of the other. `ended` follows. */
   refused(detail: string): void
+  /** The peer is linked with another process that has this replica's id. `ended` follows. */
+  idInUse(): void
 }
 
 export class Outbound {
@@ -67,7 +69,9 @@ export class Outbound {
           },
           refused: (detail) => {
             this.#isEncrypting = false
-            if (!this.#isClosed) events.refused(detail)
+            if (this.#isClosed) return
+            if (detail.endsWith(ID_IN_USE)) events.idInUse()
+            else events.refused(detail)
           },
         })
       },
@@ -76,8 +80,11 @@ export class Outbound {
         this.hangUp()
         events.ended(this, reason)
       },
-      unexpectedBytes: () => {
-        if (!this.#isClosed) events.unexpectedBytes(this)
+      unexpectedBytes: (bytes) => {
+        if (this.#isClosed) return
+        if (bytes.toString('latin1') !== ID_IN_USE) return events.unexpectedBytes(this)
+        events.idInUse()
+        this.socket.destroy()
       },
     })
   }

@@ -20,6 +20,7 @@ import { encodeAnswer, encodeWelcome, isSame, prove, type Answer, type Hello } f
 import type { Inbound } from './inbound.js'
 import { Outbound } from './outbound.js'
 import { SocketLink } from './socket-link.js'
+import { ID_IN_USE, ID_IN_USE_VERSION } from './transport.js'
 import type { Refusal, TransportEvents } from './transport.js'
 
 const log = createDebug('vivarium:transport')
@@ -187,6 +188,7 @@ export class Pairing {
       return this.#refuse(inbound, 'BAD_PROOF', `peer ${this.#id} does not know the secret`)
     }
     const objection = this.#context.accept(hello.member)
+    if (objection === ID_IN_USE) this.#refuseTwin(inbound, hello.member)
     if (objection !== undefined) {
       return this.#refuse(inbound, 'NOT_ACCEPTED', `peer ${this.#id}: ${objection}`)
     }
@@ -284,6 +286,10 @@ export class Pairing {
         refused: (detail) => {
           context.refused('BAD_CERTIFICATE', `peer ${this.#id} ${detail}`)
         },
+        idInUse: () => {
+          const detail = `two processes use id ${member.replicaId}: a member is linked with the other one, and refuses this one`
+          context.refused('ID_IN_USE', detail)
+        },
         unexpectedBytes: (written) => {
           context.refused(
             'UNEXPECTED_BYTES',
@@ -333,6 +339,21 @@ export class Pairing {
     this.#failAttempt(detail)
   }
 
+  /** Refuses a process that uses the id of a linked member, and tells it why. Instances find their twins by themselves. */
+  #refuseTwin(inbound: Inbound, { protocol, service }: Member): void {
+    if (service !== undefined) return
+    const detail = `two processes use id ${this.#id}: this member is linked with one, and refuses the other`
+    inbound.refuse('ID_IN_USE', detail, protocol >= ID_IN_USE_VERSION ? ID_IN_USE : undefined)
+  }
+
+  /** The process at the peer's address has kept its link. So a candidate of another process is its twin. */
+  #refuseTwins({ peer }: SocketLink): void {
+    for (const candidate of this.#candidates) {
+      const member = candidate.hello?.member ?? peer
+      if (member.incarnationKey !== peer.incarnationKey) this.#refuseTwin(candidate, member)
+    }
+  }
+
   #failAttempt(reason: string): void {
     if (this.#attempt === undefined) return
     const { outbound } = this.#attempt
@@ -342,6 +363,7 @@ export class Pairing {
       this.#secret = otherSecrets[otherSecrets.indexOf(outbound.secret) + 1] ?? secret
     log('no link to peer %d: %s', this.#id, reason)
     this.#endAttempt()
+    if (this.#link !== undefined && outbound.wasOpened) this.#refuseTwins(this.#link)
     // Drop a guest's accepted sockets, so that a replayed HELLO causes only one dial. A real guest dials again.
     if (this.#guest !== undefined) this.#dropCandidates()
     this.#redial()

@@ -49,6 +49,7 @@ export type Refusal =
   | 'FRAME_TOO_LARGE'
   | 'FRAME_TRUNCATED'
   | 'HANDSHAKE_TIMEOUT'
+  | 'ID_IN_USE'
   | 'NOT_ACCEPTED'
   | 'NOT_A_MEMBER'
   | 'PROTOCOL_VERSION'
@@ -56,6 +57,11 @@ export type Refusal =
   | 'TOO_MANY_UNPROVEN'
   | 'UNEXPECTED_BYTES'
   | 'UNKNOWN_PEER'
+
+/** The objection to a twin: a process that uses the id of a linked member. The twin gets this text, so it must not change. */
+export const ID_IN_USE = 'another process is linked with this id'
+/** The first protocol version that reads `ID_IN_USE`. */
+export const ID_IN_USE_VERSION = 9
 
 /**
  * The events of a transport for its host. They are called one at a time and never during `send` or `close`. They must

@@ -106,6 +106,24 @@ test('a certificate that has expired is refused, both sides learn why, and other
   t.deepEqual(nodes.get(3)!.host.links, [])
 })
 
+test('a second process with the id of a linked member learns why it is refused, and the link stays', async (t) => {
+  const { host, port } = (await start(t, { 1: {}, 2: {} })).get(1)!
+  const link = await host.linkTo(2)
+  const twin = new Recorder()
+  const transport = new SocketTransport({
+    identity: () => memberOf(2, { incarnationKey: 77 }),
+    accept: () => undefined,
+    listen: `tcp://${hostOf(2)}:${await freePort()}`,
+    peers: new Map([[1, `tcp://${hostOf(1)}:${port}`]]),
+    tls: checkTls({ ...issued.get(2)!, ca: authority.ca }),
+  })
+  t.teardown(() => transport.close())
+  await transport.start(twin)
+  await twin.until(() => twin.refusals.length > 0)
+  t.is(twin.refusals[0], 'ID_IN_USE')
+  t.deepEqual(host.links, [link])
+})
+
 test('a member cannot appear as another one with its own certificate', async (t) => {
   const nodes = await start(t, { 1: {}, 2: {}, 3: issued.get(2)! })
   const kept = await nodes.get(1)!.host.linkTo(2)
