@@ -31,6 +31,8 @@ export class Roster {
   readonly #service: string
   readonly #emit: (effect: InstanceEffect) => void
   readonly #entries = new Map<string, Entry>()
+  /** `undefined` after an answer, until they are needed. */
+  #cards: readonly Card[] | undefined
   #listed: ReadonlySet<string> = new Set()
   /** Why the last lookup gave no list. */
   #failure: string | undefined = 'it has not answered yet'
@@ -46,17 +48,18 @@ export class Roster {
   }
 
   /** The newest card of each id of this service. */
-  get cards(): Card[] {
+  get cards(): readonly Card[] {
+    if (this.#cards !== undefined) return this.#cards
     const byAge = [...this.#entries.values()].sort((a, b) => a.answeredAt - b.answeredAt)
     const byId = new Map<number, Card>()
     for (const { card } of byAge) if (card?.service === this.#service) byId.set(card.id, card)
-    return [...byId.values()]
+    return (this.#cards = [...byId.values()])
   }
 
   /** The addresses for this instance's card. Leaders and voters come first, because a newcomer needs them. */
   get known(): string[] {
     const rank = (card: Card): number => Number(card.leader === card.id) + Number(card.voter)
-    const cards = this.cards.sort((a, b) => rank(b) - rank(a))
+    const cards = this.cards.toSorted((a, b) => rank(b) - rank(a))
     return cards.slice(0, CARD_ADDRESSES_MAX).map(({ address }) => address)
   }
 
@@ -94,6 +97,7 @@ export class Roster {
   onCard(now: number, address: string, card: Card | undefined, failure: string | undefined): void {
     const entry = this.#entries.get(address)
     if (entry === undefined) return
+    this.#cards = undefined
     Object.assign(entry, {
       card,
       failure: card ? undefined : (failure ?? 'no answer'),
