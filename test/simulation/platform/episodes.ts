@@ -81,7 +81,9 @@ async function killMinority(platform: Platform): Promise<void> {
 
 /** Kills the next instance as soon as the replacement of the last one is ready. */
 async function rollByKilling(platform: Platform): Promise<void> {
-  if (Math.min(platform.options.size, platform.instances.length) < 3) return
+  const voterIds = leaderOf(platform)?.voterIds ?? []
+  const voters = platform.instances.filter(({ id }) => voterIds.includes(id))
+  if (voters.length <= majorityOf(voterIds.length)) return
   for (const each of shuffled(platform).slice(0, 4)) {
     platform.kill(each, platform.random.pick([0, 5000]))
     await becomeReady(platform, [platform.start()])
@@ -132,6 +134,7 @@ async function loseAll(platform: Platform): Promise<void> {
   platform.names.faults = {}
   await begin(platform, platform.random.range(options.founders, INSTANCES_MAX), 0)
   const leader = await becomesHealthy(platform)
+  await platform.pass(500)
   const first = ledger.ensembles.get(leader.clusterId)?.decided.get(0)?.zxid ?? 0
   demand(first > last, 'tokens', () => `${formatZxid(first)} follows ${formatZxid(last)}`)
   const isWarned = platform.instances.some(({ warnings }) => /new, empty/.test(warnings.join()))

@@ -24,7 +24,10 @@ function votersOf(platform: Platform): InstanceHost[] {
   return platform.instances.filter(({ id }) => leaderOf(platform)?.voterIds.includes(id))
 }
 
-for (let seed = 1; seed <= (IS_THOROUGH ? 40 : 2); seed += 1) {
+/** The short set has seeds with few instances, which take the least time. */
+const SEEDS = IS_THOROUGH ? Array.from({ length: 40 }, (_, index) => index + 1) : [5, 23, 24]
+
+for (const seed of SEEDS) {
   test(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
     const { violation } = await simulate(seed)
     t.is(violation, undefined, `replay with: npm run long -- platform --seed ${seed}`)
@@ -48,14 +51,36 @@ test('with founders 0, empty instances found nothing', async (t) => {
   t.is(platform.ledger.ensembles.size, 0)
 })
 
+test('two ensembles that meet both warn, and stay apart', async (t) => {
+  const platform = emptyPlatform(1)
+  platform.names.faults = { omits: 1 }
+  await begin(platform, 2, 0)
+  await platform.pass(3000)
+  platform.names.faults = {}
+  await platform.pass(12_000)
+  t.true(platform.instances.every(({ warnings }) => /two ensembles/.test(warnings.join())))
+  t.is(new Set(platform.instances.map(({ clusterId }) => clusterId)).size, 2)
+})
+
 test('a spare in another zone gets the vote of a dead voter', async (t) => {
-  const platform = await platformWith(4)
+  const platform = await platformWith(3)
   for (const zone of ['b', 'b']) platform.start({ zone })
   await becomesHealthy(platform)
   for (const each of votersOf(platform)) if (each.options.zone === 'b') platform.kill(each)
   await becomesHealthy(platform)
   const zones = votersOf(platform).map(({ options }) => options.zone)
   t.deepEqual(zones.sort(), ['b', 'zone 0', 'zone 0'])
+})
+
+test('with fewer instances than size, a ready replacement lets the next voter die', async (t) => {
+  const platform = new Platform({ seed: 1, size: 5, founders: 3, zones: 1 })
+  await begin(platform, 3, 0)
+  await becomesHealthy(platform)
+  for (const each of platform.instances.slice(0, 2)) {
+    platform.kill(each)
+    const replacement = platform.start()
+    t.true(await platform.until(10_000, () => replacement.isSettled))
+  }
 })
 
 test('when all voters leave at once, the only observer takes over', async (t) => {
@@ -78,9 +103,11 @@ test('the ensemble returns when its instances restart at each other’s addresse
 })
 
 test('one of two survivors revives the ensemble, and the other joins it', async (t) => {
-  const platform = await platformWith(5)
+  const platform = new Platform({ seed: 1, size: 1, founders: 1, zones: 1 })
+  await begin(platform, 3, 0)
+  await becomesHealthy(platform)
   for (const each of votersOf(platform)) platform.kill(each)
   await platform.pass(25_000)
   await revive(platform)
-  t.is((await becomesHealthy(platform)).voterIds.length, 2)
+  t.is((await becomesHealthy(platform)).voterIds.length, 1)
 })

@@ -57,7 +57,9 @@ export class VoteKeeper {
     const seats = this.#seats(now, tree, own)
     const isDecided =
       !proposer.isChanging && !zab.history.registry.isChangedAfter(zab.history.committed)
-    const verdictOf = this.#judge(seats, isDecided)
+    const planned = isDecided ? planChange(seats, zab.options.id, options.size) : undefined
+    const isFinal = planned === undefined && zab.voterIds.length <= options.size
+    const verdictOf = this.#judge(seats, isDecided, isFinal)
     for (const learner of leading.learners) {
       const standing = this.#standings.get(learner)
       if (standing === undefined) continue
@@ -67,9 +69,7 @@ export class VoteKeeper {
       this.#verdicts.set(learner, verdict)
       emit({ kind: 'send', link: learner.link.link, message: { kind: 'verdict', ...verdict } })
     }
-    const change = isDecided
-      ? (planChange(seats, zab.options.id, options.size) ?? this.#tidying(seats, tree))
-      : undefined
+    const change = isDecided ? (planned ?? this.#tidying(seats, tree)) : undefined
     if (change !== undefined) this.#request(change, tree)
     const isCatchingUp = leading.learners.some((each) => {
       return (
@@ -109,7 +109,12 @@ export class VoteKeeper {
     return seats
   }
 
-  #judge(seats: readonly Seat[], isDecided: boolean): (id: number, standing: Standing) => Verdict {
+  /** @param isFinal  True if no further change of the voters is due. */
+  #judge(
+    seats: readonly Seat[],
+    isDecided: boolean,
+    isFinal: boolean,
+  ): (id: number, standing: Standing) => Verdict {
     const byId = new Map(seats.map((seat) => [seat.id, seat]))
     const staying = seats.filter((each) => each.isListed && each.isPresent && each.wantsVote)
     const isFull = staying.length >= this.#parts.options.size
@@ -125,7 +130,7 @@ export class VoteKeeper {
     return (id, { mainId, isLeaving }) => {
       const main = byId.get(mainId)
       // A voter whose machine has vanished seems present for some seconds. So each must have answered since this arrival.
-      const isProved = isDecided && heardAt >= (arrivals.get(id) ?? -Infinity)
+      const isProved = isDecided && isFinal && heardAt >= (arrivals.get(id) ?? -Infinity)
       const isSettled =
         isProved && main?.isPresent === true && (isFull || (main.isListed && !isImproving))
       const isFree = isDecided && byId.get(id)?.isListed === false

@@ -54,6 +54,8 @@ export function planChange(
   if (spare !== undefined && voters.length - leaving.length < size) return { add: spare.id }
   if (leaving.length > 0)
     return staying.length === 0 ? undefined : removalOf([...leaving, ...missing], voters)
+  // Three of three voters can lose one more, and three of four cannot.
+  if (gone.length > 0 && voters.length % 2 === 0) return removalOf(gone, voters)
   const [fullest] = crowded
   const isUneven = spare && fullest && crowdOf(spare) + 1 < crowdOf(fullest)
   return isWhole && isUneven === true ? { add: spare.id } : undefined
