@@ -55,6 +55,7 @@ const LONG = {
   'parts/thread': 'memory-tricks query-server',
   'parts/transport': 'bad-input guests lines/slow-lines pairing send-queue tls unix',
   'simulation/explore': '*',
+  'simulation/platform': '*',
   'simulation/sim': 'twice',
   'system/discover': '*',
   'system/disk': '*',

@@ -1,5 +1,6 @@
 /** Some seeds of the platform, and a short story for each rule of instances. `npm run long -- platform` runs 500 seeds. */
 import test from 'ava'
+import { sample } from '../../sample.js'
 import { IS_THOROUGH } from '../../thorough.js'
 import { begin, stop } from './episodes.js'
 import { becomesHealthy, leaderOf } from './health.js'
@@ -28,7 +29,7 @@ function votersOf(platform: Platform): InstanceHost[] {
 const SEEDS = IS_THOROUGH ? Array.from({ length: 40 }, (_, index) => index + 1) : [5, 23, 24]
 
 for (const seed of SEEDS) {
-  test(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
+  sample(`instances keep their ensemble on a changing platform: seed ${seed}`, async (t) => {
     const { violation } = await simulate(seed)
     t.is(violation, undefined, `replay with: npm run long -- platform --seed ${seed}`)
   })
