@@ -29,6 +29,10 @@ export function clientPages(session: Coordinator, token: string | undefined): Pa
     open: {
       '/livez': () => health(session.state === 'failed' ? session.endReason?.message : undefined),
       '/readyz': () => health(obstacleOf(session)),
+      '/servingz': () =>
+        health(
+          session.state === 'suspended' && !session.draining ? undefined : obstacleOf(session),
+        ),
       '/metrics': async (request) => {
         const summary = await queues()
         const withPaths = refusedClient(request, token) === undefined

@@ -1,4 +1,4 @@
-/** Decides whether this process can do its work, for `/readyz`. */
+/** Decides whether this process can do its work, for `/readyz` and `/servingz`. */
 import { hasGateway } from '../app/view/gateway-count.js'
 import type { ReplicaHandle } from '../app/session/session.js'
 import { viewOf } from '../app/view/gateway-sessions.js'
@@ -8,7 +8,19 @@ import { consoleSessionsOf } from './console/console-session.js'
 export function obstacleOf(replica: ReplicaHandle): string | undefined {
   const { established, waitingFor, error, ownSessions } = replica.status()
   if (!established) return error?.message ?? waitingFor ?? 'the replica is closed'
-  if (viewOf(replica)?.jobs.drained !== undefined) return 'this process is shutting down'
+  const lasting = servingObstacleOf(replica)
+  if (lasting !== undefined) return lasting
   if (ownSessions > consoleSessionsOf(replica) || hasGateway(replica)) return undefined
   return 'this process has no living session: it has expired, or is not open yet'
+}
+
+/** Like `obstacleOf`, but a process serves also without a leader or a session. */
+export function servingObstacleOf(replica: ReplicaHandle): string | undefined {
+  const { error, settled, waitingFor } = replica.status()
+  const view = viewOf(replica)
+  if (error !== undefined || view?.isOver === true) return error?.message ?? 'the replica is closed'
+  if (view?.jobs.drained !== undefined) return 'this process is shutting down'
+  return settled === false
+    ? (waitingFor ?? 'this instance waits until the voters are complete')
+    : undefined
 }

@@ -10,7 +10,7 @@ import { refusedClient } from './guard.js'
 import { Metrics } from './metrics.js'
 import { health } from './pages.js'
 import type { Pages } from './pages.js'
-import { obstacleOf } from './readiness.js'
+import { obstacleOf, servingObstacleOf } from './readiness.js'
 
 export function replicaPages(
   from: { readonly replica: ReplicaHandle },
@@ -24,6 +24,7 @@ export function replicaPages(
     open: {
       '/livez': () => health(replica.status().error?.message),
       '/readyz': () => health(obstacleOf(replica)),
+      '/servingz': () => health(servingObstacleOf(replica)),
       '/metrics': (request) =>
         metrics.answerTo(request, refusedClient(request, options.token) === undefined),
     },

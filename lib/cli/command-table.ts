@@ -174,6 +174,24 @@ is lost then.`,
     },
   },
   {
+    name: 'revive',
+    usage: '--dir DIR',
+    summary: 'revive the ensemble of identical instances, if a majority is lost for good',
+    details: `LAST RESORT: acknowledged writes may be lost. The instance must be running. Only the survivor
+with the newest state accepts, so the command may be run in all of them. If the other voters
+are only cut off, there are two ensembles afterwards.`,
+    options: {
+      dir: { value: 'DIR', help: 'directory of a running instance' },
+      timeout: { value: 'MS', help: 'longest wait for its answer (30000)' },
+      ...JSON_OPTION,
+    },
+    words: [0, 0],
+    run: async (given, _words, output) => {
+      const { reviveInstance } = await import('./commands/revive.js')
+      return reviveInstance(given, output)
+    },
+  },
+  {
     name: 'top',
     usage: '[options]',
     summary: 'show members and writes a second, until interrupted',

@@ -154,6 +154,7 @@ export async function standardInput(bytesMax: number = Infinity): Promise<Uint8A
 }
 
 export function integerOf(name: string, text: string): number {
-  if (/^\d{1,9}$/.test(text)) return Number(text)
+  // The id of an instance has up to ten digits.
+  if ((name === '--id' ? /^\d{1,10}$/ : /^\d{1,9}$/).test(text)) return Number(text)
   throw usageFailure(`${name} ${text}: expected a number`)
 }

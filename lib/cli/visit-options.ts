@@ -25,7 +25,12 @@ export function visitOf(
   given: Given,
 ): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
-  const { secret } = readSecret(textOf(given, 'secret-file'))
+  // A container has its secret in a variable, and in no file.
+  const variable =
+    ensemble?.kind === 'instance' && access?.hasSecret === true
+      ? process.env['VIVARIUM_SECRET'] || undefined
+      : undefined
+  const { secret = variable } = readSecret(textOf(given, 'secret-file'))
   if (access?.hasSecret === true && secret === undefined) {
     throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
   }
@@ -34,11 +39,11 @@ export function visitOf(
     throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
   }
   if (size !== undefined) return { size, observer: true, secret }
-  if (ensemble?.kind !== 'listed' || access === undefined) {
+  if (ensemble === undefined || ensemble.kind === 'shared' || access === undefined) {
     const message = `${dir} belongs to a listed member of an earlier release: use --connect, at a gateway`
     throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
   }
-  const { id, listen } = ensemble
+  const { listen } = ensemble
   const [cert, key, ca] = ['tls-cert', 'tls-key', 'tls-ca'].map((name) => textOf(given, name))
   const tls = memberTls({ 'tls-cert': cert, 'tls-key': key, 'tls-ca': ca })
   const isTcp = listen.startsWith('tcp:')
@@ -51,6 +56,23 @@ export function visitOf(
     const message = `the members in ${dir} have no secret and no TLS, so they accept no further process over TCP: use --connect, at a gateway`
     throw new Failure(EXIT.refused, 'INSECURE', message)
   }
+  if (ensemble.kind === 'instance') {
+    const { address, commonHost, service: name } = ensemble
+    // The certificates are checked against the name in `discover`.
+    const isNamed = access.hasTls && commonHost !== undefined
+    const discover = isNamed ? `${commonHost}${address.slice(address.lastIndexOf(':'))}` : address
+    return {
+      discover,
+      listen,
+      advertise: address,
+      name,
+      founders: 0,
+      secret,
+      tls,
+      insecure: access.isInsecure,
+    }
+  }
+  const { id } = ensemble
   const peers = Object.fromEntries(ensemble.peers)
   // The option wins, because it is how a user corrects a wrong address in the stored list.
   for (const voter of voters) if (voter.address !== '') peers[voter.id] ??= voter.address

@@ -6,6 +6,7 @@ import type { ReplicaHandle } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
 import type { Directory } from '../directory.js'
+import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/card.js'
 
 /** Further processes of a listed member's directory have its id plus a multiple of this number. */
 const LISTED_IDS = 0x1_0000
@@ -79,6 +80,8 @@ export class Processes {
       ...(ensemble?.kind === 'listed' ? ensemble.peers : []),
       ...decided.map(({ id: voter, address }) => [voter, address] as const),
     ])
-    return /^tcp:\/\/(.+):\d+$/.exec(addresses.get(id % LISTED_IDS) ?? '')?.[1]
+    return /^tcp:\/\/(.+):\d+$/.exec(
+      addresses.get(id < INSTANCE_ID_MIN ? id % LISTED_IDS : id - (id % INSTANCE_BLOCK_IDS)) ?? '',
+    )?.[1]
   }
 }

@@ -19,6 +19,7 @@ import { claimDirectory } from '../../shell/directory/claim.js'
 import { checkComplete, outsidePlaceOf } from '../../shell/directory/ensemble-file.js'
 import { isAnswered } from '../../shell/directory/probe.js'
 import { SharedDirectory } from '../../shell/directory/shared-directory.js'
+import { isInstance } from '../../shell/directory/instance-file.js'
 
 export interface InspectOptions {
   /** Inspect only the database of this replica. */
@@ -146,7 +147,7 @@ async function databasesIn(dir: string, id: number | undefined): Promise<readonl
   const real = realDirectory(dir)
   checkComplete(real)
   const files = readdirSync(real)
-    .map((name) => /^([1-9]\d{0,4})\.db$/.exec(name)?.[1])
+    .map((name) => (isInstance(dir) ? /^([1-9]\d*)\.db$/ : /^([1-9]\d{0,4})\.db$/).exec(name)?.[1])
     .filter((digits) => digits !== undefined)
     .map((digits) => Number(digits))
     .filter((found) => id === undefined || found === id)

@@ -21,6 +21,7 @@ import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { backup } from './backup.js'
 import { inspect } from './read-state.js'
+import { isInstance } from '../../shell/directory/instance-file.js'
 
 export interface Recovery {
   /** The only voter of the new ensemble. */
@@ -56,6 +57,11 @@ export async function recover(
   afterToken?: Zxid,
 ): Promise<Recovery> {
   const real = realDirectory(dir)
+  if (isInstance(real))
+    throw new ZooKeeperError(
+      'BAD_ARGUMENTS',
+      `${dir} belongs to an instance: start it, and use \`vivarium revive\``,
+    )
   undoInterruptedExchange(real)
   const found = (await inspect(dir, { id })).find((each) => each.id === id)
   if (found?.held !== undefined)

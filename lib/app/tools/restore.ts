@@ -29,6 +29,8 @@ import {
 } from '../../shell/directory/ensemble-file.js'
 import { recordRestore, recordedEpochNear, successorIdOf } from './restore-record.js'
 import type { Unchecked } from '../session/compatible-types.js'
+import { INSTANCE_ID_MIN } from '../../core/protocol/card.js'
+import { isInstance } from '../../shell/directory/instance-file.js'
 
 /** The event loop runs at least this often, unless a single step takes longer. */
 const TURN_MS = 20
@@ -112,7 +114,9 @@ export async function restoreBackup(
   const release = claimDirectory(real)
   try {
     checkUnused(real)
-    const voterIds = options.voterIds ?? checked.origin.voterIds
+    // An instance takes over a directory of size 1, and the other instances join it.
+    const areInstances = checked.origin.voterIds.some((id) => id >= INSTANCE_ID_MIN)
+    const voterIds = options.voterIds ?? (areInstances ? [1] : checked.origin.voterIds)
     const { clusterId: formerId, time } = checked.origin
     const wall = wallMs()
     const epoch = firstEpoch({
@@ -141,8 +145,8 @@ function checkEmpty(dir: string): void {
     const id = databaseIdOf(name)
     return !Number.isNaN(id) && !incomplete.includes(id)
   })
-  if (found === undefined) return
-  const message = `${dir} contains an ensemble already: ${found} exists. To replace it, end all its members and move the directory aside`
+  if (found === undefined && !isInstance(dir)) return
+  const message = `${dir} contains an ensemble already: ${found ?? 'instance.json'} exists. To replace it, end all its members and move the directory aside`
   throw new ZooKeeperError('NOT_EMPTY', message)
 }
 

@@ -22,6 +22,7 @@ import { openRemote } from '../source/server.js'
 import { table } from '../table.js'
 import { DIRECTORY_MS, NOTE_AFTER_MS, waitOf } from '../wait.js'
 import { openReader } from '../source/znode-reader.js'
+import { isInstance } from '../../app/tools/revive.js'
 
 export async function member(
   given: Given,
@@ -46,6 +47,12 @@ async function votersAfter(
   output: Output,
 ): Promise<readonly ListedVoter[]> {
   const dir = textOf(given, 'dir')
+  if (dir !== undefined && ['add', 'remove', 'size'].includes(action) && isInstance(dir))
+    throw new Failure(
+      EXIT.refused,
+      'RECONFIG_DISABLED',
+      `${dir} belongs to an instance, and instances choose their voters by themselves`,
+    )
   switch (action) {
     case 'list':
       if (words.length > 0) throw usageFailure('member list takes no ids')

@@ -40,6 +40,6 @@ export async function recoverMember(
 }
 
 function idOf(word: string, needed: string): number {
-  if (/^\d{1,5}$/.test(word.trim())) return Number(word)
+  if (/^\d{1,10}$/.test(word.trim())) return Number(word)
   throw usageFailure(`recover needs ${needed}`)
 }

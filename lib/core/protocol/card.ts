@@ -4,6 +4,9 @@ import type { Epoch, Zxid } from './zxid.js'
 /** The ids of instances begin here, above those of listed members and of the processes beside them. */
 export const INSTANCE_ID_MIN: number = 2 ** 24
 
+/** Each directory has this many ids. The first is that of its main slot. */
+export const INSTANCE_BLOCK_IDS = 256
+
 /** The greatest number of other addresses on a card. */
 export const CARD_ADDRESSES_MAX = 16
 

@@ -3,14 +3,13 @@ import { randomInt } from 'node:crypto'
 import { existsSync, linkSync, readFileSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
-import { INSTANCE_ID_MIN } from '../../core/protocol/card.js'
+import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/card.js'
 import { syncDirectory } from '../storage/database-file.js'
 import { StorageError } from '../storage/storage-error.js'
 import { isInhabited, isShared, sizeOf, unshare, writeJson } from './ensemble-file.js'
 
 const FILE = 'instance.json'
 const VERSION = 1
-const BLOCK_IDS = 256
 
 export interface InstanceIds {
   /** The id of the main slot: the first of the block, or 1 if the data comes from the only voter of a shared directory. */
@@ -54,7 +53,7 @@ function firstIdsOf(dir: string): InstanceIds {
   const own = ids.find((id) => id >= INSTANCE_ID_MIN)
   // If only the file is lost, the names of the databases tell the block.
   const number = own === undefined ? randomInt(INSTANCE_ID_MIN, 2 ** 32) : own
-  const block = number - (number % BLOCK_IDS)
+  const block = number - (number % INSTANCE_BLOCK_IDS)
   if (ids.every((id) => id >= INSTANCE_ID_MIN)) return { id: block, block }
   if (sizeOf(dir) === 1 && ids.includes(1) && !isInhabited(dir)) return { id: 1, block }
   throw new StorageError(
@@ -75,7 +74,7 @@ function read(path: string): InstanceIds {
     typeof block === 'number' &&
     block >= INSTANCE_ID_MIN &&
     block < 2 ** 32 &&
-    block % BLOCK_IDS === 0
+    block % INSTANCE_BLOCK_IDS === 0
   if (version === VERSION && isBlock && (id === 1 || id === block)) return { id, block }
   const message = `${path} is damaged: expected the ids of the instance as JSON, found: ${text.slice(0, 100)}`
   throw new StorageError('DAMAGED', message)

@@ -169,7 +169,8 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
   return {
     id,
     voterIds,
-    instance: ensemble.kind === 'instance' ? { ...ensemble, address, mainId } : undefined,
+    instance:
+      ensemble.kind === 'instance' ? { ...ensemble, address, mainId, dir: options.dir } : undefined,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
     servers: options.servers,
     strictAddresses: options.strictAddresses,

@@ -321,7 +321,7 @@ export class Instance {
     const refusal = this.#revival.refusal(now.mono, own, this.#leaderlessSince, leaseMsOf(loaded))
     const advice =
       refusal === undefined
-        ? 'If the other voters are gone for good, keep this instance running, and run `vivarium revive` in it. The newest writes may then be lost'
+        ? `If the other voters are gone for good, keep this instance running, and run \`vivarium revive --dir ${this.#options.dir ?? 'DIR'}\` in it. The newest writes may then be lost`
         : `It cannot be revived from here: ${refusal}`
     if (advice === this.#advice) return
     this.#advice = advice

@@ -1,0 +1,22 @@
+/** `vivarium revive`: makes a running instance the only voter, after a majority is gone for good. */
+import { existsSync } from 'node:fs'
+import { revive } from '../../app/tools/revive.js'
+import { textOf } from '../command.js'
+import type { Given } from '../command.js'
+import { EXIT, Failure, usageFailure } from '../failure.js'
+import type { ExitCode } from '../failure.js'
+import type { Output } from '../output.js'
+import { DIRECTORY_MS, waitOf } from '../wait.js'
+
+export async function reviveInstance(given: Given, output: Output): Promise<ExitCode> {
+  const dir = textOf(given, 'dir')
+  if (dir === undefined || !existsSync(dir))
+    throw usageFailure('revive needs --dir with the directory of a running instance')
+  const { id, refusals } = await revive(dir, waitOf(given, DIRECTORY_MS))
+  if (id === undefined)
+    throw new Failure(EXIT.refused, 'BAD_ARGUMENTS', `nothing was changed: ${refusals.join('; ')}`)
+  output.result({ id }, () => {
+    return `Replica ${id} is the only voter. The other instances follow it, and get their votes by themselves.\nWrites that no survivor had received are lost.\n`
+  })
+  return EXIT.ok
+}
