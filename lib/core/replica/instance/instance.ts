@@ -293,6 +293,8 @@ export class Instance {
     if (revived !== undefined) {
       zab.history.setMeta({ clusterId: revived.clusterId, voter: false })
       zab.restart('the ensemble was revived')
+      this.#leaderlessSince = now.mono
+      this.#advice = undefined
     } else if (leaderlessMs >= OUTAGE_MS) this.#advise(now, own, loaded)
   }
 

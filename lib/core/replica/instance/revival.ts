@@ -6,7 +6,7 @@ import type { ZabMember } from '../../zab/member.js'
 import { comparePositions, revivalOf, revivedClusterId } from './lineage.js'
 
 /** One failed probe must not let a second survivor revive. So an objection holds this long after it was last seen. */
-const OBJECTION_MS = 10_000
+const OBJECTION_MS = 6000
 /** The lost voters may have held this many elections that no survivor has heard of. */
 const SKIPPED_EPOCHS = 100
 
