@@ -152,8 +152,10 @@ export class Disk {
   }
 
   #setMeta(meta: Meta): void {
-    assert(meta.acceptedEpoch >= this.meta.acceptedEpoch, 'acceptedEpoch must not decrease')
-    assert(meta.currentEpoch >= this.meta.currentEpoch, 'currentEpoch must not decrease')
+    // An instance drops its epochs when it gives up a founding.
+    const former = this.isEmpty && meta.acceptedEpoch === 0 ? meta : this.meta
+    assert(meta.acceptedEpoch >= former.acceptedEpoch, 'acceptedEpoch must not decrease')
+    assert(meta.currentEpoch >= former.currentEpoch, 'currentEpoch must not decrease')
     this.meta = meta
     if (meta.voter) this.#damage = undefined
   }

@@ -52,6 +52,17 @@ test('with founders 0, empty instances found nothing', async (t) => {
   t.is(platform.ledger.ensembles.size, 0)
 })
 
+test('a founding that breaks off before its first txn begins again', async (t) => {
+  const platform = emptyPlatform()
+  await begin(platform, 3, 0)
+  const isBegun = ({ clusterId }: InstanceHost): boolean => clusterId !== ''
+  await platform.world.scheduler.runUntil(5000, () => platform.instances.some(isBegun))
+  const clusterId = platform.instances.find(isBegun)?.clusterId
+  for (const each of platform.instances) if (!isBegun(each)) platform.kill(each)
+  await begin(platform, 2, 0)
+  t.not((await becomesHealthy(platform)).clusterId, clusterId)
+})
+
 test('two ensembles that meet both warn, and stay apart', async (t) => {
   const platform = emptyPlatform(1)
   platform.names.faults = { omits: 1 }
