@@ -45,6 +45,10 @@ const RUNS = {
   ],
   faults: ['real processes with full and failing disks', 'system/faults/run.js'],
   members: ['adds, removes and kills members while all write', 'system/members/run.js'],
+  discover: [
+    'identical instances in network namespaces are scaled, replaced and killed',
+    'system/discover/long/run.js',
+  ],
   survive: ['kills the processes that host voters', 'system/load/survival.js'],
   soak: ['a web service through pauses, kills and deployments', 'system/soak/run.js'],
   upgrade: ['upgrades and downgrades an ensemble under load', 'system/releases/upgrade.js'],
