@@ -1,6 +1,7 @@
 /** A bridge with a DNS server, in namespaces that have no route to the outside. They are gone when their last process ends. */
 import { execFileSync, spawn, spawnSync } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -17,7 +18,7 @@ export const ADDRESSES: readonly string[] = Array.from(
 const ENTERED = 'VIVARIUM_DISCOVER_GROUND'
 
 /** Runs this program again in namespaces of its own, and ends with its exit code. There it returns a temporary directory. */
-export function enterNamespaces(): string {
+export async function enterNamespaces(): Promise<string> {
   const entered = process.env[ENTERED]
   if (entered !== undefined) return entered
   process.env['PATH'] += ':/usr/sbin'
@@ -28,12 +29,12 @@ export function enterNamespaces(): string {
     process.exit(2)
   }
   const dir = mkdtempSync(join(tmpdir(), 'vivarium-discover-'))
-  // Ctrl-C also reaches the inner process. This one stays to remove the directory.
-  process.on('SIGINT', () => undefined)
-  const { status } = spawnSync('unshare', ['-Urnm', process.execPath, ...process.argv.slice(1)], {
+  const inner = spawn('unshare', ['-Urnm', process.execPath, ...process.argv.slice(1)], {
     stdio: 'inherit',
     env: { ...process.env, [ENTERED]: dir },
   })
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => inner.kill(signal))
+  const [status] = (await once(inner, 'exit')) as [number | null]
   rmSync(dir, { recursive: true, force: true, maxRetries: 5 })
   process.exit(status ?? 1)
 }

@@ -5,6 +5,7 @@
  */
 import '../../../guard.js'
 import assert from 'node:assert/strict'
+import { loadavg } from 'node:os'
 import { parseArgs } from 'node:util'
 import { Ledger } from './ledger.js'
 import { enterNamespaces } from './network.js'
@@ -20,7 +21,7 @@ assert.ok(
   '--replacements needs a whole number',
 )
 const ledger = new Ledger()
-const platform = new Platform(enterNamespaces(), ledger)
+const platform = new Platform(await enterNamespaces(), ledger)
 const { running } = platform
 
 /** True if every instance knows as many voters as there can be, and all of those run. */
@@ -58,7 +59,8 @@ async function phase(name: string, act: () => Promise<unknown>): Promise<void> {
   await act()
   await check()
   const seconds = ((performance.now() - from) / 1000).toFixed(1)
-  console.log(`${name}: ${seconds} s, longest pause of writes ${Math.round(platform.pauseMs)} ms`)
+  const [pauseMs, load] = [Math.round(platform.pauseMs), loadavg()[0]?.toFixed(1)]
+  console.log(`${name}: ${seconds} s, longest pause of writes ${pauseMs} ms, machine load ${load}`)
 }
 
 function votesOf({ told: { status } }: Instance): number {
