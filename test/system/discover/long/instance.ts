@@ -37,7 +37,8 @@ async function write(): Promise<void> {
 /** Reads and then writes without a condition, so only the lock keeps the counter exact. */
 async function hold(lock: LockHandle): Promise<void> {
   const from = now()
-  const { data } = await lock.session.getData(COUNTER, { encoding: 'utf8' })
+  // A read through `lock.session` would reject during an election.
+  const { data } = await zk.getData(COUNTER, { encoding: 'utf8' })
   const count = Number(data) + 1
   await lock.session.setData(COUNTER, String(count))
   const clings = mustCling
