@@ -74,6 +74,32 @@ test('two ensembles that meet both warn, and stay apart', async (t) => {
   t.is(new Set(platform.instances.map(({ clusterId }) => clusterId)).size, 2)
 })
 
+test('a founder whose founding has broken off joins an older ensemble', async (t) => {
+  const platform = await platformWith(3)
+  const old = platform.instances
+  for (const { options } of old) platform.names.remove(options.address)
+  platform.wall += 3_600_000
+  const founders = [platform.start(), platform.start(), platform.start()]
+  platform.partition((host) => (old.includes(host) ? -1 : 1))
+  const hasBegun = (): boolean => founders.some(({ hasVote }) => hasVote)
+  t.true(await platform.world.scheduler.runUntil(platform.now + 10_000, hasBegun))
+  for (const each of founders) if (!each.hasVote) platform.kill(each)
+  platform.heal()
+  for (const { options } of old) platform.names.add(SERVICE, options.address)
+  t.is((await becomesHealthy(platform)).clusterId, old[0]?.clusterId ?? '')
+})
+
+test('observers know the new voter before the leader hands over to it', async (t) => {
+  const platform = new Platform({ seed: 1, size: 1, founders: 1, zones: 1 })
+  await begin(platform, 3, 0)
+  const leader = await becomesHealthy(platform)
+  const others = platform.instances.filter((each) => each !== leader)
+  leader.leave()
+  const isOver = (): boolean => others.every(({ status }) => status?.leader !== leader.id)
+  t.true(await platform.world.scheduler.runUntil(platform.now + 10_000, isOver))
+  for (const { voterIds } of others) t.true(voterIds.some((id) => id !== leader.id))
+})
+
 test('a spare in another zone gets the vote of a dead voter', async (t) => {
   const platform = await platformWith(3)
   for (const zone of ['b', 'b']) platform.start({ zone })

@@ -158,10 +158,14 @@ export class VoteKeeper {
   #request(planned: PlannedChange, tree: Tree): void {
     const { zab, leading, proposer } = this.#parts
     const { id: self } = zab.options
+    const isOwnRemoval = 'remove' in planned && planned.remove === self
+    // An observer dials only the voters of its log. So it must learn of the successor from this leader.
+    const { changedAt } = zab.history.registry
+    const isUntold = (each: Learner): boolean => isNear(zab, each) && each.commitSent < changedAt
+    if (isOwnRemoval && leading.learners.some(isUntold)) return
     // A leader hands over only after its epoch has decided a txn. Adding itself again is one that changes nothing.
     const isEarly = epochOf(zab.history.committed) < leading.epoch
-    const change =
-      'remove' in planned && planned.remove === self && isEarly ? { add: self } : planned
+    const change = isOwnRemoval && isEarly ? { add: self } : planned
     proposer.change({ ...change, addressOf: (id) => this.#addressOf(id, tree) })
   }
 
