@@ -4,15 +4,21 @@ import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { reasonOf } from '../../core/base/kind.js'
 import type { InstanceEnsemble } from '../../shell/directory/slots.js'
-import { setTimeout } from '../../shell/time/real-time.js'
+import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { Deferred } from '../api/deferred.js'
 import { warn } from '../api/warning.js'
 import { listAddresses } from './address-list.js'
 import { isWildcard, textOfPlace } from './discover-options.js'
 import type { CheckedDiscover, Place } from './discover-options.js'
+import { isLoopback } from '../../shell/transport/address.js'
 
 const RETRY_MS = 500
-const WARN_AFTER_RETRIES = 6
+const WARN_AFTER_MS = 3000
+
+interface OwnAddress {
+  readonly address: string
+  readonly internal: boolean
+}
 
 /** Waits until the address is known. A machine with several networks needs an answer of `discover` for that. */
 export async function placeInstance(
@@ -35,39 +41,60 @@ async function awaitOwnHost(
   checked: CheckedDiscover,
   signal: AbortSignal | undefined,
 ): Promise<string> {
-  for (let retries = 0; ; retries += 1) {
-    signal?.throwIfAborted()
-    const attempt = new Deferred<string | undefined>(signal, (reason) => attempt.reject(reason))
-    let failure = 'it lists no address'
-    const listing = listAddresses(checked).catch((error: unknown) => {
-      failure = reasonOf(error)
-      return []
-    })
-    listing.then(ownHostBy).then(
-      (host) =>
-        host === undefined
-          ? setTimeout(() => attempt.resolve(undefined), RETRY_MS)
-          : attempt.resolve(host),
-      (error: unknown) => attempt.reject(error),
-    )
-    const host = await attempt.promise
-    if (host !== undefined) return host
-    if (retries === WARN_AFTER_RETRIES)
+  let failure = 'it lists no address yet'
+  let isWarned = false
+  // This timer also keeps the process alive while a function of the application does not answer.
+  const timer = setInterval(() => {
+    if (!isWarned)
       warn(
         `this instance waits for \`discover\` to learn its own address (${failure}). The option \`advertise\` can name it`,
       )
+    isWarned = true
+  }, WARN_AFTER_MS)
+  try {
+    for (;;) {
+      signal?.throwIfAborted()
+      const attempt = new Deferred<string | undefined>(signal, (reason) => attempt.reject(reason))
+      const listing = listAddresses(checked).catch(
+        (error: unknown) => void (failure = reasonOf(error)),
+      )
+      listing
+        .then((listed) => ownHostBy(listed))
+        .then(
+          (host) =>
+            host === undefined
+              ? setTimeout(() => attempt.resolve(undefined), RETRY_MS)
+              : attempt.resolve(host),
+          (error: unknown) => attempt.reject(error),
+        )
+      const host = await attempt.promise
+      if (host !== undefined) return host
+    }
+  } finally {
+    clearInterval(timer)
   }
 }
 
-/** Prefers a listed address of this machine, then the one from which it reaches a listed address, then its only one. */
-async function ownHostBy(listed: readonly Place[]): Promise<string | undefined> {
-  const own = Object.values(networkInterfaces()).flatMap((each) => each ?? [])
+/**
+ * Prefers a listed address of this machine, then the one from which it reaches a listed address, then its only one.
+ *
+ * @param all  `undefined` if the lookup has failed.
+ */
+export async function ownHostBy(
+  all: readonly Place[] | undefined,
+  own: readonly OwnAddress[] = Object.values(networkInterfaces()).flatMap((each) => each ?? []),
+): Promise<string | undefined> {
+  // Many systems resolve their own name to a loopback address, which is of no use to other machines.
+  const outside = all?.filter(({ host }) => !isLoopback(host)) ?? []
+  const listed = outside.length > 0 ? outside : (all ?? [])
   const found = listed.find(({ host }) => own.some(({ address }) => address === host))
   if (found !== undefined) return found.host
   const other = listed.find(({ host }) => isIP(host) !== 0)
   const routed = other && (await sourceFor(other))
-  const outer = own.filter(({ internal, family }) => !internal && family === 'IPv4')
-  return routed ?? (outer.length === 1 ? outer[0]?.address : undefined)
+  const outer = own.filter(({ internal, address }) => !internal && !address.startsWith('fe80:'))
+  // A name that has no address yet may get those of either family.
+  const usable = all === undefined ? outer : outer.filter(({ address }) => isIP(address) === 4)
+  return routed ?? (usable.length === 1 ? usable[0]?.address : undefined)
 }
 
 /** Connecting a socket of UDP sends nothing. It only makes the system choose a route. */

@@ -1,12 +1,12 @@
 /** The file `instance.json`, which has the ids of an instance. The first process of the directory creates it. */
 import { randomInt } from 'node:crypto'
-import { existsSync, linkSync, readFileSync, readdirSync } from 'node:fs'
+import { existsSync, linkSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { codeOf } from '../../core/base/kind.js'
 import { INSTANCE_BLOCK_IDS, INSTANCE_ID_MIN } from '../../core/protocol/card.js'
 import { syncDirectory } from '../storage/database-file.js'
 import { StorageError } from '../storage/storage-error.js'
-import { isInhabited, isShared, sizeOf, unshare, writeJson } from './ensemble-file.js'
+import { isInhabited, sizeOf, writeJson } from './ensemble-file.js'
 
 const FILE = 'instance.json'
 const VERSION = 1
@@ -31,9 +31,12 @@ export function isInstance(dir: string): boolean {
 export function instanceIdsOf(dir: string): InstanceIds {
   const path = join(dir, FILE)
   if (!isInstance(dir)) create(dir, path)
-  const ids = read(path)
-  if (isShared(dir)) unshare(dir)
-  return ids
+  return read(path)
+}
+
+/** Gives a shared directory back after a first start as an instance has failed. */
+export function removeInstanceFile(dir: string): void {
+  rmSync(join(dir, FILE), { force: true })
 }
 
 function create(dir: string, path: string): void {

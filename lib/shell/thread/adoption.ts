@@ -73,6 +73,7 @@ export class Adoption {
   #timer: NodeJS.Timeout | undefined
   /** The running adoption or hand-over. There is only one at a time. */
   #working: Promise<void> | undefined
+  #isPaused = false
   #isOver = false
 
   /**
@@ -159,12 +160,15 @@ export class Adoption {
     this.#changed()
   }
 
-  /** Adopts no further slot, and hands over the votes of the hosted ones. */
-  async leave(): Promise<void> {
-    this.#isOver = true
-    clearTimeout(this.#timer)
-    await this.#working
-    await Promise.all([...this.#adopted.values()].map((slot) => slot.leave()))
+  hosted(id: number): AdoptedSlot | undefined {
+    return this.#adopted.get(id)
+  }
+
+  /** A paused process adopts no slot, and hands none back. */
+  pause(isPaused: boolean): void {
+    if (isPaused === this.#isPaused) return
+    this.#isPaused = isPaused
+    this.#changed()
   }
 
   /** Closes the hosted slots. Resolves when all their files are closed. */
@@ -214,6 +218,7 @@ export class Adoption {
 
   /** Starts the next adoption or hand-over, if one is due. */
   #choose(): Promise<void> | undefined {
+    if (this.#isPaused) return undefined
     const removed = [...this.#adopted.values()].find(({ id }) => !this.#isNeeded(id))
     if (removed !== undefined) return this.#release(removed)
     for (const [id, slot] of this.#adopted) slot.offer(this.#isSpare(id))

@@ -20,7 +20,7 @@ import {
 } from '../directory/slots.js'
 import type { Slot, Slots } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
-import { isInstance } from '../directory/instance-file.js'
+import { isInstance, removeInstanceFile } from '../directory/instance-file.js'
 import { StorageError } from '../storage/storage-error.js'
 
 /**
@@ -58,9 +58,11 @@ export async function openReplica(
       hosted === undefined
         ? await openAnySlot(options, slots, events)
         : await openSlot(options, slots.slot(hosted.id), events)
+    if (wasShared && ensemble.kind === 'instance') unshare(dir)
     return { ...opened, slots }
   } catch (error) {
     slots.close()
+    if (ensemble.kind === 'instance' && isShared(dir) && !isInhabited(dir)) removeInstanceFile(dir)
     // This start has recorded a size that the databases contradict. That record would lock out the right size.
     if (!wasShared && codeOf(error) === 'FOREIGN_REPLICA' && !isInhabited(dir)) unshare(dir)
     throw error

@@ -170,7 +170,9 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
     id,
     voterIds,
     instance:
-      ensemble.kind === 'instance' ? { ...ensemble, address, mainId, dir: options.dir } : undefined,
+      ensemble.kind === 'instance'
+        ? { ...ensemble, address, mainId, mainAddress: ensemble.address, dir: options.dir }
+        : undefined,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
     servers: options.servers,
     strictAddresses: options.strictAddresses,

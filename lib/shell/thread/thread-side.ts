@@ -16,9 +16,12 @@ import { FLAG_GONE, FLAG_RELEASED, isBatch } from './thread-options.js'
 import type { FromThread, ThreadOptions, ToThread } from './thread-options.js'
 import { FIRST_BACKUP_VIEW } from '../host/view-batches.js'
 import { ParentCalls } from './parent-calls.js'
+import { Departure } from './departure.js'
+import { setTimeout as delay } from 'node:timers/promises'
 
 /** The number of the main thread's View, which is attached first. */
 const MAIN_VIEW = 0
+const DEPARTURE_CHECK_MS = 5
 
 export interface ThreadSideOptions {
   readonly options: ThreadOptions
@@ -41,7 +44,7 @@ export class ThreadSide {
     (size) => this.#adoption?.wantSize(size),
   )
   readonly #parent = new ParentCalls((message) => this.#post(message))
-  #leaving: Promise<void> | undefined
+  #departure: Departure | undefined
   #host: Host | undefined
   #adoption: Adoption | undefined
   #stallWatch: StallWatch | undefined
@@ -86,9 +89,12 @@ export class ThreadSide {
         () => this.#post({ kind: 'vacant' }),
         this.#parent,
       )
+      const { hosted, isVisitor } = this.#options
+      if (host.instance !== undefined && hosted === undefined && isVisitor !== true)
+        this.#departure = new Departure(slots, id, host, this.#adoption)
       this.#post({ kind: 'ready', id })
     } catch (error) {
-      await this.#host?.close()
+      await Promise.all([this.#host?.close(), this.#adoption?.close(), this.#queryServer?.close()])
       this.#released()
       this.#post({ kind: 'refused', ...openingFailureOf(error) })
       this.#closePort()
@@ -101,26 +107,21 @@ export class ThreadSide {
     } else if (message.kind === 'attach') this.#attached.onMessage(MAIN_VIEW, message)
     else if (message.kind === 'close') void this.#end(message.timeoutMs)
     else if (message.kind === 'listed') this.#parent.onListed(message)
-    else if (message.kind === 'leave') this.#leaving ??= this.#leave()
+    else if (message.kind === 'leave') void this.#leave()
     else this.#exit()
   }
 
   async #leave(): Promise<void> {
-    await Promise.all([this.#host?.instance?.leave(), this.#adoption?.leave()])
-    this.#leaving = undefined
+    await (this.#departure?.leave() ?? this.#host?.instance?.leave())
     this.#post({ kind: 'left' })
   }
 
   /** Waits for a hand-over that has begun, and warns if it does not end in time. */
-  async #awaitLeaving(timeoutMs: number): Promise<void> {
-    if (this.#leaving === undefined) return
-    let timer: NodeJS.Timeout | undefined
-    await Promise.race([
-      this.#leaving,
-      new Promise((resolve) => (timer = setTimeout(resolve, timeoutMs))),
-    ])
-    clearTimeout(timer)
-    if (this.#leaving !== undefined && this.#host?.status?.voter === true)
+  async #awaitDeparture(timeoutMs: number): Promise<void> {
+    const end = performance.now() + timeoutMs
+    while (this.#departure?.isFree === false && performance.now() < end)
+      await delay(DEPARTURE_CHECK_MS)
+    if (this.#departure?.isFree === false)
       this.#parent.warn(
         'this instance ends before it could hand over its vote. The others treat that as a crash',
       )
@@ -139,6 +140,7 @@ export class ThreadSide {
   /** Sets `FLAG_GONE`, which makes `session.alive` false in all threads. Then releases the database at once. */
   release(): void {
     Atomics.store(this.#flags, FLAG_GONE, 1)
+    this.#departure?.close()
     this.#host?.release()
     this.#stallWatch?.close()
     void this.#queryServer?.close()
@@ -165,9 +167,10 @@ export class ThreadSide {
     this.#isEnding = true
     // Asks the Views to end their sessions, unless `FLAG_GONE` has already told them that the replica failed.
     if (Atomics.load(this.#flags, FLAG_GONE) === 0)
-      await Promise.all([this.#attached.close(timeoutMs), this.#awaitLeaving(timeoutMs)])
+      await Promise.all([this.#attached.close(timeoutMs), this.#awaitDeparture(timeoutMs)])
     // The flag is set first, so that `session.alive` is false before another process can take the slot.
     Atomics.store(this.#flags, FLAG_GONE, 1)
+    this.#departure?.close()
     const opened = await this.#opening.catch(() => undefined)
     await this.#attached.end()
     this.#stallWatch?.close()

@@ -3,6 +3,7 @@ import { listAddresses } from '../../../lib/app/join/address-list.js'
 import { checkDiscover } from '../../../lib/app/join/discover-options.js'
 import { prepareInstance } from '../../../lib/app/join/start-instance.js'
 import { codeOf } from '../../support.js'
+import { ownHostBy } from '../../../lib/app/join/own-address.js'
 
 test('a name gives the service, the port and the host of the certificates, however it is typed', (t) => {
   const clean = checkDiscover({ discover: 'shop.internal:2888' })
@@ -72,4 +73,15 @@ test('an instance finds its own address, and needs a secret', async (t) => {
   t.is(await codeOf(prepareInstance(checked, open, undefined)), 'INSECURE')
   const { ensemble } = await prepareInstance(checked, { ...open, insecure: true }, undefined)
   t.like(ensemble, { address: 'tcp://127.0.0.1:7', listen: 'tcp://0.0.0.0:7' })
+})
+
+test('an instance takes no loopback address beside others, and guesses no family', async (t) => {
+  const own = ['127.0.0.1', '10.0.0.1', 'fd00::1'].map((address, index) => ({
+    address,
+    internal: index === 0,
+  }))
+  const listed = ['127.0.0.1', '10.0.0.1'].map((host) => ({ host, port: 7 }))
+  t.is(await ownHostBy(listed, own), '10.0.0.1')
+  t.is(await ownHostBy(undefined, own), undefined)
+  t.is(await ownHostBy(undefined, own.slice(0, 2)), '10.0.0.1')
 })

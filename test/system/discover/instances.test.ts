@@ -141,6 +141,39 @@ test('a worker keeps the instance running when its first process ends', async (t
   t.truthy(await next.exists('/kept'))
 })
 
+test('an instance keeps its vote while one of its processes stays, and the last one hands it over', async (t) => {
+  const service = new Service(t)
+  const options = await service.options('a', { ...ALONE, discover: () => [] })
+  const main = await service.join(options)
+  const mainId = idOf(main)
+  const worker = await Remote.join(t, { ...options, discover: service.listed })
+  const other = await service.start('b')
+  const { mzxid } = (await other.getData('/zookeeper/config')).stat
+  t.true(await main.drain({ timeout: 60_000 }))
+  await other.create('/later', '')
+  t.is((await other.getData('/zookeeper/config')).stat.mzxid, mzxid)
+  t.true(other.replica.status().voters.includes(mainId))
+  await worker.call('close', 60_000)
+  await votersAre(other, [other])
+})
+
+test('a worker finds its main slot although the list is empty', async (t) => {
+  const service = new Service(t)
+  const options = await service.options('a', ALONE)
+  const main = await Remote.join(t, { ...options, discover: service.listed })
+  const worker = await service.join({ ...options, discover: () => [] })
+  t.is(worker.replica.status().leader, main.id)
+})
+
+test('a first start that fails leaves a directory of size 1 as it was', async (t) => {
+  const service = new Service(t)
+  await service.start('a', ALONE)
+  const dir = pathOf(service.root, 'old')
+  await (await join({ dir })).close()
+  t.is(await codeOf(service.start('old', { listen: service.listed[0] })), 'SLOT_TAKEN')
+  await t.notThrowsAsync(async () => (await join({ dir })).close())
+})
+
 test('an instance takes over the data of a directory of size 1', async (t) => {
   const service = new Service(t)
   const dir = pathOf(service.root, 'a')

@@ -13,6 +13,8 @@ export interface InstanceOptions {
   readonly founders: number
   /** The id of the main slot of this replica's directory. Other slots neither found nor get a vote. */
   readonly mainId: number
+  /** The address of that slot. The others of its directory probe it, because the list may lack it. */
+  readonly mainAddress?: string | undefined
   /** The directory, for the command that a warning names. */
   readonly dir?: string | undefined
 }

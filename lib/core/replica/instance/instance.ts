@@ -41,7 +41,7 @@ const FOUNDING_MS = 5000
 /** A voter that leaves waits this long for links to a majority, without which nobody can take its vote. */
 const ALONE_MS = 5000
 /** An instance with data looks around for at most this long before it takes part. */
-const SURVEY_MS = 1000
+const SURVEY_MS = 5000
 /** A revival waits for the longest session timeout, but no longer than this. */
 const LEASE_MS_MAX = 120_000
 const KEEPER_MS = 100
@@ -194,7 +194,9 @@ export class Instance {
     const stored = votersIn(loaded.tree.get(CONFIG_PATH))
     if (this.#hiddenUntil === undefined)
       this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, stored))
-    const addresses = isServed ? [] : stored.map(({ address }) => address).filter(Boolean)
+    const { mainId, mainAddress = '' } = this.#options
+    const known = [...stored.map(({ address }) => address), this.#id === mainId ? '' : mainAddress]
+    const addresses = isServed ? [] : known.filter(Boolean)
     const next = this.#roster.advance(now.mono, this.#paceAt(now), addresses)
     this.#deadline = isServed ? next : Math.min(next, now.mono + SEARCHING.roundMs)
   }
@@ -324,9 +326,11 @@ export class Instance {
     const advice =
       refusal === undefined
         ? `If the other voters are gone for good, keep this instance running, and run \`vivarium revive --dir ${this.#options.dir ?? 'DIR'}\` in it. The newest writes may then be lost`
-        : `It cannot be revived from here: ${refusal}`
+        : `This replica cannot revive it: ${refusal}`
     if (advice === this.#advice) return
     this.#advice = advice
+    // One refusal for each directory is enough.
+    if (refusal !== undefined && this.#id !== this.#options.mainId) return
     this.#warn(now, {
       topic: advice,
       text: `the ensemble has no leader, so writes wait. ${advice}`,

@@ -55,7 +55,7 @@ function objectionIn(
   const [best = own] = survivors.sort((a, b) => comparePositions(b, a) || a.id - b.id)
   return best === own
     ? undefined
-    : `the instance at ${best.address} has the newest state, so only it can revive the ensemble`
+    : `the replica at ${best.address} has the newest state, so only its instance can`
 }
 
 /** Makes the member the only voter of a new ensemble with its whole log. It can lead once the ticket is durable. */
