@@ -15,7 +15,7 @@ import { Service, idOf, votersAre } from './service.js'
 async function probesOf(scope: Scope, zk: Session): Promise<() => Promise<string>> {
   const server = createServer(admin(zk))
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  scope.teardown(() => void server.close().closeAllConnections())
+  scope.teardown(() => server.close().closeAllConnections())
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
   const ask = async (path: string) => (await fetch(url + path)).status
   return async () => `${await ask('/readyz')} ${await ask('/servingz')}`
