@@ -100,6 +100,27 @@ test('observers know the new voter before the leader hands over to it', async (t
   for (const { voterIds } of others) t.true(voterIds.some((id) => id !== leader.id))
 })
 
+test('an observer dials a new voter at its stored address, not by an old card', async (t) => {
+  const platform = new Platform({ seed: 1, size: 2, founders: 2, zones: 1 })
+  await begin(platform, 4, 0)
+  const leader = await becomesHealthy(platform)
+  await platform.pass(6000)
+  const voters = votersOf(platform)
+  const [observer, moved] = platform.instances.filter((each) => !voters.includes(each))
+  if (observer === undefined || moved === undefined) return t.fail()
+  // Without answers to its probes, the observer keeps the card of the old address.
+  const execute = observer.execute.bind(observer)
+  observer.execute = (effect): void => (effect.kind === 'probe' ? undefined : execute(effect))
+  platform.kill(moved)
+  platform.start({ machine: moved.machine, address: 'tcp://moved:2888' })
+  await becomesHealthy(platform)
+  await stop(
+    platform,
+    voters.filter((each) => each !== leader),
+  )
+  t.true(await platform.until(10_000, () => observer.status?.connected.includes(moved.id) === true))
+})
+
 test('a spare in another zone gets the vote of a dead voter', async (t) => {
   const platform = await platformWith(3)
   for (const zone of ['b', 'b']) platform.start({ zone })

@@ -192,12 +192,15 @@ export class Instance {
     if (isServed) this.#serve(now, loaded, keeper)
     else this.#search(now, loaded, cards)
     const stored = votersIn(loaded.tree.get(CONFIG_PATH))
+    const pace = this.#paceAt(now)
+    // A leader keeps the stored addresses right, and cards grow old meanwhile.
+    const places = pace === SERVED ? [...cards, ...stored] : [...stored, ...cards]
     if (this.#hiddenUntil === undefined)
-      this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, stored))
+      this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, places))
     const { mainId, mainAddress = '' } = this.#options
     const known = [...stored.map(({ address }) => address), this.#id === mainId ? '' : mainAddress]
     const addresses = isServed ? [] : known.filter(Boolean)
-    const next = this.#roster.advance(now.mono, this.#paceAt(now), addresses)
+    const next = this.#roster.advance(now.mono, pace, addresses)
     this.#deadline = isServed ? next : Math.min(next, now.mono + SEARCHING.roundMs)
   }
 

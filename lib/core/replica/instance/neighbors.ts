@@ -8,15 +8,17 @@ import { continues } from './lineage.js'
  * Returns the addresses of the members to dial, by id.
  *
  * @param voterIds  By the log, or the agreed founders.
- * @param stored  The voters in the state. Their addresses may be out of date.
+ * @param places  The known addresses. The last one of an id counts.
  */
 export function peersOf(
   own: Card,
   cards: readonly Card[],
   voterIds: readonly number[],
-  stored: readonly ListedVoter[],
+  places: readonly ListedVoter[],
 ): Map<number, string> {
-  const addresses = new Map([...stored, ...cards].map(({ id, address }) => [id, address]))
+  const addresses = new Map(
+    places.filter(({ address }) => address !== '').map(({ id, address }) => [id, address]),
+  )
   const ids = [...voterIds, ...(own.leader === undefined ? electorsIn(own, cards) : [])]
   const peers = new Map<number, string>()
   for (const id of ids.sort((a, b) => a - b)) {
