@@ -2,8 +2,8 @@
  * Ends one process of an instance. The vote belongs to the directory, so it is handed over only when no process stays.
  * Until then another process adopts the main slot.
  *
- * A process holds the lock `N.stays` until it begins to leave. The file `left` says that the hand-over is done, so that the
- * other processes do not adopt the main slot to repeat it.
+ * A process holds the lock `N.stays` from its first leader until it begins to leave. The file `left` says that the hand-over
+ * is done, so that the other processes do not wait for another one.
  */
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -28,6 +28,7 @@ export class Departure {
   readonly #host: Host
   readonly #adoption: Adoption | undefined
   readonly #stays: SlotLock
+  #hasStayed = false
   #isOver = false
 
   constructor(slots: Slots, ownId: number, host: Host, adoption: Adoption | undefined) {
@@ -37,12 +38,24 @@ export class Departure {
     this.#host = host
     this.#adoption = adoption
     this.#stays = new SlotLock(join(slots.dir, `${ownId}.stays`))
-    this.#stays.acquire()
-    rmSync(this.#leftPath, { force: true })
+    if (host.status?.established === true) this.onServed()
+  }
+
+  /** Call it while a leader serves this process. Only such a process can hand over the vote later. */
+  onServed(): void {
+    if (this.#hasStayed) return
+    this.#hasStayed = true
+    try {
+      this.#stays.acquire()
+      rmSync(this.#leftPath, { force: true })
+    } catch (error) {
+      log('the others will take this process for one that leaves: %o', error)
+    }
   }
 
   /** Resolves when this process may end. It goes on watching, because the others may leave before it has ended. */
   leave(): Promise<void> {
+    this.#hasStayed = true
     this.#stays.release()
     this.isFree = false
     return new Promise((resolve) => {
@@ -58,6 +71,7 @@ export class Departure {
 
   close(): void {
     this.#isOver = true
+    this.#hasStayed = true
     this.#stays.release()
   }
 
@@ -65,30 +79,26 @@ export class Departure {
     for (; !this.#isOver; await delay(CHECK_MS)) {
       const main =
         this.#ownId === this.#mainId ? this.#host.instance : this.#adoption?.hosted(this.#mainId)
-      const isLast = !this.#doesAnyStay()
-      const isDue =
-        isLast &&
-        !existsSync(this.#leftPath) &&
-        this.#host.status?.voters.includes(this.#mainId) === true
-      this.#adoption?.pause(!isDue)
-      if (isLast && main !== undefined) {
-        this.isFree = false
-        await main.leave()
-        if (!this.#isOver) createFile(this.#leftPath)
-        return
-      }
-      if (isDue) this.isFree = false
+      const isLast = !doesAnyStay(this.#dir)
+      // While the main slot votes, the last jobs of this process may need it.
+      const isNeeded = isLast && this.#host.status?.voters.includes(this.#mainId) === true
+      this.#adoption?.pause(!isNeeded)
+      const mustHandOver = isLast && main !== undefined
+      if ((isNeeded || mustHandOver) && !existsSync(this.#leftPath)) this.isFree = false
       else free()
+      if (!mustHandOver) continue
+      await main.leave()
+      if (!this.#isOver) createFile(this.#leftPath)
+      return
     }
-  }
-
-  #doesAnyStay(): boolean {
-    return readdirSync(this.#dir).some(
-      (name) => name.endsWith('.stays') && isLocked(join(this.#dir, name)),
-    )
   }
 
   get #leftPath(): string {
     return join(this.#dir, 'left')
   }
+}
+
+/** True if a process of the directory has been served, and does not leave. */
+export function doesAnyStay(dir: string): boolean {
+  return readdirSync(dir).some((name) => name.endsWith('.stays') && isLocked(join(dir, name)))
 }

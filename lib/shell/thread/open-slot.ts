@@ -28,6 +28,7 @@ import { eraseHolder, recordHolder } from '../directory/slot-holder.js'
 import type { Slot } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
 import { ZxidWriter } from '../directory/published-zxid.js'
+import { doesAnyStay } from './departure.js'
 
 export interface HostEvents {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
@@ -171,7 +172,14 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
     voterIds,
     instance:
       ensemble.kind === 'instance'
-        ? { ...ensemble, address, mainId, mainAddress: ensemble.address, dir: options.dir }
+        ? {
+            ...ensemble,
+            address,
+            mainId,
+            mainAddress: ensemble.address,
+            dir: options.dir,
+            isResident: options.hosted !== undefined || doesAnyStay(options.dir),
+          }
         : undefined,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),
     servers: options.servers,

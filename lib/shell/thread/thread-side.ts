@@ -155,6 +155,7 @@ export class ThreadSide {
 
   #onStatus(status: ReplicaStatus): void {
     this.#adoption?.onStatus(status)
+    if (status.established) this.#departure?.onServed()
     this.#stallWatch?.onStatus(status)
     const { voters: voterIds } = status
     if (this.#options.hosted === undefined || voterIds.join() === this.#voterIds) return

@@ -9,6 +9,7 @@ import { Child, codeOf, eventually, freePorts, programPath, warningsLike } from 
 import type { Scope } from '../../support.js'
 import { Remote } from '../remote.js'
 import { Service, idOf, votersAre } from './service.js'
+import { Lock } from '../../../lib/recipes/index.js'
 
 const ALONE = { founders: 1 }
 
@@ -155,6 +156,20 @@ test('an instance keeps its vote while one of its processes stays, and the last 
   t.true(other.replica.status().voters.includes(mainId))
   await worker.call('close', 60_000)
   await votersAre(other, [other])
+})
+
+test('a job of a draining worker can write after the main slot of the only instance has closed', async (t) => {
+  const service = new Service(t)
+  const options = { ...(await service.options('a', ALONE)), discover: service.listed }
+  const main = await Remote.join(t, options)
+  const worker = await service.join(options)
+  let drained: Promise<boolean> | undefined
+  await new Lock(worker, '/lock').with(async () => {
+    drained = worker.drain({ timeout: 60_000 })
+    await main.call('close', 60_000)
+    await worker.create('/late', '')
+  })
+  t.true(await drained)
 })
 
 test('a worker finds its main slot although the list is empty', async (t) => {

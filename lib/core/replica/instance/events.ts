@@ -15,6 +15,8 @@ export interface InstanceOptions {
   readonly mainId: number
   /** The address of that slot. The others of its directory probe it, because the list may lack it. */
   readonly mainAddress?: string | undefined
+  /** True if another process of the directory takes part already. This replica then need not look for a twin first. */
+  readonly isResident?: boolean | undefined
   /** The directory, for the command that a warning names. */
   readonly dir?: string | undefined
 }

@@ -90,8 +90,8 @@ export class Instance {
 
   /** Call it before the loaded replica starts. A database with txns first looks for a twin and for a revival. */
   onLoad(now: Instant, { zab }: LoadedReplica): void {
-    if (this.#startedAt === undefined && zab.history.lastZxid > 0)
-      this.#hiddenUntil = now.mono + SURVEY_MS
+    const isNew = this.#startedAt === undefined && this.#options.isResident !== true
+    if (isNew && zab.history.lastZxid > 0) this.#hiddenUntil = now.mono + SURVEY_MS
     zab.isHeldBack = this.#hiddenUntil !== undefined
   }
 
