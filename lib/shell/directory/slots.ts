@@ -292,7 +292,7 @@ export class ListedSlots implements Slots {
   }
 }
 
-/** The slots of an instance: the main one, and one for each additional process. The core decides who votes and whom to dial. */
+/** The slots of an instance: the main one, and one for each additional process. The core chooses the voters and the peers. */
 export class InstanceSlots implements Slots {
   readonly dir: string
   /** Only the main slot may vote. It is kept running also without a vote, because it answers on the known port. */

@@ -410,7 +410,7 @@ export class Host {
   }
 
   #setVoters(voters: readonly ListedVoter[]): void {
-    // An instance tells by itself whom it dials.
+    // The effect `dial` names the peers of an instance.
     if (this.instance !== undefined) return
     this.#admission.changed(voters.map(({ id }) => id))
     // Handshakes omit the socket addresses of a shared directory, because they are valid only in this process.

@@ -1,4 +1,4 @@
-/** Decides whether an empty instance founds an ensemble, and with whom. docs/internals/discovery.md has the rules. */
+/** Decides whether an empty instance founds an ensemble, and chooses the founders. docs/internals/discovery.md has the rules. */
 import type { Card } from '../../protocol/card.js'
 import type { InstanceOptions } from './events.js'
 import { MEMORY_MS } from './roster.js'

@@ -1,4 +1,4 @@
-/** What the cards of other instances mean for this one: whom it dials, and of what it warns. */
+/** Derives the peers and the warnings of an instance from the cards of the others. */
 import type { Card } from '../../protocol/card.js'
 import type { ListedVoter } from '../../protocol/voter-list.js'
 import { leadersIn } from './founding.js'

@@ -1,4 +1,4 @@
-/** The addresses that an instance knows, and the last answer of each. It decides when to look up the list and whom to probe. */
+/** Keeps the known addresses and their last answers. Schedules the lookups and the probes. */
 import { CARD_ADDRESSES_MAX } from '../../protocol/card.js'
 import type { Card } from '../../protocol/card.js'
 import type { InstanceEffect } from './events.js'
