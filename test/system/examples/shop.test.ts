@@ -22,6 +22,8 @@ const TIMEOUT_MS = 5000
 /** Two timeouts in a row exceed it. */
 const LONGEST_MS = 1.9 * TIMEOUT_MS
 const AT_ONCE_MS = TIMEOUT_MS / 5
+/** A request that waits for the ensemble takes the whole timeout. A busy machine alone makes none this slow. */
+const WAITED_MS = 0.8 * TIMEOUT_MS
 const RECOVERY_MS = 100_000
 const TEST_MS = 400_000
 const CALLERS = 36
@@ -191,7 +193,7 @@ async function lose(t: ExecutionContext, shop: Shop, loss: Loss, survivor: numbe
   const { answers } = load
   const longest = answers.reduce((one, other) => (other.ms > one.ms ? other : one))
   const during = answers.filter(({ sentAt }) => sentAt > lostAt && sentAt < backAt - AT_ONCE_MS)
-  const lastWait = during.filter(({ ms }) => ms >= AT_ONCE_MS).map(({ sentAt }) => sentAt - lostAt)
+  const lastWait = during.filter(({ ms }) => ms >= WAITED_MS).map(({ sentAt }) => sentAt - lostAt)
   const waitsEndMs = Math.max(0, ...lastWait)
   const failed = answers.filter(({ status }) => status === 503).length
   // A request that was under way has spent some of its time before the loss.
