@@ -1,5 +1,5 @@
 /**
- * The error codes of refused changes of the voters. A refusal is a txn, and members of the last release cannot read the
+ * The error codes of refused changes of the voters. A refusal is a txn, and members of 0.1.0 cannot read the
  * newer codes. So the log contains an older code instead. A voter change never fails with that older code for any other
  * reason, so `refusalOf` can map it back.
  */

@@ -107,7 +107,7 @@ const COMMON_STATUS = record<Omit<ReplicaStatus, 'isSettled'>>({
 })
 
 /**
- * A copy of the last release may attach to this replica, and refuses a further field. So only the status of an instance
+ * A copy of 0.2.0 may attach to this replica, and refuses a further field. So only the status of an instance
  * has one: it is a pair of the common status and `isSettled`.
  */
 const STATUS: Codec<ReplicaStatus> = {
