@@ -60,7 +60,7 @@ const LONG = {
   'system/discover': '*',
   'system/disk': '*',
   'system/ensemble': '*',
-  'system/examples': 'broker examples production readme recipes shop tutorial',
+  'system/examples': 'broker deploying examples readme recipes shop tutorial',
   'system/faults': '*',
   'system/install': '*',
   'system/interop': '*',

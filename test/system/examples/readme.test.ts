@@ -11,7 +11,7 @@ import { sample } from '../../sample.js'
 
 const run = promisify(execFile)
 
-/** The README's programs, in order: a job, a lock, live configuration, znodes. */
+/** The README's programs, in order: a job with `open`, and znodes with a recipe. */
 const PROGRAMS = [
   ...readFileSync(rootPath('README.md'), 'utf8').matchAll(/```ts\n([^]*?)```/g),
 ].map(([, code = '']) => code)
@@ -32,7 +32,7 @@ function application(t: ExecutionContext): string {
 test('the programs of the README compile in strict TypeScript', async (t) => {
   t.timeout(120_000)
   const dir = application(t)
-  t.is(PROGRAMS.length, 4)
+  t.is(PROGRAMS.length, 2)
   const tsc = rootPath('node_modules/typescript/bin/tsc')
   const flags = ['--strict', '--exactOptionalPropertyTypes', '--module', 'nodenext', '--noEmit']
   const files = PROGRAMS.map((_, index) => `${index}.ts`)
@@ -60,15 +60,13 @@ sample(
   },
 )
 
-sample('the other programs of the README run, end by themselves, and run again', async (t) => {
+sample('the other program of the README runs, ends by itself, and runs again', async (t) => {
   t.timeout(120_000)
   const dir = application(t)
-  const outputs = [/fencing token \d+/, /every [\d.]+ ms/, /\/member-\d+ is one of \[/]
-  for (const expected of [...outputs, ...outputs]) {
-    const path = join(dir, `${outputs.indexOf(expected) + 1}.js`)
-    const { code, stdout, stderr } = await Child.start(t, path, [], { cwd: dir }).end()
+  for (let round = 1; round <= 2; round += 1) {
+    const { code, stdout, stderr } = await Child.start(t, join(dir, '1.js'), [], { cwd: dir }).end()
     t.is(code, 0, stderr)
-    t.regex(stdout, expected)
+    t.regex(stdout, /\/member-\d+ is one of \[[^]*fencing token \d+/)
   }
 })
 

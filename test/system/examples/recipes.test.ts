@@ -39,7 +39,8 @@ for (const { title, code, prints } of PROGRAMS) {
     })
     const escaped = prints.replaceAll(/[$()*+.?[\\\]^{|}]/g, '\\$&')
     await t.notThrowsAsync(program.line(new RegExp(`^${escaped.replaceAll('…', '.+')}$`)))
-    if (code.includes('await zk.close()')) t.is((await program.ended).code, 0, program.output)
+    if (/await (zk|shared)\.(close|drain)\(\)/.test(code))
+      t.is((await program.ended).code, 0, program.output)
     t.notRegex(program.output, /Warning/)
   })
 }

@@ -31,7 +31,7 @@ withCurl('the tutorial works as it is written', async (t) => {
   const cwd = temporaryDirectory(t)
   install(cwd)
   const port = String(await freePorts(1))
-  const page = readFileSync(rootPath('docs/tutorial.md'), 'utf8').replaceAll('8080', port)
+  const page = readFileSync(rootPath('docs/guide/tutorial.md'), 'utf8').replaceAll('8080', port)
   const env = { ...process.env, NODE_ENV: '', NO_PROXY: '*', no_proxy: '*' }
   const shell = async (command: string): Promise<string> =>
     (await promisify(exec)(command, { cwd, env })).stdout

@@ -114,19 +114,15 @@ export async function checkFrameworks(node: string, tarball: string): Promise<vo
   await check(`Next.js, ${RELOADS} hot reloads`, () =>
     app.serve(next('dev'), (server) => reloadNext(app, server)),
   )
-  app.write('app/zk.js')
+  app.write('app/shared.js')
   await check('Next.js, built without serverExternalPackages', async () => {
     app.write('next.config.mjs', "serverExternalPackages: ['vivarium'],", '')
     await app.run(NEXT, 'build')
     return app.serve(next('start'), secondRoute)
   })
-  await check('Next.js, standalone and moved, with a join at the top of a module', async () => {
+  await check('Next.js, standalone and moved, with `open` at the top of a module', async () => {
     app.write('next.config.mjs', 'export default {', "export default { output: 'standalone',")
-    app.write(
-      'app/zk.js',
-      'let joining',
-      "let joining = await join({ dir: './data', resume: true })",
-    )
+    app.write('app/shared.js', 'let opening', 'let opening = await open()')
     await app.run(NEXT, 'build')
     const moved = join(base, 'standalone')
     cpSync(join(dir, '.next/standalone'), moved, { recursive: true, verbatimSymlinks: true })
@@ -160,8 +156,12 @@ async function reloadNext(app: Application, server: Server): Promise<void> {
   await secondRoute(server)
   for (let edit = 1; edit <= RELOADS; edit += 1) {
     await pause(EDIT_PAUSE_MS)
-    const from = 'resume: true }))'
-    app.write('app/zk.js', from, `${from}.then((zk) => (console.log('edit ${edit} joins'), zk))`)
+    const from = '??= open())'
+    app.write(
+      'app/shared.js',
+      from,
+      `${from}.then((zk) => (console.log('edit ${edit} joins'), zk))`,
+    )
     await command.until(`edit ${edit} joins`, async () => {
       return /^\d+$/.test(await get()) && command.stdout.includes(`edit ${edit} joins`)
     })

@@ -251,7 +251,9 @@ export class Instance {
   #serve(now: Instant, loaded: LoadedReplica, keeper: VoteKeeper | undefined): void {
     const { role, history, founders } = loaded.zab
     if (founders.length > 0) {
-      const text = `instances ${founders.join(', ')} have founded a new, empty ensemble. That is right at the first start of a service. Otherwise the former ensemble is lost or cannot be reached`
+      const subject =
+        founders.length === 1 ? 'this instance has' : `instances ${founders.join(', ')} have`
+      const text = `${subject} founded a new, empty ensemble. That is right at the first start of a service. Otherwise the former ensemble is lost or cannot be reached`
       if (founders.join() === history.registry.voterIds?.join()) this.#emit({ kind: 'warn', text })
       loaded.zab.founders = []
     }

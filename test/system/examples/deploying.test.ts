@@ -1,13 +1,13 @@
-// The programs of docs/production.md work as pasted into a new folder, on one machine and on three.
+// The programs and setups of docs/guide/deploying.md work as pasted into a new folder.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { request } from '../../parts/cluster/support.js'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../../support.js'
 
 const MINUTES = 60_000
-const PAGE = readFileSync(rootPath('docs/production.md'), 'utf8')
+const PAGE = readFileSync(rootPath('docs/guide/deploying.md'), 'utf8')
 
 /** Writes the programs into a folder like that of `npm init`. Only the ports and the number of processes differ. */
 function application(t: ExecutionContext, adminPort: number): string {
@@ -27,6 +27,22 @@ function application(t: ExecutionContext, adminPort: number): string {
   }
   return dir
 }
+
+/** The first shell block with that text below a heading, with each command on one line. */
+function shellBlock(heading: string, containing: string): string {
+  const blocks = PAGE.slice(PAGE.indexOf(`## ${heading}\n`)).matchAll(/```sh\n([^]*?)```/g)
+  const [, block = ''] = [...blocks].find(([text]) => text.includes(containing)) ?? []
+  return block.replaceAll('\\\n', '')
+}
+
+function variablesIn(block: string): Record<string, string> {
+  return Object.fromEntries(
+    Array.from(block.matchAll(/\b([A-Z_]+)=(\S+)/g), ([, name, value]) => [name, value]),
+  )
+}
+
+const doesJob = (child: Child): boolean =>
+  child.lines.includes(`process ${child.process.pid} does the job`)
 
 async function isReady(port: number): Promise<boolean> {
   return (await request(port, '/readyz').catch(() => '')) === 'ok\n'
@@ -94,3 +110,62 @@ test.serial(
     for (const machine of machines) t.is((await machine.end(MINUTES)).code, 0, machine.stderr)
   },
 )
+
+test.serial('the instances on a laptop pass their job on to those that replace them', async (t) => {
+  t.timeout(4 * MINUTES)
+  const port = await freePorts(21)
+  const cwd = application(t, port + 14)
+  const start = (n: number): Child => {
+    const block = shellBlock('Identical instances', 'for n in')
+      .replaceAll('$n', String(n))
+      .replaceAll(/288(\d)/g, (_, last) => String(port + Number(last)))
+      .replaceAll(/808(\d)/g, (_, last) => String(port + 7 + Number(last)))
+    return Child.start(t, 'service.mjs', [], { cwd, env: variablesIn(block) })
+  }
+  const old = [1, 2, 3].map(start)
+  await areReady([1, 2, 3].map((n) => port + 14 + n))
+  const successors: Child[] = []
+  for (const [index, instance] of old.entries()) {
+    successors.push(start(4 + index))
+    await areReady([port + 18 + index])
+    instance.process.kill('SIGTERM')
+    t.is((await instance.end(MINUTES)).code, 0, instance.stderr)
+  }
+  await eventually('a new instance does the job', () => successors.some(doesJob), MINUTES)
+  for (const { stderr } of successors) t.notRegex(stderr, /founded|two ensembles/)
+})
+
+test.serial('the service is a client of three servers, and outlasts one of them', async (t) => {
+  t.timeout(4 * MINUTES)
+  const port = await freePorts(10)
+  const cwd = application(t, port + 8)
+  writeFileSync(join(cwd, 'secret'), 'secret\n')
+  const local = (block: string): string =>
+    block
+      .replaceAll(/10\.0\.0\.(\d):2888/g, (_, id) => `127.0.0.1:${port + Number(id)}`)
+      .replaceAll(/10\.0\.0\.(\d):2181/g, (_, id) => `127.0.0.1:${port + 3 + Number(id)}`)
+  const servers = [1, 2, 3].map((id) => {
+    const command = shellBlock('Servers and clients', 'vivarium serve')
+      .replace('/var/lib/service --id 1', `data-${id} --id ${id}`)
+      .replace('--listen tcp://10.0.0.1', `--listen tcp://10.0.0.${id}`)
+      .replace('/etc/service.secret', 'secret')
+      .replace('10.0.0.1 --client-port 2181', `127.0.0.1 --client-port ${port + 3 + id}`)
+    const args = local(command).trim().split(/\s+/).slice(1)
+    return Child.start(t, rootPath('dist/module/cli.js'), args, { cwd })
+  })
+  const env = variablesIn(local(shellBlock('Servers and clients', 'VIVARIUM_CONNECT')))
+  const start = (instance: number): Child =>
+    Child.start(t, 'service.mjs', [], {
+      cwd,
+      env: { ...env, PORT: '0', NODE_APP_INSTANCE: String(instance) },
+    })
+  const first = start(0)
+  await eventually('the first client does the job', () => doesJob(first), 2 * MINUTES)
+  await servers[0]?.kill()
+  const second = start(1)
+  await areReady([port + 8, port + 9])
+  first.process.kill('SIGTERM')
+  t.is((await first.end(MINUTES)).code, 0, first.stderr)
+  await eventually('the second client does the job', () => doesJob(second), MINUTES)
+  t.false(existsSync(join(cwd, 'data')))
+})
