@@ -20,11 +20,13 @@ export function replicaPages(
   const directory = new Directory(replica)
   const metrics = new Metrics(replica, directory)
   const console = new Console(from, options, directory)
+  const isInstance = replica.status().settled !== undefined
   return {
     open: {
       '/livez': () => health(replica.status().error?.message),
       '/readyz': () => health(obstacleOf(replica)),
-      '/servingz': () => health(servingObstacleOf(replica)),
+      // Elsewhere that path stays the application's.
+      ...(isInstance && { '/servingz': () => health(servingObstacleOf(replica)) }),
       '/metrics': (request) =>
         metrics.answerTo(request, refusedClient(request, options.token) === undefined),
     },

@@ -146,7 +146,7 @@ function checkEmpty(dir: string): void {
     return !Number.isNaN(id) && !incomplete.includes(id)
   })
   if (found === undefined && !isInstance(dir)) return
-  const message = `${dir} contains an ensemble already: ${found ?? 'instance.json'} exists. To replace it, end all its members and move the directory aside`
+  const message = `${dir} contains an ensemble already: ${found ?? 'vivarium-instance.json'} exists. To replace it, end all its members and move the directory aside`
   throw new ZooKeeperError('NOT_EMPTY', message)
 }
 

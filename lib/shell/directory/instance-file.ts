@@ -1,4 +1,4 @@
-/** The file `instance.json`, which has the ids of an instance. The first process of the directory creates it. */
+/** The file `vivarium-instance.json`, which has the ids of an instance. The first process of the directory creates it. */
 import { randomInt } from 'node:crypto'
 import { existsSync, linkSync, readFileSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { syncDirectory } from '../storage/database-file.js'
 import { StorageError } from '../storage/storage-error.js'
 import { isInhabited, sizeOf, writeJson } from './ensemble-file.js'
 
-const FILE = 'instance.json'
+const FILE = 'vivarium-instance.json'
 const VERSION = 1
 
 export interface InstanceIds {

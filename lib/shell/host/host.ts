@@ -123,7 +123,10 @@ export class Host {
         log('refused: %s: %s', refusal, detail)
         this.#traffic.refused(refusal)
         this.#admission.refused(refusal, detail)
-        if (refusal === 'ID_IN_USE') this.#twins.refused(mono(), detail)
+        if (refusal !== 'ID_IN_USE') return
+        this.#twins.refused(mono(), detail)
+        // Alerts that were written for 0.2.0 watch this counter for an id that is taken.
+        this.#traffic.refused('NOT_ACCEPTED')
       },
       heard: (link) => this.#enqueue({ kind: 'heard', link: link.number }),
       probed: (asker) => {

@@ -28,7 +28,8 @@ export class Departure {
   readonly #host: Host
   readonly #adoption: Adoption | undefined
   readonly #stays: SlotLock
-  #hasStayed = false
+  #isServed = false
+  #isLeaving = false
   #isOver = false
 
   constructor(slots: Slots, ownId: number, host: Host, adoption: Adoption | undefined) {
@@ -43,8 +44,8 @@ export class Departure {
 
   /** Call it while a leader serves this process. Only such a process can hand over the vote later. */
   onServed(): void {
-    if (this.#hasStayed) return
-    this.#hasStayed = true
+    if (this.#isServed || this.#isLeaving) return
+    this.#isServed = true
     try {
       this.#stays.acquire()
       rmSync(this.#leftPath, { force: true })
@@ -55,7 +56,7 @@ export class Departure {
 
   /** Resolves when this process may end. It goes on watching, because the others may leave before it has ended. */
   leave(): Promise<void> {
-    this.#hasStayed = true
+    this.#isLeaving = true
     this.#stays.release()
     this.isFree = false
     return new Promise((resolve) => {
@@ -71,7 +72,7 @@ export class Departure {
 
   close(): void {
     this.#isOver = true
-    this.#hasStayed = true
+    this.#isLeaving = true
     this.#stays.release()
   }
 
@@ -80,15 +81,19 @@ export class Departure {
       const main =
         this.#ownId === this.#mainId ? this.#host.instance : this.#adoption?.hosted(this.#mainId)
       const isLast = !doesAnyStay(this.#dir)
-      // While the main slot votes, the last jobs of this process may need it.
-      const isNeeded = isLast && this.#host.status?.voters.includes(this.#mainId) === true
+      // While the main slot votes, the last jobs of this process may need it. A process that was never served has no jobs.
+      const isVoter = this.#host.status?.voters.includes(this.#mainId) === true
+      const isNeeded = isLast && isVoter && this.#isServed
       this.#adoption?.pause(!isNeeded)
       const mustHandOver = isLast && main !== undefined
       if ((isNeeded || mustHandOver) && !existsSync(this.#leftPath)) this.isFree = false
       else free()
       if (!mustHandOver) continue
       await main.leave()
-      if (!this.#isOver) createFile(this.#leftPath)
+      if (this.#isOver) return
+      createFile(this.#leftPath)
+      // A process that has arrived during the hand-over will need its own.
+      if (doesAnyStay(this.#dir)) rmSync(this.#leftPath, { force: true })
       return
     }
   }
@@ -99,6 +104,6 @@ export class Departure {
 }
 
 /** True if a process of the directory has been served, and does not leave. */
-export function doesAnyStay(dir: string): boolean {
+function doesAnyStay(dir: string): boolean {
   return readdirSync(dir).some((name) => name.endsWith('.stays') && isLocked(join(dir, name)))
 }

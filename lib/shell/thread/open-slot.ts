@@ -28,7 +28,6 @@ import { eraseHolder, recordHolder } from '../directory/slot-holder.js'
 import type { Slot } from '../directory/slots.js'
 import type { ThreadOptions } from './thread-options.js'
 import { ZxidWriter } from '../directory/published-zxid.js'
-import { doesAnyStay } from './departure.js'
 
 export interface HostEvents {
   readonly toView: (view: number, inputs: readonly ViewInput[], isPreload?: boolean) => void
@@ -178,7 +177,7 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
             mainId,
             mainAddress: ensemble.address,
             dir: options.dir,
-            isResident: options.hosted !== undefined || doesAnyStay(options.dir),
+            isResident: options.hosted !== undefined,
           }
         : undefined,
     addresses: new Map(Array.from(peers, ([voter, text]) => [voter, absolute(text)])),

@@ -79,7 +79,7 @@ test('a new ensemble after the loss of all disks warns, and has greater tokens',
   const { lastZxid, id } = first.replica.status()
   await first.close()
   service.listed = []
-  const warning = warningsLike(t, /have founded a new, empty ensemble/)
+  const warning = warningsLike(t, /this instance has founded a new, empty ensemble/)
   const second = await service.start('b', ALONE)
   t.true(second.id > lastZxid)
   t.not(idOf(second), id)
@@ -126,6 +126,24 @@ test('a copy of a directory takes no part while its original runs', async (t) =>
   await warning()
   await original.create('/later', '')
   t.false(copy.replica.status().established)
+})
+
+test('a copy also takes no part if its first process restarts beside a worker', async (t) => {
+  const service = new Service(t)
+  await (await service.start('a', ALONE)).close()
+  cpSync(pathOf(service.root, 'a'), pathOf(service.root, 'copy'), { recursive: true })
+  service.listed = []
+  const original = await service.start('a')
+  const options = { ...(await service.options('copy')), discover: service.listed }
+  const first = await Remote.join(t, { ...options, readOnly: true })
+  await Remote.join(t, options)
+  await first.kill()
+  const again = await service.join({ ...options, readOnly: true })
+  t.is(idOf(again), idOf(original))
+  await eventually('the copy names its twin', () => {
+    return /has the same id/.test(again.replica.status().waitingFor ?? '')
+  })
+  t.false(again.replica.status().established)
 })
 
 test('a worker keeps the instance running when its first process ends', async (t) => {
@@ -207,16 +225,16 @@ test('an instance takes over the data of a directory of size 1', async (t) => {
   t.is(await codeOf(join({ dir })), 'FOREIGN_REPLICA')
 })
 
-test('the first format of instance.json is read, and a newer or damaged one is refused', async (t) => {
+test('the first format of vivarium-instance.json is read, and a newer or damaged one is refused', async (t) => {
   const service = new Service(t)
   const start = (name: string, text: string) => {
     mkdirSync(pathOf(service.root, name))
-    writeFileSync(pathOf(service.root, name, 'instance.json'), text)
+    writeFileSync(pathOf(service.root, name, 'vivarium-instance.json'), text)
     return service.start(name, ALONE)
   }
   const text = '{"version":1,"id":3611469312,"block":3611469312}\n'
   t.is(idOf(await start('a', text)), 3_611_469_312)
-  t.is(readFileSync(pathOf(service.root, 'a', 'instance.json'), 'utf8'), text)
+  t.is(readFileSync(pathOf(service.root, 'a', 'vivarium-instance.json'), 'utf8'), text)
   t.is(await codeOf(start('b', '{"version":2}')), 'NEWER_FORMAT')
   t.is(await codeOf(start('c', '{"version":1,"id":7')), 'DAMAGED')
 })

@@ -15,7 +15,7 @@ export interface InstanceOptions {
   readonly mainId: number
   /** The address of that slot. The others of its directory probe it, because the list may lack it. */
   readonly mainAddress?: string | undefined
-  /** True if another process of the directory takes part already. This replica then need not look for a twin first. */
+  /** True if a running process adopts this slot. It then need not look for a twin first. */
   readonly isResident?: boolean | undefined
   /** The directory, for the command that a warning names. */
   readonly dir?: string | undefined
