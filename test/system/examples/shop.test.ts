@@ -178,7 +178,7 @@ async function lose(t: ExecutionContext, shop: Shop, loss: Loss, survivor: numbe
   else {
     await load.until('requests fail at once', failsAtOnce)
     // The requests that wait now must end without the majority.
-    await pause(LONGEST_MS)
+    await pause(LONGEST_MS + WAITED_MS)
   }
   const backAt = performance.now()
   for (const index of victims) {

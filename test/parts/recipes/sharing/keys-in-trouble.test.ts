@@ -100,6 +100,8 @@ test('a store stops growing before it fills the state, and can be emptied in a f
   for (let n = 0; n < 3; n++) await store.set(`k${n}`, LARGE)
   t.is(await codeOf(store.set('k3', LARGE)), 'QUOTA_EXCEEDED')
   t.true(await store.set('k2', 'short'))
+  // A later compaction would make room in the full state.
+  await eventually('it is compacted', () => namesIn(zk, '/s').every((name) => /keys/.test(name)))
   for (const bytes of [500_000, 20_000, 0]) {
     const fill = (): Promise<string> => zk.create('/f', Buffer.alloc(bytes), { sequential: true })
     while (await fill().catch(() => false));
