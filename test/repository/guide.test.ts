@@ -1,4 +1,4 @@
-// The guide stays short and plain, and the manual has the text of each warning.
+// The guide stays short and plain, and the warnings that the manual quotes fit the code.
 import test from 'ava'
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,9 +8,11 @@ import { pages, readPage } from './pages.js'
 const GUIDE = pages().filter((page) => page.startsWith('docs/guide/'))
 const TROUBLESHOOTING = 'docs/guide/troubleshooting.md'
 
+const COMMENT = /^ *(?:\/\/.*|\/\*\*[^]*?\*\/)/gm
+
 const SOURCES = readdirSync(join(root, 'lib'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.ts'))
-  .map((name) => ({ name, code: readPage(join('lib', name)) }))
+  .map((name) => ({ name, code: readPage(join('lib', name)).replaceAll(COMMENT, '') }))
 
 /** The messages in the first column of the tables. Each is a list of its fixed parts. */
 function messagesIn(text: string): string[][] {
