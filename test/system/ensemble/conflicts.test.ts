@@ -54,5 +54,7 @@ for (const [role, id, optionsOf] of [
     await expectWarning(t, twin, new RegExp(`waits.*; two processes use id ${id}`))
     t.notRegex(twin.output, /if an address is wrong/)
     await first!.call('create', '/undisturbed', '')
+    const counters = await first!.call('metrics')
+    t.true(counters['refused.ID_IN_USE']! > 0 && counters['refused.NOT_ACCEPTED']! > 0)
   })
 }
