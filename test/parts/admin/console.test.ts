@@ -232,7 +232,7 @@ test('the application keeps its own root path, and the console is at the path of
   const root: RequestListener = (asked, response) => {
     handler(asked, response, () => response.end('the application'))
   }
-  for (const url of ['/', '/api/znode', '/page/main.js']) {
+  for (const url of ['/', '/api/znode', '/page/main.js', '/servingz']) {
     t.is((await ask(root, url)).body, 'the application', url)
   }
   // Express mounts a handler in this way.

@@ -79,7 +79,7 @@ test('a new ensemble after the loss of all disks warns, and has greater tokens',
   const { lastZxid, id } = first.replica.status()
   await first.close()
   service.listed = []
-  const warning = warningsLike(t, /this instance has founded a new, empty ensemble/)
+  const warning = warningsLike(t, /instance \d+ has founded a new, empty ensemble/)
   const second = await service.start('b', ALONE)
   t.true(second.id > lastZxid)
   t.not(idOf(second), id)

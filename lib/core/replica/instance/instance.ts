@@ -252,7 +252,7 @@ export class Instance {
     const { role, history, founders } = loaded.zab
     if (founders.length > 0) {
       const subject =
-        founders.length === 1 ? 'this instance has' : `instances ${founders.join(', ')} have`
+        founders.length === 1 ? `instance ${this.#id} has` : `instances ${founders.join(', ')} have`
       const text = `${subject} founded a new, empty ensemble. That is right at the first start of a service. Otherwise the former ensemble is lost or cannot be reached`
       if (founders.join() === history.registry.voterIds?.join()) this.#emit({ kind: 'warn', text })
       loaded.zab.founders = []
