@@ -88,7 +88,7 @@ const PEER = record<PeerStatus>({
 
 const STALLED = record<StalledVoter>({ id: uint32Of, pid: optional(uint32Of), reason: textOf })
 
-const COMMON_STATUS = record<Omit<ReplicaStatus, 'isSettled'>>({
+const STATUS = record<ReplicaStatus>({
   id: uint32Of,
   role: ROLE,
   epoch: epochOf,
@@ -103,24 +103,9 @@ const COMMON_STATUS = record<Omit<ReplicaStatus, 'isSettled'>>({
   clusterId: nameOf,
   waitingFor: optional(textOf),
   stalled: optional(list(STALLED)),
+  isSettled: optional(booleanOf),
   counters: COUNTERS,
 })
-
-/**
- * A copy of 0.2.0 may attach to this replica, and refuses a further field. So only the status of an instance
- * has one: it is a pair of the common status and `isSettled`.
- */
-const STATUS: Codec<ReplicaStatus> = {
-  encode: (status) => {
-    const common = COMMON_STATUS.encode(status)
-    return status.isSettled === undefined ? common : [common, status.isSettled]
-  },
-  decode: (value) => {
-    if (!Array.isArray(value) || value.length !== 2)
-      return { ...COMMON_STATUS.decode(value), isSettled: undefined }
-    return { ...COMMON_STATUS.decode(value[0]), isSettled: booleanOf(value[1]) }
-  },
-}
 
 const OTHER_INPUT = union<
   Exclude<ViewInput, { readonly kind: 'snapshotNodes' | 'snapshotTxns' | 'txns' }>

@@ -19,15 +19,26 @@ for (const [leading, other] of [
 ] as const) {
   test(`a sync of ${other.name} is fresh, and a txn, while ${leading.name} leads`, async (t) => {
     const dir = temporaryDirectory(t)
-    await using leader = await start(leading, dir)
-    const remote = other === TODAY ? await Remote.join(t, { dir }) : undefined
-    const own = remote === undefined ? await start(other, dir) : undefined
-    t.teardown(() => own?.close())
+    // One process cannot hold two versions.
+    const first = leading === TODAY ? await Remote.join(t, { dir }) : undefined
+    await using released = await start(LAST, dir)
+    const today = first ?? (await Remote.join(t, { dir }))
+    const ofToday = {
+      create: (path: string) => today.call('create', path, ''),
+      sync: () => today.call('sync'),
+      status: () => today.call('status'),
+    }
+    const ofReleased = {
+      create: (path: string) => released.create(path),
+      sync: () => released.sync(),
+      status: async () => released.replica.status(),
+    }
+    const [leader, reader] = leading === TODAY ? [ofToday, ofReleased] : [ofReleased, ofToday]
     for (let n = 0; n < 50; n++) {
-      const { mzxid } = await leader.setData('/', String(n))
-      await (remote?.call('sync') ?? own!.sync())
-      const { lastZxid } = await (remote?.call('status') ?? own!.replica.status())
-      t.true(lastZxid > mzxid)
+      await leader.create(`/${n}`)
+      const written = (await leader.status()).lastZxid
+      await reader.sync()
+      t.true((await reader.status()).lastZxid > written)
     }
   })
 }
