@@ -25,7 +25,7 @@ export function replicaPages(
     open: {
       '/livez': () => health(replica.status().error?.message),
       '/readyz': () => health(obstacleOf(replica)),
-      // Elsewhere that path stays the application's.
+      // Without `discover`, this path belongs to the application.
       ...(isInstance && { '/servingz': () => health(servingObstacleOf(replica)) }),
       '/metrics': (request) =>
         metrics.answerTo(request, refusedClient(request, options.token) === undefined),
