@@ -55,9 +55,10 @@ async function share(
     t.deepEqual(await overlapsOf({ ...own, python }, kinds, path), [], `${path} with kazoo`)
     t.deepEqual(await overlapsOf({ ...own, java, renamed }, kinds, path), [], `${path} with both`)
   }
-  const unaware: Contender = (kind, path) => python(kind, path, 'unaware')
-  const overlaps = await overlapsOf({ ...own, unaware }, ['lock'], '/lock')
-  t.true(overlaps.includes('unaware and client'), 'kazoo needs extra_lock_patterns')
+  // Without `extra_lock_patterns`, kazoo gets a lock that we hold.
+  const releases = [await own.client('lock', '/lock'), await python('lock', '/lock', 'unaware')]
+  t.is((await zk.getChildren('/lock')).children.length, 2)
+  for (const release of releases) await release()
 }
 
 const run = othersMissing() === undefined ? test.serial : test.serial.skip
