@@ -1,0 +1,44 @@
+// When a process of an instance may end.
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { Departure } from '../../../lib/shell/thread/departure.js'
+import { temporaryDirectory } from '../../support.js'
+
+const MAIN_ID = 1
+
+function departureOf(t: ExecutionContext, dir: string, id: number, host: object): Departure {
+  const departure = new Departure(
+    { dir, voterIds: [MAIN_ID] } as never,
+    id,
+    host as never,
+    undefined,
+  )
+  t.teardown(() => departure.close())
+  return departure
+}
+
+test('the last process waits for its hand-over, also if an earlier one has left its file', async (t) => {
+  const dir = temporaryDirectory(t)
+  writeFileSync(join(dir, 'left'), '')
+  let finish = () => {}
+  const departure = departureOf(t, dir, MAIN_ID, {
+    status: { established: true, voters: [MAIN_ID] },
+    instance: { leave: () => new Promise<void>((resolve) => (finish = resolve)) },
+  })
+  const leaving = departure.leave()
+  t.false(departure.isFree)
+  finish()
+  await leaving
+  t.true(departure.isFree)
+})
+
+test('a worker waits for the hand-over of the main slot only if a leader has served it', (t) => {
+  for (const established of [true, false]) {
+    const status = { established, voters: [MAIN_ID] }
+    const departure = departureOf(t, temporaryDirectory(t), 2, { status })
+    void departure.leave()
+    t.is(departure.isFree, !established)
+  }
+})
