@@ -154,7 +154,11 @@ export async function standardInput(bytesMax: number = Infinity): Promise<Uint8A
 }
 
 export function integerOf(name: string, text: string): number {
-  // The id of an instance has up to ten digits.
-  if ((name === '--id' ? /^\d{1,10}$/ : /^\d{1,9}$/).test(text)) return Number(text)
+  if (name === '--id' ? isId(text) : /^\d{1,9}$/.test(text)) return Number(text)
   throw usageFailure(`${name} ${text}: expected a number`)
+}
+
+/** The id of a replica has 32 bits. */
+export function isId(text: string): boolean {
+  return /^\d{1,10}$/.test(text) && Number(text) < 2 ** 32
 }

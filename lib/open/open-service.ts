@@ -197,9 +197,13 @@ function isTimedOut(error: unknown): boolean {
   return isError(reason) && reason.name === 'TimeoutError'
 }
 
-function warnOf(error: unknown, { kind, name }: ErrorContext): void {
-  if (kind === 'session') return warn(explain(error))
+function warnOf(error: unknown, { kind, name, ...item }: ErrorContext): void {
+  // The `code` of a DOMException is a number that only repeats its name.
+  const reason = error instanceof DOMException ? explain(error.message) : explain(error)
+  if (kind === 'session') return warn(reason)
+  const facts = Object.entries(item).map(([fact, value]) => `${fact} ${describe(value)}`)
+  const which = facts.length === 0 ? '' : ` (${facts.join(', ')})`
   const [, place] = /^\s+(at .*)$/m.exec((isError(error) && error.stack) || '') ?? []
   const where = place === undefined ? '' : ` (${escaped(place)})`
-  warn(`an error in the ${kind} ${describe(name)}: ${explain(error)}${where}`)
+  warn(`an error in the ${kind} ${describe(name)}${which}: ${reason}${where}`)
 }

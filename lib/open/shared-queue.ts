@@ -5,6 +5,7 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import { namedPath } from '../recipes/common/named-paths.js'
 import { abortable, toJson } from '../recipes/common/requests.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import { textsIn } from '../recipes/common/znode-names.js'
 import type { DeadLetter } from '../recipes/queue/dead-letter.js'
 import { checkConsume, Queue } from '../recipes/queue/queue.js'
 import type { ConsumeOptions, PutOnceOptions } from '../recipes/queue/queue.js'
@@ -77,7 +78,8 @@ export class SharedQueue<T = unknown, Input = T> {
     checkFunction('a job', job)
     checkOptions(options, WORK_OPTIONS)
     const context = { kind: 'queue', name: this.#name } as const
-    const onError = (error: unknown): void => this.#service.report(error, context)
+    const onError = (error: unknown, { attempt, place }: QueueItem<Coordinator>): void =>
+      this.#service.report(error, { ...context, attempt, ...textsIn(place.claim.item) })
     const rules = { ...options, attempts: options?.attempts ?? ATTEMPTS, onError }
     checkConsume(job, rules)
     const consumer = async (data: Buffer, item: QueueItem<Coordinator>): Promise<void> =>

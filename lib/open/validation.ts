@@ -79,10 +79,11 @@ export function validated<T>(validator: Validator<T> | undefined, value: unknown
   if (isSchema(validator)) {
     const outcome = synchronous(validator['~standard'].validate(value))
     if (outcome.issues === undefined) return outcome.value as T
-    throw invalid(outcome.issues.slice(0, ISSUES_MAX).map(textOf).join('; '), outcome.issues)
+    throw refusedBySchema(outcome.issues)
   }
   const result = synchronous(validator(value))
-  if (result === false) throw invalid("'validate' has returned false")
+  if (result === false)
+    throw refusalError({ code: 'BAD_DATA', message: "'validate' has returned false" })
   return (result === true || result === undefined ? value : result) as T
 }
 
@@ -135,10 +136,8 @@ function textOf({ message, path = [] }: Issue): string {
   return keys.length === 0 ? message : `${keys.join('.')}: ${message}`
 }
 
-function invalid(reason: string, cause?: unknown): Error {
-  return refusalError({
-    code: 'BAD_DATA',
-    message: `the value is invalid: ${escaped(reason)}`,
-    cause,
-  })
+function refusedBySchema(issues: readonly Issue[]): Error {
+  const reason = escaped(issues.slice(0, ISSUES_MAX).map(textOf).join('; '))
+  const message = `'validate' refuses the value: ${reason}`
+  return Object.assign(refusalError({ code: 'BAD_DATA', message }), { issues })
 }

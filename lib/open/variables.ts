@@ -111,9 +111,9 @@ export class Variables {
     const hints = named.map((option) => `option '${option}' comes from ${variableOf(option)}`)
     if (this.#used.has('voters') && message.includes("'size'"))
       hints.push("option 'size' comes from VIVARIUM_VOTERS")
-    if (codeOf(error) === 'INSECURE') hints.push('open reads VIVARIUM_SECRET and VIVARIUM_TLS')
-    if (hints.length === 0) return error
-    const longer = `${message} (${hints.join('; ')})`
+    const start = codeOf(error) === 'INSECURE' ? 'VIVARIUM_SECRET is not set, but ' : ''
+    const longer = start + message + (hints.length === 0 ? '' : ` (${hints.join('; ')})`)
+    if (longer === message) return error
     return Object.assign(error, { message: longer, stack: stack?.replace(message, () => longer) })
   }
 

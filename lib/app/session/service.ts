@@ -24,6 +24,11 @@ export interface ErrorContext {
     | 'session'
   /** The name that the program has given. For `session` it is the directory or the connect string. */
   readonly name: string
+  /** For the failure of a queue's item: the number of the attempt, from 1. */
+  readonly attempt?: number
+  /** The item's `id` and `key`, if it has them and they are short enough to be stored as text. */
+  readonly id?: string
+  readonly key?: string
 }
 
 export interface Service {

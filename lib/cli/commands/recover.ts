@@ -1,7 +1,7 @@
 /** `vivarium recover`: makes a new ensemble from one surviving voter. */
 import { recover } from '../../app/tools/recover.js'
 import { afterTokenOf } from '../after-token.js'
-import { textOf } from '../command.js'
+import { isId, textOf } from '../command.js'
 import type { Given } from '../command.js'
 import { EXIT, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
@@ -40,6 +40,6 @@ export async function recoverMember(
 }
 
 function idOf(word: string, needed: string): number {
-  if (/^\d{1,10}$/.test(word.trim())) return Number(word)
+  if (isId(word.trim())) return Number(word)
   throw usageFailure(`recover needs ${needed}`)
 }

@@ -54,6 +54,9 @@ async function directoryStatus(dir: string, given: Given, output: Output): Promi
     for (const { reason } of silent) output.note(reason)
     if (output.isJson) for (const each of statuses) output.result(each, () => '')
     else output.result(undefined, () => memberTable(membersOf(statuses, silent)))
+    const leader = statuses.find(({ established }) => established)?.leader
+    if (!output.isJson && leader !== undefined && !statuses.some(({ id }) => id === leader))
+      output.note(`member ${leader} leads. vivarium member list has its address`)
     const isWell = silent.length === 0 && statuses.every(({ established }) => established)
     return isWell ? EXIT.ok : EXIT.refused
   } finally {

@@ -45,3 +45,5 @@ export class ZooKeeperError extends Error {
 }
 
 Object.defineProperty(ZooKeeperError.prototype, MARK, { value: true })
+// Node prints an error with the name of its class, and bundlers rename classes.
+Object.defineProperty(ZooKeeperError, 'name', { value: 'ZooKeeperError' })

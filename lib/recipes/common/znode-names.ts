@@ -2,6 +2,7 @@
  * The names of the recipes' znodes. All Vivarium releases share them, and the console recognizes recipes by them
  * (lib/admin/console/recipe-znodes.ts).
  */
+import { decodeName } from '../../app/api/names.js'
 import { shortName } from '../../app/api/short-name.js'
 
 /** For each recipe, the text that comes right before the sequence number in the names of its znodes. */
@@ -104,6 +105,21 @@ export function keyStartOf(key: string): string {
 /** Like `keyStartOf`, for a tag. Returns `undefined` for the tag of an id. */
 export function keyStartIn(tag: string): string | undefined {
   return tag.startsWith('key=') ? tag.slice(0, tag.indexOf(',') + 1) : undefined
+}
+
+/** Returns the id and the key of an item, except for one that is stored as its hash. */
+export function textsIn(tags: Tags): { id?: string; key?: string } {
+  const texts: { id?: string; key?: string } = {}
+  for (const tag of tagsOf(tags)) {
+    const name = tag.slice(tag.indexOf('=') + 1, tag.indexOf(','))
+    try {
+      const text = decodeName(name.replaceAll('%2C', ',').replaceAll('%40', '@'))
+      texts[tag === tags.idTag ? 'id' : 'key'] = text
+    } catch {
+      // It is a hash.
+    }
+  }
+  return texts
 }
 
 /** A comma ends the text, and an `@` ends the item's name in that of a mark. */

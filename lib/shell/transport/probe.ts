@@ -111,7 +111,8 @@ export function probe(
         }
       })
     }
-    const failure = 'it hung up: it starts, is no instance, or has another `secret` or `tls`'
+    const failure =
+      'it hung up: it has another `secret` or `tls`, is still starting, or is no instance'
     socket.on('error', (error) => end({ failure: error.message }))
     socket.once('close', () => end({ failure, isUnanswered: true }))
     socket.once('connect', () => {

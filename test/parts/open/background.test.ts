@@ -183,6 +183,31 @@ test.serial('an error becomes a warning if there is no onError, or if that throw
   t.is(warnings[2], "the option 'onError' of open has thrown: broken")
 })
 
+test.serial('the report of a failed job names its item and its attempt', async (t) => {
+  const { world, sessions } = await scene(t)
+  const warnings: string[] = []
+  const onWarning = ({ message }: Error) => message.includes('"named"') && warnings.push(message)
+  process.on('warning', onWarning)
+  t.teardown(() => void process.off('warning', onWarning))
+  const contexts: unknown[] = []
+  const logging = await open({ session: sessions[0], onError: (_, each) => contexts.push(each) })
+  logging.queue('q').work(fail, { attempts: 2 })
+  const [id, key] = ['a,b@c/%2C', 'k'.repeat(65)]
+  await logging.queue('q').put(1, { id, key })
+  await world.until(() => contexts.length === 2)
+  t.deepEqual(
+    contexts,
+    [1, 2].map((attempt) => ({ kind: 'queue', name: 'q', attempt, id })),
+  )
+  const plain = await open({ session: sessions[1] })
+  const timeOut = () => Promise.reject(new DOMException('too late', 'TimeoutError'))
+  plain.queue('named').work(timeOut, { attempts: 1 })
+  await plain.queue('named').put(1, { id: 'a\nb', key: 'ann' })
+  await world.until(() => warnings.length === 1)
+  const start = 'an error in the queue "named" (attempt 1, id "a\\nb", key "ann"): too late (at '
+  t.is(warnings[0]!.slice(0, start.length), start)
+})
+
 test('the work of a session that does not resume ends with a report', async (t) => {
   const { world, sessions } = await scene(t)
   const kinds: string[] = []

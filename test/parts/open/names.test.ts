@@ -154,8 +154,10 @@ test('a schema or a function refuses a value before it is written', async (t) =>
     t.deepEqual([await one.store(name).get('k'), settings.value], [{ to: 'ann' }, { to: 'bo' }])
   }
   await t.throwsAsync(one.queue('0').put(bad), {
-    message: 'the value is invalid: to: expected a string',
+    message: "'validate' refuses the value: to: expected a string",
   })
+  const refusal = await t.throwsAsync(one.queue('0').put(bad))
+  t.like(refusal, { issues: [{ message: 'expected a string' }] })
   const late = one.queue('late', { validate: () => Promise.reject(new Error('late')) })
   await t.throwsAsync(late.put(bad), { message: /must be synchronous/ })
   t.throws(() => one.queue('q', { validate: {} as never }), { code: 'BAD_ARGUMENTS' })

@@ -7,6 +7,7 @@ import type { OpenOptions } from '../../../lib/index.js'
 import { deploymentOf } from '../../../lib/open/open-options.js'
 import { start } from '../../../lib/open/start.js'
 import { Variables } from '../../../lib/open/variables.js'
+import { temporaryDirectory } from '../../support.js'
 
 const peers = { 1: 'tcp://10.0.0.1:2888', 2: 'tcp://10.0.0.2:2888' }
 const PEERS = JSON.stringify(peers)
@@ -69,6 +70,12 @@ test('the error of a malformed or contradictory variable names it', async (t) =>
   ]
   for (const [values, message, options] of cases)
     await t.throwsAsync(start(options, prefixed(values)), { code: 'BAD_ARGUMENTS', message })
+})
+
+test('instances without a secret are refused, and the error begins with the variable', async (t) => {
+  const values = prefixed({ DISCOVER: '127.0.0.1:2888', DIR: temporaryDirectory(t) })
+  const message = /^VIVARIUM_SECRET is not set, but instances accept/
+  await t.throwsAsync(start({}, values), { code: 'INSECURE', message })
 })
 
 test('a client needs only the authority in VIVARIUM_TLS, and a member all three files', (t) => {

@@ -21,6 +21,17 @@ async function probesOf(scope: Scope, zk: Session): Promise<() => Promise<string
   return async () => `${await ask('/readyz')} ${await ask('/servingz')}`
 }
 
+test('status names a leader that runs in another instance', async (t) => {
+  const service = new Service(t)
+  const leader = await service.start('a', { founders: 1, size: 1 })
+  await service.start('b', { founders: 1, size: 1 })
+  const notes = []
+  for (const name of ['a', 'b'])
+    notes.push((await vivarium(['status', '--dir', pathOf(service.root, name)])).stderr)
+  t.is(notes[0], '')
+  t.regex(notes[1]!, new RegExp(`member ${idOf(leader)} leads`))
+})
+
 test('after the loss of a majority, revive succeeds in one survivor, and the others follow', async (t) => {
   const service = new Service(t)
   const options = await Promise.all(
@@ -79,6 +90,8 @@ test('commands read, write and back up by the directory of an instance, and a re
   const { id, lastZxid } = zk.replica.status()
   await zk.close()
   t.regex(await run('inspect', '--dir', at('a')), /^0 /)
+  t.regex(await run('inspect', '--dir', at('a'), '--id', `${2 ** 32}`), /^2 /)
+  t.regex(await run('recover', '--dir', at('a'), '--id', `${2 ** 32}`, '--lost', '2'), /^2 /)
   t.regex(await run('recover', '--dir', at('a'), '--id', `${id}`, '--lost', '2'), /vivarium revive/)
   t.regex(await run('restore', '--dir', at('b'), at('backup')), /^0 /)
   service.listed = []

@@ -243,7 +243,10 @@ test('instances link with a form of the secret that both know, and name another 
   const service = new Service(t)
   const first = await service.start('a', { ...ALONE, secret: 'secret\n' })
   await votersAre(first, [first, await service.start('b')])
-  const warning = warned(t, new RegExp(`${service.listed[0]} \\(it hung up: .* another \`secret\``))
+  const warning = warned(
+    t,
+    new RegExp(`${service.listed[0]}.* \\(it hung up: .* another \`secret\``),
+  )
   void codeOf(service.start('c', { ...ALONE, secret: 'other' }))
   await t.notThrowsAsync(warning)
 })

@@ -124,6 +124,14 @@ test('each entry point finds the files that it reads or starts', async (t) => {
   t.is(stdout.trim(), manifest.version)
 })
 
+test('an error is printed with the name of its class', async (t) => {
+  write(
+    'error.mjs',
+    `import { ZooKeeperError } from 'vivarium'\nconsole.log(new ZooKeeperError('NO_NODE', 'gone'))`,
+  )
+  t.regex(await said('error.mjs'), /^ZooKeeperError: gone\n/)
+})
+
 test('each adapter loads by import and by require, or says that its peer is missing', async (t) => {
   const dir = otherProject(t)
   writeFileSync(join(dir, 'adapters.cjs'), ADAPTERS)

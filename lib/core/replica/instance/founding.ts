@@ -43,7 +43,7 @@ export class Founding {
     const ids = [...empty.map(({ id }) => id), ...(this.isAllowed ? [this.#id] : [])]
     if (ids.length < least) {
       return waiting(
-        `an ensemble to join, or ${least} empty instances to found one (there are ${ids.length}; the option \`founders\` sets that number)`,
+        `an ensemble to join, or ${least} empty instances to found one (there are ${ids.length}; the option \`founders\` sets that number, or VIVARIUM_FOUNDERS for \`open\`)`,
       )
     }
     const founders = ids.sort((a, b) => a - b).slice(0, size)

@@ -74,10 +74,14 @@ export class Roster {
     if (this.#failure !== undefined) return `the list of instances (${this.#failure})`
     const silent = [...this.#listed].flatMap((address) => {
       const { card, failure = 'no answer yet' } = this.#entries.get(address) ?? {}
-      return card === undefined ? [`${address} (${failure})`] : []
+      return card === undefined ? [{ address, failure }] : []
+    })
+    // Neighbours with the same failure name it once.
+    const named = silent.slice(0, 3).map(({ address, failure }, at, shown) => {
+      return failure === shown[at + 1]?.failure ? address : `${address} (${failure})`
     })
     const more = silent.length > 3 ? ` and ${silent.length - 3} more` : ''
-    if (silent.length > 0) return `an answer from ${silent.slice(0, 3).join(', ')}${more}`
+    if (silent.length > 0) return `an answer from ${named.join(', ')}${more}`
     return now - this.#changedAt < steadyMs ? 'the list of instances to stay the same' : undefined
   }
 
