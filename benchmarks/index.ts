@@ -12,6 +12,7 @@ const ALL = [
   'client',
   'restart',
   'memory',
+  'full-state',
   'recipes',
   'redis',
   'recipes-beside-redis',
