@@ -1,4 +1,5 @@
 /** `vivarium create`, `set` and `rm`. */
+import { parentOf } from '../../core/protocol/path.js'
 import { CREATE_FLAGS } from '../../shell/jute/opcodes.js'
 import type { WireAcl } from '../../shell/jute/records.js'
 import { OPEN_ACL_TEXT, parseAcl } from '../acl-text.js'
@@ -32,7 +33,8 @@ export async function create(
   const interruption = isSet(given, 'hold') ? new Interruption() : undefined
   const remote = await openRemote(given)
   try {
-    const made = await send(remote.client, wish, remote.toServer(path), data)
+    const sending = isSet(given, 'parents') ? sendWithParents : send
+    const made = await sending(remote.client, wish, remote.toServer(path), data)
     const shown = remote.toUser(made.path)
     output.result({ path: shown, stat: statJson(made.stat) }, () => `${shown}\n`)
     if (interruption !== undefined) await Promise.race([interruption.asked(), remote.client.keep()])
@@ -49,6 +51,8 @@ interface CreateFlags {
   readonly ttlMs: number
   readonly acl: readonly WireAcl[]
 }
+
+const PARENT: CreateFlags = { kind: 'create2', flags: 0, ttlMs: 0, acl: parseAcl(OPEN_ACL_TEXT) }
 
 function createFlagsOf(given: Given): CreateFlags {
   const acl = parseAcl(textOf(given, 'acl') ?? OPEN_ACL_TEXT)
@@ -88,6 +92,24 @@ async function send(
     return (await client.request({ kind, path, data, acl, flags, ttl: ttlMs })).body
   }
   return (await client.request({ kind, path, data, acl, flags })).body
+}
+
+/** Missing parents become ordinary znodes that are open to all. */
+async function sendWithParents(
+  client: ServerSession,
+  wish: CreateFlags,
+  path: string,
+  data: Uint8Array | undefined,
+): Promise<Made> {
+  try {
+    return await send(client, wish, path, data)
+  } catch (error) {
+    if (failureOf(error).code !== 'NO_NODE' || parentOf(path) === '/') throw error
+  }
+  await sendWithParents(client, PARENT, parentOf(path), undefined).catch((error: unknown) => {
+    if (failureOf(error).code !== 'NODE_EXISTS') throw error
+  })
+  return send(client, wish, path, data)
 }
 
 type Made = { readonly path: string; readonly stat: Parameters<typeof statJson>[0] }

@@ -170,7 +170,11 @@ export class KeyRoom {
     if (fullness < CALM_FULLNESS && this.#hasWarned) this.#hasWarned = this.#hasRefused = false
     if (fullness >= WARNING_FULLNESS && !this.#hasWarned) {
       this.#hasWarned = true
-      warn(`${describe()}. At the limit, new keys are refused. With 'evict', they replace old ones`)
+      if (this.#evicts) warn(`${describe()}. At the limit, new keys replace the oldest ones`)
+      else
+        warn(
+          `${describe()}. At the limit, new keys are refused. With 'evict', they replace old ones`,
+        )
     }
     if (fullness < 1) return undefined
     const error = refusalError({ code: 'QUOTA_EXCEEDED', message: describe() })

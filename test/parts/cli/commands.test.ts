@@ -36,6 +36,15 @@ async function said(command: string, ...args: readonly string[]): Promise<string
   return stdout
 }
 
+test('create makes missing parents only with --parents, and gives them no data or flags', async (t) => {
+  await t.throwsAsync(said('create', '/deep/er/job-', 'data'), { message: /NO_NODE/ })
+  const path = '/deep/er/job-0000000000'
+  t.is(await said('create', '--parents', '-s', '/deep/er/job-', 'data'), `${path}\n`)
+  t.is(await said('ls', '-R', '/deep'), `/deep\n/deep/er\n${path}\n`)
+  t.deepEqual([await said('get', path), (await said('get', '/deep/er')).trim()], ['data\n', ''])
+  await t.throwsAsync(said('create', '--parents', path), { message: /NODE_EXISTS/ })
+})
+
 test('a znode that was created can be listed, read, changed and deleted', async (t) => {
   t.is(await said('create', '/life', 'born'), '/life\n')
   t.is(await said('get', '/life'), 'born\n')
