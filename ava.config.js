@@ -34,11 +34,11 @@ const TOGETHER = [
  */
 const LONG = {
   'parts/adapters':
-    'keyv limits logout socket.io socket-differential socket-releases differential/stores',
+    'keyv limits logout outage socket.io socket-differential socket-releases differential/stores',
   'parts/admin': 'backup browser metrics recipes',
   'parts/cli':
-    'directory directory-writes import inspect lock moving parsers-fuzz serve serve-plan tls tree-lines waiting',
-  'parts/client': 'faulty-servers lost-answers',
+    'directory directory-writes import inspect lock members moving parsers-fuzz serve serve-plan tls tree-lines waiting',
+  'parts/client': 'bursts faulty-servers lost-answers older-state',
   'parts/cluster': 'loading serving start-workers starters',
   'parts/convert': 'apache fuzz',
   'parts/gateway': 'bounds cut fuzz/fuzz move reconfig requests',
@@ -48,12 +48,14 @@ const LONG = {
   'parts/jute': 'jute-zookeeper',
   'parts/link': 'link',
   'parts/recipes':
-    'growth rate-limiter-clients locks/clients locks/many-locks queue/queue-growth queue/queue-pace queue/queue-service sharing/keys-in-trouble sharing/large-store sharing/strangers',
+    'answers growth made-anew rate-limiter-clients locks/clients locks/many-locks queue/queue-growth queue/queue-pace queue/queue-service sharing/keys-in-trouble sharing/large-store sharing/strangers',
+  'parts/replica': 'early-views replaced-database slow-snapshot',
   'parts/storage':
     'backup-input crash-points failing-disk lost-wal out-of-memory process rot single-voter',
   'parts/testing': 'guide leftovers real-time time types',
   'parts/thread': 'memory-tricks query-server',
   'parts/transport': 'bad-input guests lines/slow-lines pairing send-queue tls unix',
+  'parts/wire': 'long-lists',
   'simulation/explore': '*',
   'simulation/platform': '*',
   'simulation/sim': 'twice',
