@@ -51,6 +51,10 @@ const RUNS = {
   ],
   survive: ['kills the processes that host voters', 'system/load/survival.js'],
   soak: ['a web service through pauses, kills and deployments', 'system/soak/run.js'],
+  'filled-stores': [
+    'opens the stores that each release has filled',
+    'system/releases/filled-stores-run.js',
+  ],
   upgrade: ['upgrades and downgrades an ensemble under load', 'system/releases/upgrade.js'],
   'install-matrix': [
     'package managers, runtimes, tools and frameworks',

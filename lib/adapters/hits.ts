@@ -61,8 +61,10 @@ export class Hits {
     windowMs: number,
     ceiling: number,
   ): Promise<Window> {
+    const { copy } = SharedKeys.of(session, store.path, 'store')
+    copy.room.isLimit = true
     // A read would make a large store read all its keys at once. A write waits for its slices.
-    const isLoading = SharedKeys.of(session, store.path, 'store').copy.loadInSlices() !== undefined
+    const isLoading = copy.loadInSlices() !== undefined
     const known = isLoading ? undefined : windowOf(store, key)
     const isLowered = this.#lowering.has(key) || this.#lowering.has(undefined)
     if (known !== undefined && known.count >= ceiling && !isLowered)

@@ -2,6 +2,7 @@
 import { channel } from 'node:diagnostics_channel'
 import { join } from '../app/join/join.js'
 import type { Coordinator } from '../app/session/coordinator.js'
+import { SharedKeys } from '../recipes/sharing/shared-keys.js'
 import { checkOpenOptions, deploymentOf } from './open-options.js'
 import type { Deployment, OpenOptions } from './open-options.js'
 import { OpenService } from './open-service.js'
@@ -21,6 +22,9 @@ export async function start(
   const session = await sessionOf(deployment).catch((error: unknown) => {
     throw variables.explain(error)
   })
+  SharedKeys.sweepFolder(session, '/stores', 'store')
+  SharedKeys.sweepFolder(session, '/adapters', 'store')
+  SharedKeys.sweepFolder(session, '/limits', 'limits')
   const { timeout, onError } = options
   const name = nameOf(deployment)
   return new Shared(new OpenService(session, { name, timeout, onError, token: variables.token() }))

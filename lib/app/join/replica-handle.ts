@@ -9,6 +9,7 @@ import type { AttachPort } from '../../shell/thread/attach-port.js'
 import { AttachedThread } from '../../shell/thread/attached-thread.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import { heapRoomBytes } from '../../shell/memory/heap-room.js'
+import { measureHeap } from '../../shell/memory/live-heap.js'
 import { PulseWatch } from '../../shell/thread/pulse.js'
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
@@ -88,6 +89,7 @@ export class OpenReplica implements ReplicaHandle {
       stateWarning?.check(this.#view.localState.tree.bytes, this.#view.stateLimitBytes)
     }
     this.#view.localState.heapBytes = heapRoomBytes()
+    this.#view.localState.measureHeap = measureHeap
     bindView(this, this.#view)
     bindThread(this, thread)
     bindDirectory(this, thread.dir)

@@ -25,7 +25,15 @@ import type { Watcher } from './session-watches.js'
 export type StateFacts = Readonly<
   Pick<
     LocalState,
-    'generation' | 'lastZxid' | 'unreported' | 'onSnapshot' | 'heapRoomBytes' | 'hasSession'
+    | 'generation'
+    | 'lastZxid'
+    | 'unreported'
+    | 'onSnapshot'
+    | 'bytes'
+    | 'heapBytes'
+    | 'heapRoomBytes'
+    | 'measureHeap'
+    | 'hasSession'
   >
 >
 
@@ -39,6 +47,8 @@ export class LocalState {
   readonly mirror: WholeTree = new WholeTree()
   /** The bytes of this thread's heap that the state and the watches can take. */
   heapBytes: number = Infinity
+  /** Reports the used part of `heapBytes` after the next full collection. A simulated process has no heap of its own. */
+  measureHeap: ((report: (liveBytes: number) => void) => void) | undefined
   /** Counts the txns that a watch may have missed: they have set an ACL, or an ACL has hidden one of their events. */
   unreported = 0
   /** Called after a snapshot has replaced the tree, and before any watch fires. They get the old `lastZxid`, and must not throw. */
@@ -58,6 +68,10 @@ export class LocalState {
 
   get lastZxid(): Zxid {
     return this.tree.lastZxid
+  }
+
+  get bytes(): number {
+    return this.tree.bytes
   }
 
   /** The part of `heapBytes` that the tree has left. */

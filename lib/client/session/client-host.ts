@@ -15,6 +15,7 @@ export interface ClientSettings extends LinkOptions {
   readonly chroot: string
   /** The bytes of the heap that copies can take. Default: no limit. */
   readonly heapBytes?: number | undefined
+  readonly measureHeap?: LocalState['measureHeap']
   readonly credentials: readonly Credential[]
 }
 
@@ -55,6 +56,7 @@ export class ClientHost implements SessionHost {
     this.jobs = parent?.jobs ?? new Jobs()
     this.seen = parent?.seen ?? new SeenState()
     this.localState.heapBytes = settings.heapBytes ?? Infinity
+    this.localState.measureHeap = settings.measureHeap
   }
 
   get isEstablished(): boolean {

@@ -12,6 +12,7 @@ import {
 } from '../../app/api/arguments.js'
 import type { Clock } from '../../app/session/port.js'
 import { heapRoomBytes } from '../../shell/memory/heap-room.js'
+import { measureHeap } from '../../shell/memory/live-heap.js'
 import { performance } from '../../shell/time/real-time.js'
 import { parseConnectString } from '../link/connect-string.js'
 import type { Credential } from '../link/credentials.js'
@@ -42,6 +43,7 @@ export interface Surroundings {
   readonly network: Network
   readonly random: Pick<Random, 'next'>
   readonly heapBytes?: number | undefined
+  readonly measureHeap?: typeof measureHeap
 }
 
 /** The client's own requests must fit: a read of the longest path, and the creation of receipts. */
@@ -64,7 +66,7 @@ export async function connect(servers: string, options?: ConnectOptions): Promis
   // The seed only spreads clients over the servers.
   const random = new Random((process.pid + Math.floor(performance.now() * 1000)) >>> 0)
   return connectIn(
-    { clock: LINK_CLOCK, network, random, heapBytes: heapRoomBytes() },
+    { clock: LINK_CLOCK, network, random, heapBytes: heapRoomBytes(), measureHeap },
     servers,
     options,
   )

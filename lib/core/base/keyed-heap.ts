@@ -45,19 +45,6 @@ export class KeyedHeap<K> {
     return first.key
   }
 
-  /** Returns the keys with a rank below `rank`, in a time that is linear in their number. */
-  keysBelow(rank: number): K[] {
-    const keys: K[] = []
-    const open = [0]
-    for (let at = open.pop(); at !== undefined; at = open.pop()) {
-      const entry = this.#entries[at]
-      if (entry === undefined || entry.rank >= rank) continue
-      keys.push(entry.key)
-      open.push(2 * at + 1, 2 * at + 2)
-    }
-    return keys
-  }
-
   /** Moves the entry up or down until the heap is in order. */
   #settle(entry: RankedKey<K>): void {
     const entries = this.#entries

@@ -59,7 +59,7 @@ export class RateLimiter {
   /** The queue of the latest call. It knows the times of the permits that it has seen. */
   #queue: PermitQueue | undefined
   #shared: SharedKeys | undefined
-  /** On a client it keeps the copy of the keys for `peek`, as long as this object exists. */
+  /** Keeps the copy of a client or of many keys for `peek`, as long as this object exists. */
   #readerCount: ReaderCount | undefined
 
   /**
@@ -160,9 +160,12 @@ export class RateLimiter {
   }
 
   #keys(): SharedKeys {
-    if (this.#shared?.isOpen !== true)
+    if (this.#shared?.isOpen !== true) {
       this.#shared = SharedKeys.of(this.#session, this.path, 'limits')
-    if (this.#evicts) this.#shared.copy.room.markEvicting()
+      // A replica can `peek` without `ready`.
+      this.#readerCount = this.#session.hasWholeTree ? this.#shared.addReader() : undefined
+    }
+    this.#shared.use(this.#evicts)
     return this.#shared
   }
 

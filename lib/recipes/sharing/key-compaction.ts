@@ -14,6 +14,7 @@ import type { KeyCopy } from './key-copy.js'
 import { HOLD } from './key-folder.js'
 import type { Row } from './key-table.js'
 import {
+  UNKNOWN_SESSION,
   checkpointPath,
   createBatch,
   createPart,
@@ -63,9 +64,21 @@ export async function compact(
     table.keepsRows = true
     await replaceBatches(place, copy, czxid).finally(() => (table.keepsRows = false))
   } catch (error) {
+    if (codeOf(error) === 'QUOTA_EXCEEDED') await deleteParts(place, czxid).catch(() => undefined)
     if (isThere(session, lock, czxid)) await leave(session, lock, czxid)
     throw error
   }
+}
+
+/** Deletes the parts of a checkpoint without a head. They would keep the state full until the next compaction. */
+async function deleteParts(place: KeysPlace, czxid: number): Promise<void> {
+  if (place.folder?.isExact === false) return
+  const { others } = listKeysZnodes(place)
+  const base = others.findLast(({ role }) => role === 'head')?.position ?? -1
+  const parts = others.filter(({ role, position }) => role === 'part' && position > base)
+  const ops = parts.map(({ name }) => op.delete(joinPath(place.path, name)))
+  for (const multi of multisOf(place.session, [checkSameZnode(lockPath(place), czxid)], ops))
+    await send(place, multi)
 }
 
 /** Deletes the lock if a reader has held it for too long, or the state has no room for more batches. Never rejects. */
@@ -118,7 +131,7 @@ export function dropAnswers({ session, folder }: KeysPlace, { answers, table }: 
   const own = storedIdOf(session)
   for (const { position, session: writer, until = 0 } of answers.values()) {
     const isNeeded =
-      folder === undefined
+      folder === undefined && writer !== UNKNOWN_SESSION
         ? typeof writer === 'number' && session.scope.state.hasSession(writer)
         : writer === own || until > table.time
     if (!isNeeded) answers.delete(position)
@@ -164,7 +177,9 @@ async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): P
   let texts: string[] = []
   let units = 0
   for (const list of items) {
-    for (const item of list) {
+    // Rows that are replaced meanwhile become garbage as soon as they are written.
+    list.reverse()
+    for (let item = list.pop(); item !== undefined; item = list.pop()) {
       const text = JSON.stringify('results' in item ? item : fieldsOf(item))
       if (units + text.length > unitsMax && texts.length > 0) {
         await write([createPart(place, checkpointPath(place, position, parts++), texts)])

@@ -13,6 +13,7 @@ import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
 import { KeyRoom } from './key-room.js'
 import {
+  UNKNOWN_SESSION,
   splitRuns,
   checkpointPath,
   listKeysZnodes,
@@ -70,6 +71,8 @@ export class KeyCopy {
   /** The bytes of the batches since the newest checkpoint. */
   logBytes = 0
   isCompacting = false
+  /** The leader's wall clock is ahead of this process's by this time. */
+  aheadMs = 0
   /** False on a client until it has read the znodes. */
   isLoaded: boolean
   /** They are called after each batch, for each of its changes. */
@@ -96,8 +99,6 @@ export class KeyCopy {
   /** The session in which a client has got its latest event. */
   #eventSession: Coordinator['id']
   readonly #expected = new Map<CommandBatch['seen'], Answer[]>()
-  /** The leader's wall clock is ahead of this process's by this time. */
-  #aheadMs = 0
 
   constructor(place: KeysPlace) {
     this.#place = place
@@ -195,6 +196,14 @@ export class KeyCopy {
     }
   }
 
+  /** Gives the memory back, because objects of the application may still refer to this copy. */
+  close(): void {
+    this.room.close()
+    this.table = new KeyTable()
+    this.#generation = undefined
+    this.#reading = undefined
+  }
+
   /** Like `read`. After a failure the next `read` tries again, and reports the error. */
   tryRead(): KeyTable | undefined {
     try {
@@ -254,13 +263,13 @@ export class KeyCopy {
   /** Estimates the table's time of a write that the leader would make now. */
   now(): number {
     const { time, shiftMs } = this.table
-    return Math.max(this.#clock.wall() + this.#aheadMs + shiftMs, time)
+    return Math.max(this.#clock.wall() + this.aheadMs + shiftMs, time)
   }
 
   /** Learns from a write that the leader made at `time`. This process sent it at `sentAt`, by its own wall clock. */
   onOwnWrite(time: number, sentAt: number): void {
     const leastMs = time - this.#clock.wall()
-    this.#aheadMs = Math.max(Math.min(this.#aheadMs, time - sentAt), leastMs)
+    this.aheadMs = Math.max(Math.min(this.aheadMs, time - sentAt), leastMs)
   }
 
   onEvent({ type, path, zxid }: WatchEvent): void {
@@ -348,15 +357,28 @@ export class KeyCopy {
     if (this.listeners.size > 0) table.onChange = (before, after) => changes.push([before, after])
     try {
       this.#apply(name, position)
+      this.#checkWriter(position)
     } catch {
       return false
     } finally {
       table.onChange = undefined
     }
     const leastMs = table.time - table.shiftMs - this.#clock.wall()
-    this.#aheadMs = Math.max(this.#aheadMs, leastMs)
+    this.aheadMs = Math.max(this.aheadMs, leastMs)
     for (const [before, after] of changes) this.#tell(before, after)
     return true
+  }
+
+  /** A new batch that names an ended session was sent again by that session's successor. */
+  #checkWriter(position: number): void {
+    const { hasWholeTree, scope } = this.#place.session
+    const answer = this.answers.get(position)
+    if (
+      hasWholeTree &&
+      typeof answer?.session === 'number' &&
+      !scope.state.hasSession(answer.session)
+    )
+      this.answers.set(position, { ...answer, session: UNKNOWN_SESSION })
   }
 
   /** Returns the number of the batch's commands. */
@@ -368,9 +390,13 @@ export class KeyCopy {
       (batch: CommandBatch, { ctime, czxid: zxid }, bytes) => {
         const { session, seen, done = -1, timeoutMs = 0, commands } = batch
         const version = [position, typeof seen === 'string' ? seen : seen.toString(36)].join('-')
-        const results = this.table.apply(splitRuns(commands), ctime, version)
+        const all = splitRuns(commands)
+        this.room.checkGrowth(all)
+        const results = this.table.apply(all, ctime, version)
         const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
-        if (this.answers.get(done)?.session === session) this.#forgetAnswers(session, done)
+        const writer = this.answers.get(done)?.session
+        if (writer === UNKNOWN_SESSION) this.answers.delete(done)
+        else if (writer === session) this.#forgetAnswers(session, done)
         const answer = { position, zxid, until, session, results }
         if (results.length > 0) this.answers.set(position, answer)
         this.#expected.get(seen)?.push(answer)
@@ -451,6 +477,7 @@ export class KeyCopy {
       yield bytes / PARSED_BYTES
       for (let at = 0; at < items.length; at += SLICE_KEYS) {
         const some = items.slice(at, at + SLICE_KEYS)
+        this.room.checkGrowth(some.length)
         asKeysData(path, () => this.#loadItems(some))
         this.room.count(this.table)
         yield some.length

@@ -2,43 +2,41 @@
  * Decides how large one set of keys may become. Strangers can choose the keys, so no set may fill the heap or the state,
  * and each leaves room for the others. The writer decides, so the limits are no part of the stored format.
  *
- * All sets together have a share of the state's limit, and a share of the thread's heap. One set may take two thirds of
- * what the others have left of each. A set that evicts takes less, so that the others can still grow.
+ * All sets share a budget in the heap, and one in the state (budgets.ts). A set is full when the free part of a budget is
+ * less than a quarter of its own size; a set that evicts also leaves the last eighth free. A reserve of a further eighth
+ * serves present keys, tiny stores and small rate limits.
  */
-import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
-import { growthOf } from './key-table.js'
-import type { Command, KeyTable } from './key-table.js'
+import { StateBudget, heapBudget } from '../common/budgets.js'
+import { growthOf, heapBytesOf } from './key-table.js'
+import type { Command, KeyTable, Size } from './key-table.js'
 import type { KeysPlace } from './key-znodes.js'
 
-const OWN_SHARE = 2 / 3
-/** The state has each set twice, as its checkpoint and its batches. It has one a third time during its compaction. */
-const STATE_SHARE = 1 / 3
-const OWN_STATE_SHARE_MAX = 1 / 5
-/** All sets may take this share of the heap's room, and their decoded values `DECODED_SHARE`. */
-const HEAP_SHARE = 0.6
-const DECODED_SHARE = 0.15
+/** A set leaves this share of its own size free. So the largest set is full first. */
+const SPARE_SHARE = 1 / 4
+const EVICTING_SHARE = 7 / 8
+const WITH_RESERVE = 9 / 8
+/** A store may use the reserve up to this size, and a rate limit up to this share of the budget. */
+const TINY_BYTES = 64 * 1024
+const SMALL_LIMIT_SHARE = 1 / 16
+/** A budget can fall after caches have filled it. A store then still gets this size, and a rate limit `TINY_BYTES`. */
+const BYTES_MIN = 16 * 1024
+/** A set takes at most this share of the state's limit, because a compaction needs room for its batches and two checkpoints. */
+const OWN_STATE_SHARE = 1 / 5
+/** Decoded values may take the free part of the heap's budget, within these shares of that budget. */
+const DECODED_SHARE_MIN = 1 / 32
+const DECODED_SHARE_MAX = 1 / 6
 /** A compaction keeps the old rows of its set in the heap. An idle compaction waits while the running ones take more than this share. */
 const COMPACTING_SHARE = 1 / 16
-/** The present keys may grow until the shares are exceeded by this factor. So strangers cannot lock their users out. */
-const GROWN_FULLNESS = 9 / 8
 /** An eviction ends at this fullness, so that not every batch needs one. */
 const EVICTED_FULLNESS = 0.99
-/** The lowest limit of a set, in bytes or as a share if it evicts. It holds until all sets together reach `GROWN_FULLNESS`. */
-const BYTES_MIN = 64 * 1024
-const EVICTING_SHARE_MIN = 1 / 16
+const MAP_ENTRY_BYTES = 28
 const WARNING_FULLNESS = 0.8
 /** Below this fullness, the warnings can come again. */
 const CALM_FULLNESS = 0.7
 
-interface Size {
-  bytes: number
-  heapBytes: number
-}
-
 interface Measure {
-  readonly own: Size
   readonly limit: Size
   /** 1 is the nearer of the two limits. */
   readonly fullness: number
@@ -47,45 +45,34 @@ interface Measure {
   readonly describe: () => string
 }
 
-/** The bytes of several sets. */
-interface Sum {
-  all: number
-  evicting: number
+/** What some commands add to a set at most. */
+interface Growth extends Size {
+  keys: number
 }
 
 /** The sets of this thread whose heap has a limit. */
-const thread = {
-  rooms: new Set<KeyRoom>(),
-  heap: { all: 0, evicting: 0 },
-  decodedBytes: 0,
-  compacting: new Set<KeyRoom>(),
-}
-/** The bytes of each session's sets in the state. */
-const sessions = new WeakMap<object, Sum>()
+const thread = { rooms: new Set<KeyRoom>(), decodedBytes: 0, compacting: new Set<KeyRoom>() }
 
 export class KeyRoom {
+  /** True if an object of this process uses the keys with the option `evict`. */
+  evicts = false
+  /** True for the counts of a rate limit. Without room for them, it would limit nothing. */
+  isLimit: boolean
+  /** The warnings that this set has emitted. */
+  warned = { ofLimit: false, ofRefusal: false }
   readonly #place: KeysPlace
-  readonly #state: Sum
+  readonly #state: StateBudget
   #table: KeyTable | undefined
-  /** What this set has added to the sums. */
+  /** What this set has added to the budgets. */
   #counted: Size = { bytes: 0, heapBytes: 0 }
   /** The growth by commands that are on their way. */
-  readonly #coming: Size = { bytes: 0, heapBytes: 0 }
-  #evicts = false
-  #hasWarned = false
-  #hasRefused = false
+  readonly #coming: Growth = { bytes: 0, heapBytes: 0, keys: 0 }
   #isClosed = false
 
   constructor(place: KeysPlace) {
-    const { target } = place.session.scope
     this.#place = place
-    this.#state = sessions.get(target) ?? { all: 0, evicting: 0 }
-    sessions.set(target, this.#state)
-  }
-
-  /** True if an object of this process uses the keys with the option `evict`. */
-  get evicts(): boolean {
-    return this.#evicts
+    this.#state = StateBudget.of(place.session)
+    this.isLimit = place.kind === 'limits'
   }
 
   get mayCompact(): boolean {
@@ -93,20 +80,13 @@ export class KeyRoom {
     // A compaction whose session is cut off may wait for hours.
     for (const room of thread.compacting)
       if (room.#place.session.alive) bytes += room.#counted.heapBytes
-    return bytes <= COMPACTING_SHARE * this.#heapRoomBytes
+    return bytes <= COMPACTING_SHARE * heapBudget.bytesFor(this.#place.session)
   }
 
   /** Returns the function to call when the compaction has ended. */
   beginCompaction(): () => void {
     thread.compacting.add(this)
     return () => void thread.compacting.delete(this)
-  }
-
-  markEvicting(): void {
-    if (this.#evicts) return
-    this.#addToSums(-1)
-    this.#evicts = true
-    this.#addToSums(1)
   }
 
   /**
@@ -116,20 +96,39 @@ export class KeyRoom {
    */
   count(table: KeyTable | undefined): void {
     if (this.#isClosed) return
-    const roomBytes = this.#heapRoomBytes
+    const { session, path } = this.#place
     const bytes = table?.bytes ?? 0
-    const heapBytes = roomBytes === Infinity ? 0 : (table?.heapBytes ?? 0)
-    const hasGrown = heapBytes > this.#counted.heapBytes
-    this.#addToSums(-1)
+    const heapBytes = session.scope.state.heapBytes === Infinity ? 0 : (table?.heapBytes ?? 0)
+    const grownBytes = heapBytes - this.#counted.heapBytes
+    heapBudget.usedBytes += grownBytes
+    this.#state.count(path, this.#counted.bytes, bytes)
     this.#counted = { bytes, heapBytes }
-    this.#addToSums(1)
     this.#table = table
     if (heapBytes > 0) thread.rooms.add(this)
     else thread.rooms.delete(this)
-    // The others must go on, so only the largest set gives up.
-    if (!hasGrown || thread.heap.all <= roomBytes) return
-    if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
-    const message = `the keys of ${this.#place.path} do not fit into the ${sizeText(roomBytes)} of this process's heap: raise --max-old-space-size, or give them up by deleteRecursive`
+    if (grownBytes > 0) this.#checkHeap(0)
+  }
+
+  /**
+   * Call it before keys are added. A `Map` doubles in one step at each power of two, which can end the process.
+   *
+   * @throws Like `count`.
+   */
+  checkGrowth(adding: number | readonly Command[]): void {
+    const size = this.#table?.rows.size ?? 0
+    const capacity = 2 ** Math.ceil(Math.log2(size))
+    const isNumber = typeof adding === 'number'
+    if (size + (isNumber ? adding : adding.length) <= capacity) return
+    if (isNumber || size + this.#growthBy(adding).keys > capacity)
+      this.#checkHeap(capacity * MAP_ENTRY_BYTES)
+  }
+
+  #checkHeap(moreBytes: number): void {
+    const { session, path } = this.#place
+    const { heapBytes } = this.#counted
+    // Tiny sets go on, because giving them up would free too little.
+    if (heapBytes < TINY_BYTES || !heapBudget.isOverflowing(session, moreBytes)) return
+    const message = `the keys of ${path} do not fit into this process's heap, which is full at ${sizeText(heapBytes)} of them: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
   }
 
@@ -140,25 +139,22 @@ export class KeyRoom {
 
   /** Call it when a row keeps the decoded value of this text. If those values take too much, all rows forget theirs. */
   onDecoded(text: string): void {
-    thread.decodedBytes += 64 + 4 * text.length
-    if (thread.decodedBytes < DECODED_SHARE * this.#heapRoomBytes) return
+    thread.decodedBytes += 96 + 4 * text.length
+    const budget = heapBudget.bytesFor(this.#place.session)
+    const freeBytes = Math.max(budget - heapBudget.usedBytes, DECODED_SHARE_MIN * budget)
+    if (thread.decodedBytes < Math.min(freeBytes, DECODED_SHARE_MAX * budget)) return
     thread.decodedBytes = 0
-    for (const room of thread.rooms) {
-      for (const row of room.#table?.rows.values() ?? []) {
-        row.decoded = undefined
-        row.decodedBy = null
-      }
-    }
+    for (const room of thread.rooms)
+      for (const row of room.#table?.rows.values() ?? []) row.decoded = undefined
   }
 
   /** Counts the growth by commands that are sent without waiting for earlier ones. Returns the function that ends this. */
   reserve(commands: readonly Command[]): () => void {
-    const growths = commands.filter((one) => this.#table?.growthBy(one) !== undefined).map(growthOf)
+    const { bytes, heapBytes, keys } = this.#growthBy(commands)
     const add = (sign: 1 | -1): void => {
-      for (const { bytes, heapBytes } of growths) {
-        this.#coming.bytes += sign * bytes
-        this.#coming.heapBytes += sign * heapBytes
-      }
+      this.#coming.bytes += sign * bytes
+      this.#coming.heapBytes += sign * heapBytes
+      this.#coming.keys += sign * keys
     }
     add(1)
     return () => add(-1)
@@ -167,10 +163,11 @@ export class KeyRoom {
   /** Returns the function that gives the error for a command without room; `undefined` if all commands have room. */
   refusals(): ((command: Command) => Error | undefined) | undefined {
     const { fullness, mayGrow, describe } = this.#measure()
-    if (fullness < CALM_FULLNESS && this.#hasWarned) this.#hasWarned = this.#hasRefused = false
-    if (fullness >= WARNING_FULLNESS && !this.#hasWarned) {
-      this.#hasWarned = true
-      if (this.#evicts) warn(`${describe()}. At the limit, new keys replace the oldest ones`)
+    if (fullness < CALM_FULLNESS && this.warned.ofLimit)
+      this.warned.ofLimit = this.warned.ofRefusal = false
+    if (fullness >= WARNING_FULLNESS && !this.warned.ofLimit) {
+      this.warned.ofLimit = true
+      if (this.evicts) warn(`${describe()}. At the limit, new keys replace the oldest ones`)
       else
         warn(
           `${describe()}. At the limit, new keys are refused. With 'evict', they replace old ones`,
@@ -188,75 +185,86 @@ export class KeyRoom {
 
   /** Warns of the first refusal, because libraries often swallow the error. */
   onRefusal(reason: string): void {
-    if (!this.#hasRefused) warn(`${this.#place.path} is full and refuses new keys: ${reason}`)
-    this.#hasRefused = true
+    if (!this.warned.ofRefusal) warn(`${this.#place.path} is full and refuses new keys: ${reason}`)
+    this.warned.ofRefusal = true
   }
 
-  /** Returns how many of the newest keys may stay; `undefined` if the set is not full. */
-  keysThatFit(): number | undefined {
-    const { fullness, own, limit } = this.#measure()
+  /**
+   * Returns how many of the newest keys may stay after these commands; `undefined` if all may. A set far above its limit
+   * shrinks only by the size of the commands, so that one write never deletes much.
+   */
+  keysThatFit(commands: readonly Command[]): number | undefined {
+    const { fullness, limit, mayGrow } = this.#measure()
     if (fullness < 1 || this.#table === undefined) return undefined
-    let { bytes, heapBytes } = own
-    let count = this.#table.rows.size
-    for (const row of this.#table.rows.values()) {
-      if (Math.max(bytes / limit.bytes, heapBytes / limit.heapBytes) < EVICTED_FULLNESS) break
+    const { rows } = this.#table
+    const growth = this.#growthBy(commands)
+    // Further hits of known visitors must not make a limit forget others.
+    if (growth.bytes === 0 || (growth.keys === 0 && this.isLimit && mayGrow)) return undefined
+    const [counted, coming] = [this.#counted, this.#coming]
+    const bytesOver = (of: keyof Size): number =>
+      Math.min(counted[of] - EVICTED_FULLNESS * limit[of], growth[of])
+    let [bytes, heapBytes, count] = [bytesOver('bytes'), bytesOver('heapBytes'), rows.size]
+    for (const row of rows.values()) {
+      if (bytes <= 0 && heapBytes <= 0) break
       bytes -= row.bytes
-      heapBytes -= row.heapBytes
+      heapBytes -= heapBytesOf(row)
       count -= 1
     }
-    return Math.max(count, 1)
+    const shareOf = (of: keyof Size): number => (limit[of] - counted[of]) / (coming[of] + 1)
+    const comingShare = Math.max(Math.min(shareOf('bytes'), shareOf('heapBytes'), 1), 0)
+    // The commands of a limiter add their keys after the eviction.
+    const later = this.#place.kind === 'limits' ? growth.keys - 1 : 0
+    return Math.max(count + Math.floor(comingShare * coming.keys) - later, 1)
   }
 
-  #addToSums(sign: 1 | -1): void {
-    const { bytes, heapBytes } = this.#counted
-    this.#state.all += sign * bytes
-    thread.heap.all += sign * heapBytes
-    if (!this.#evicts) return
-    this.#state.evicting += sign * bytes
-    thread.heap.evicting += sign * heapBytes
+  #growthBy(commands: readonly Command[]): Growth {
+    const sum = { bytes: 0, heapBytes: 0, keys: 0 }
+    for (const command of commands) {
+      const growth = this.#table?.growthBy(command)
+      if (growth === undefined) continue
+      const { bytes, heapBytes } = growthOf(command, growth)
+      sum.bytes += bytes
+      sum.heapBytes += heapBytes
+      if (growth === 'new') sum.keys += 1
+    }
+    return sum
   }
 
-  /** Returns the limit for new keys, of a share that all sets have together. */
-  #limitOf(share: number, { all, evicting }: Sum, ownBytes: number): number {
-    // By `OWN_SHARE`, a set that does not evict needs free room of half its size. A set that evicts leaves room for
-    // three quarters of that size, so that the other set can grow.
-    const spare = this.#evicts ? 0.75 * (all - evicting) : 0
-    const least = this.#evicts ? EVICTING_SHARE_MIN * share : BYTES_MIN
-    const limit = OWN_SHARE * (share - (all - ownBytes) - spare)
-    return Math.max(limit, all < GROWN_FULLNESS * share ? least : 1)
-  }
-
-  get #heapRoomBytes(): number {
-    return this.#place.session.scope.state.heapRoomBytes
+  /** Returns the size at which this set is full, by the rule at the head of this file. */
+  #limitIn(budget: number, othersBytes: number): number {
+    const limit = ((this.evicts ? EVICTING_SHARE : 1) * budget - othersBytes) / (1 + SPARE_SHARE)
+    const reserve = WITH_RESERVE * budget - othersBytes
+    if (this.isLimit)
+      return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, reserve), TINY_BYTES)
+    if (this.evicts) return Math.max(limit, 1)
+    return Math.max(limit, Math.min(TINY_BYTES, reserve), BYTES_MIN)
   }
 
   #measure(): Measure {
     const { session, path } = this.#place
-    const counted = this.#counted
+    const [counted, coming, state] = [this.#counted, this.#coming, this.#state]
     const own = {
-      bytes: counted.bytes + this.#coming.bytes,
-      heapBytes: counted.heapBytes + this.#coming.heapBytes,
+      bytes: counted.bytes + coming.bytes,
+      heapBytes: counted.heapBytes + coming.heapBytes,
     }
-    const stateBytes = Math.max(session.origin.stateLimitBytes(), STATE_RESERVE_BYTES)
-    const [state, heap] = [STATE_SHARE * stateBytes, HEAP_SHARE * this.#heapRoomBytes]
-    const ownBytesMax = OWN_STATE_SHARE_MAX * stateBytes
+    const budget = { bytes: state.bytes, heapBytes: heapBudget.bytesFor(session) }
+    const ownBytesMax = OWN_STATE_SHARE * state.stateLimitBytes
     const limit = {
-      bytes: Math.min(this.#limitOf(state, this.#state, counted.bytes), ownBytesMax),
-      heapBytes: this.#limitOf(heap, thread.heap, counted.heapBytes),
+      bytes: Math.min(this.#limitIn(budget.bytes, state.usedBytes - counted.bytes), ownBytesMax),
+      heapBytes: this.#limitIn(budget.heapBytes, heapBudget.usedBytes - counted.heapBytes),
     }
     // The limits fall while other sets grow, so the room of the present keys does not depend on them.
     const grown = Math.max(
       own.bytes / ownBytesMax,
-      (this.#state.all + this.#coming.bytes) / state,
-      (thread.heap.all + this.#coming.heapBytes) / heap,
+      (state.usedBytes + coming.bytes) / budget.bytes,
+      (heapBudget.usedBytes + coming.heapBytes) / budget.heapBytes,
     )
     const [inState, inHeap] = [(own.bytes + 1) / limit.bytes, (own.heapBytes + 1) / limit.heapBytes]
     const describe = (): string =>
       inState >= inHeap
         ? `the keys of ${path} take ${sizeText(own.bytes)} of the state; ${limitText(limit.bytes)}. A store gets at most a fifth of 'maxStateBytes'`
         : `the keys of ${path} take ${sizeText(own.heapBytes)} of the heap; ${limitText(limit.heapBytes)} (flag --max-old-space-size)`
-    const fullness = Math.max(inState, inHeap)
-    return { own, limit, fullness, mayGrow: grown < GROWN_FULLNESS, describe }
+    return { limit, fullness: Math.max(inState, inHeap), mayGrow: grown < WITH_RESERVE, describe }
   }
 }
 

@@ -2,28 +2,42 @@
  * The keys of a store or of a rate limiter, and the commands that change them. Each process applies the same commands
  * with the same times, and so gets the same keys and results. The meaning of a command is a part of the stored format.
  */
-import { KeyedHeap } from '../../core/base/keyed-heap.js'
+import { KeyExpiries } from './key-expiries.js'
 import { addPoints, judge, withoutPoints } from './key-points.js'
 import type { Consumption, Points } from './key-points.js'
 
 /** A number, the text of another value (store-values.ts), or the points of a rate limiter's key. */
 export type Stored = number | string | Points
 
-/** One key. Commands change it in place, unless the table has an `onChange` or keeps its rows. */
-export interface Row {
+/**
+ * One key. Commands change it in place, unless the table has an `onChange` or keeps its rows. A row must not become
+ * larger, or a store that an earlier release has filled would no longer fit into its heap.
+ */
+export class Row {
   readonly key: string
   value: Stored
   version: string
   /** By the table's time; `Infinity` for never. */
   expiresAt: number
   /** Its approximate size in a checkpoint. */
+  bytes = 0
+  /** Its index in `KeyExpiries`. */
+  slot = -1
+  /** The value as the application has read it, and the `validate` that made it. */
+  decoded: { readonly value: unknown; readonly by: unknown } | undefined
+
+  constructor(key: string, value: Stored, version: string, expiresAt: number) {
+    this.key = key
+    this.value = value
+    this.version = version
+    this.expiresAt = expiresAt
+  }
+}
+
+/** The approximate bytes of keys in a checkpoint, and in the heap. */
+export interface Size {
   bytes: number
-  /** Its approximate size in the heap, without `decoded`. */
   heapBytes: number
-  /** The value as the application has read it. */
-  decoded: unknown
-  /** The `validate` that made `decoded`, or `undefined` for none; `null` before the first read. */
-  decodedBy: unknown
 }
 
 /** The version that the key must have; `null` if it must be absent, 0 if anything will do. */
@@ -52,9 +66,12 @@ export type OnChange = (before: Row | undefined, after: Row | undefined) => void
 
 /** The approximate bytes of a row in a checkpoint, without its key and value. */
 const ROW_BYTES = 40
-/** The same in the heap, with its version and its place in the map. An expiry takes further bytes. */
-const ROW_HEAP_BYTES = 220
-const EXPIRY_HEAP_BYTES = 140
+/** The same in the heap, with its place in the map. These are the least sizes; the budget measures what they miss. */
+const ROW_HEAP_BYTES = 112
+const EXPIRY_HEAP_BYTES = 32
+const STRING_HEAP_BYTES = 16
+/** The bytes of one further pair among the points of a key. */
+const PAIR_BYTES = 16
 /** V8 stores a string with such a character in two bytes for each unit. */
 const WIDE = /[\u0100-\uFFFF]/
 const NOT_PLAIN = /[^ !#-[\]-~]/
@@ -73,8 +90,7 @@ export class KeyTable {
   onChange: OnChange | undefined
   /** While this is true, commands replace rows and their points, so that the old ones stay as they were. */
   keepsRows = false
-  /** A key's rank is not after its expiry. Most writes make an expiry later, and need not move the key. */
-  readonly #expiries = new KeyedHeap<string>()
+  readonly #expiries = new KeyExpiries<Row>()
   #version = ''
   /** Stands at the oldest row. A new iterator for each eviction would pass the holes of all earlier ones. */
   #oldest: Iterator<string, undefined> | undefined
@@ -84,15 +100,15 @@ export class KeyTable {
     this.shiftMs = Math.max(this.shiftMs, this.time - wall)
     this.time = wall + this.shiftMs
     this.#version = version
-    for (const key of this.expiredAt(this.time)) this.#remove(key)
+    for (const { key } of this.expiredAt(this.time)) this.#remove(key)
     const results = commands.map((command) => this.#run(command))
     this.#oldest = undefined
     return results
   }
 
-  /** Returns the keys that have expired at that time. */
-  expiredAt(now: number): string[] {
-    return this.#expiries.keysBelow(now + 1).filter((key) => this.#hasExpired(key, now))
+  /** Returns the rows that have expired at that time. */
+  expiredAt(now: number): Row[] {
+    return this.#expiries.expiredAt(now)
   }
 
   /** Tells whether the command may add a key, or make a key longer. */
@@ -109,7 +125,9 @@ export class KeyTable {
 
   /** Adds a row of a checkpoint. */
   load(key: string, value: Stored, expiresAt: number, version: string): void {
-    this.#put(this.rows.get(key), key, value, expiresAt, version)
+    // Neighbours often come from one batch, and then share the string of their version.
+    if (version !== this.#version) this.#version = version
+    this.#put(this.rows.get(key), key, value, expiresAt)
   }
 
   #put(
@@ -119,46 +137,29 @@ export class KeyTable {
     expiresAt: number,
     version = this.#version,
   ): void {
-    const bytes = ROW_BYTES + lengthOf(key) + lengthOf(value)
-    const ownBytes = ROW_HEAP_BYTES + (expiresAt === Infinity ? 0 : EXPIRY_HEAP_BYTES)
-    const heapBytes = ownBytes + heapBytesOf(key) + heapBytesOf(value)
-    this.bytes += bytes - (before?.bytes ?? 0)
-    this.heapBytes += heapBytes - (before?.heapBytes ?? 0)
-    // The Map keeps its first string for the key. Another one would double the memory.
-    const own = before?.key ?? key
-    if (expiresAt < (before?.expiresAt ?? Infinity)) this.#expiries.set(own, expiresAt)
-    if (before !== undefined && this.onChange === undefined && !this.keepsRows) {
+    if (before !== undefined) this.#count(before, -1)
+    let row = before
+    if (row !== undefined && this.onChange === undefined && !this.keepsRows) {
       // A new row would live long enough to cost the garbage collector more than the whole command.
-      before.value = value
-      before.version = version
-      before.expiresAt = expiresAt
-      before.bytes = bytes
-      before.heapBytes = heapBytes
-      before.decoded = undefined
-      before.decodedBy = null
-      return
+      row.value = value
+      row.version = version
+      row.expiresAt = expiresAt
+      row.decoded = undefined
+    } else {
+      // The Map keeps its first string for the key. Another one would double the memory.
+      row = new Row(before?.key ?? key, value, version, expiresAt)
+      row.slot = before?.slot ?? -1
+      this.rows.set(row.key, row)
     }
-    const row = {
-      key: own,
-      value,
-      version,
-      expiresAt,
-      bytes,
-      heapBytes,
-      decoded: undefined,
-      decodedBy: null,
-    }
-    this.rows.set(own, row)
+    row.bytes = ROW_BYTES + lengthOf(key) + lengthOf(value)
+    this.#count(row, 1)
+    this.#expiries.update(row)
     if (before?.value !== value || before.version !== version) this.onChange?.(before, row)
   }
 
-  /** Ranks the key by its expiry if that is still to come. */
-  #hasExpired(key: string, now: number): boolean {
-    const { expiresAt } = this.rows.get(key)!
-    if (expiresAt <= now) return true
-    if (expiresAt === Infinity) this.#expiries.delete(key)
-    else this.#expiries.set(key, expiresAt)
-    return false
+  #count(row: Row, sign: 1 | -1): void {
+    this.bytes += sign * row.bytes
+    this.heapBytes += sign * heapBytesOf(row)
   }
 
   #run(command: Command): Result {
@@ -248,9 +249,8 @@ export class KeyTable {
     const row = this.rows.get(key)
     if (row === undefined) return
     this.rows.delete(key)
-    this.#expiries.delete(key)
-    this.bytes -= row.bytes
-    this.heapBytes -= row.heapBytes
+    this.#expiries.delete(row)
+    this.#count(row, -1)
     this.onChange?.(row, undefined)
   }
 
@@ -260,19 +260,25 @@ export class KeyTable {
 }
 
 /** The bytes that the command adds to a table at most. */
-export function growthOf([, key, value]: Command): Pick<Row, 'bytes' | 'heapBytes'> {
-  const text = typeof value === 'string' ? value : ''
-  return {
-    bytes: ROW_BYTES + lengthOf(key) + lengthOf(text),
-    heapBytes: ROW_HEAP_BYTES + EXPIRY_HEAP_BYTES + heapBytesOf(key) + heapBytesOf(text),
-  }
+export function growthOf([kind, key, value]: Command, growth: 'new' | 'longer'): Size {
+  if (kind === 'take' && growth === 'longer') return { bytes: PAIR_BYTES, heapBytes: PAIR_BYTES }
+  const row = new Row(key, kind === 'take' ? [0, 0] : (value ?? 0), '', 0)
+  row.bytes = ROW_BYTES + lengthOf(key) + lengthOf(row.value)
+  return { bytes: row.bytes, heapBytes: heapBytesOf(row) }
 }
 
-function heapBytesOf(value: Stored): number {
-  if (typeof value === 'number') return 0
-  if (typeof value === 'string') return WIDE.test(value) ? 2 * value.length : value.length
-  // Counts at least six pairs, so that the first hits do not make a key larger.
-  return 48 + 8 * Math.max(value.length, 12)
+/** The approximate size of a row in the heap, without `decoded`. */
+export function heapBytesOf({ key, value, expiresAt, bytes }: Row): number {
+  const own = ROW_HEAP_BYTES + (expiresAt === Infinity ? 0 : EXPIRY_HEAP_BYTES) + textBytesOf(key)
+  if (typeof value === 'number') return own
+  if (typeof value === 'string') return own + textBytesOf(value)
+  // A `take` changes the points before their row is counted again, so only `bytes` has their counted size.
+  // Six pairs always count, so that the first hits do not make a key larger.
+  return own + 48 + Math.max(bytes - ROW_BYTES - key.length, 6 * PAIR_BYTES)
+}
+
+function textBytesOf(text: string): number {
+  return STRING_HEAP_BYTES + (WIDE.test(text) ? 2 : 1) * text.length
 }
 
 function pointsIn(row: Row | undefined): Points {

@@ -8,6 +8,7 @@ import { Fifo } from '../../core/base/fifo.js'
 import { codeOf } from '../../core/base/kind.js'
 import { microtask } from '../../app/api/microtask.js'
 import { outcomeUnknown, refusalError } from '../../app/api/refusal.js'
+import { warn } from '../../app/api/warning.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { rejectCall } from '../common/endings.js'
@@ -50,15 +51,23 @@ interface Call {
   readonly evicts: boolean
 }
 
+/** Each function may return a promise to wait for, and must not fail. */
+export interface BatchHooks {
+  readonly beforeWrite: () => Promise<void> | undefined
+  /** Called between the write of a batch and the results of its calls. */
+  readonly afterWrite: () => Promise<void> | undefined
+}
+
 export class KeyWrites {
+  /** The last batch whose results this process has got. */
+  last: Pick<Answer, 'position' | 'zxid'> | undefined
   readonly #place: KeysPlace
   readonly #copy: KeyCopy
-  readonly #prepare: () => Promise<void> | undefined
+  readonly #hooks: BatchHooks
   readonly #waiting = new Fifo<Call>()
   /** For each key of a rate limiter, the number of unsettled calls that give points back. */
   readonly #refunds = new Map<string, number>()
   #isBusy = false
-  #last: Pick<Answer, 'position' | 'zxid'> | undefined
   /** Resolves when the calls that `#sendAll` has sent are settled. */
   #early: Promise<unknown> | undefined
   /** The number of calls that have ended early since `#waiting` was last rid of such calls. */
@@ -69,11 +78,10 @@ export class KeyWrites {
   /** The number of batches that have found no path, or wait until a client knows it. No later batch is sent meanwhile. */
   #repeating = 0
 
-  /** @param prepare Called before each batch, which waits for the promise. Must not fail. */
-  constructor(place: KeysPlace, copy: KeyCopy, prepare: () => Promise<void> | undefined) {
+  constructor(place: KeysPlace, copy: KeyCopy, hooks: BatchHooks) {
     this.#place = place
     this.#copy = copy
-    this.#prepare = prepare
+    this.#hooks = hooks
   }
 
   get isBusy(): boolean {
@@ -82,9 +90,9 @@ export class KeyWrites {
 
   /** The position of this process's last batch, while the others keep its results. */
   get done(): number | undefined {
-    const kept = this.#copy.answers.get(this.#last?.position ?? -1)
-    if (kept?.zxid !== this.#last?.zxid) this.#last = undefined
-    return this.#last?.position
+    const kept = this.#copy.answers.get(this.last?.position ?? -1)
+    if (kept?.zxid !== this.last?.zxid) this.last = undefined
+    return this.last?.position
   }
 
   /** False while a client must read before it can write. */
@@ -136,7 +144,7 @@ export class KeyWrites {
       // the end of the turn by itself, so a batch that ends with one does not.
       const isWriting = this.#waiting.length > 0 && this.#waiting.last?.command !== SYNC
       if (isWriting) await new Promise<void>((resolve) => clock.afterTurn(resolve))
-      const preparing = this.#prepare()
+      const preparing = this.#hooks.beforeWrite()
       if (preparing !== undefined) await preparing
       const early = this.#early
       this.#early = undefined
@@ -220,19 +228,24 @@ export class KeyWrites {
         this.#copy.read()
         await folder?.create()
         await folder?.learn()
-        if (this.#copy.isMisplaced) await this.#prepare()
+        // Only now can the client see whether the znodes need a compaction.
+        await this.#hooks.beforeWrite()
       }
     } finally {
       this.#repeating -= 1
     }
   }
 
-  /** Lets a `clear` succeed although the keys do not fit into the heap. */
+  /** Lets a `clear` or a write that evicts succeed, although the keys do not fit into the heap. */
   async #deleteOverflow(calls: readonly Call[]): Promise<void> {
     const begin = (): boolean => {
-      const open = calls.filter((call) => isClear(call) && call.answer.isOpen)
+      const open = calls.filter((call) => mayDeleteAll(call) && call.answer.isOpen)
       // From here on, a timeout or an abort gives OUTCOME_UNKNOWN.
       for (const { answer } of open) answer.request = new SharedRequest([])
+      if (open.some(({ evicts }) => evicts))
+        warn(
+          `the keys of ${this.#place.path} do not fit into this process's heap, and are all evicted`,
+        )
       return open.length > 0
     }
     this.#repeating += 1
@@ -275,12 +288,14 @@ export class KeyWrites {
     let calls = given
     let again: readonly Call[] = []
     try {
-      if (this.#copy.tryRead() === undefined && given.some(isClear))
+      if (this.#copy.tryRead() === undefined && given.some(mayDeleteAll))
         await this.#deleteOverflow(given)
       if (!this.#isKnown) await this.#getToKnow()
       calls = given.filter(({ answer }) => answer.isOpen)
       const results =
         calls.length > 0 || given.length === 0 ? await this.#write(calls, usesReserve) : []
+      const braking = this.#hooks.afterWrite()
+      if (braking !== undefined) await braking
       for (const [index, call] of calls.entries()) settle(call, results[index]!)
     } catch (error) {
       // In a full state, keys can still be deleted.
@@ -323,7 +338,7 @@ export class KeyWrites {
     this.#copy.tryRead()
     const answer = answerTo(created.stat.czxid)
     if (calls.length === 0) return []
-    this.#last = answer && { position: answer.position, zxid: answer.zxid }
+    this.last = answer && { position: answer.position, zxid: answer.zxid }
     if (answer?.results.length === commands.length) return answer.results.slice(-calls.length)
     throw outcomeUnknown(`the write to ${path} was made, but its result can no longer be read`)
   }
@@ -334,7 +349,9 @@ export class KeyWrites {
    */
   #commandsOf(calls: readonly Call[]): Command[] {
     const commands = calls.map(({ command }) => command)
-    const fitting = calls.some(({ evicts }) => evicts) ? this.#copy.room.keysThatFit() : undefined
+    const fitting = calls.some(({ evicts }) => evicts)
+      ? this.#copy.room.keysThatFit(commands)
+      : undefined
     if (fitting === undefined) return commands
     if (this.#place.kind === 'store')
       return commands.map((command) =>
@@ -393,8 +410,9 @@ function settle({ command, convert, answer }: Call, result: Result): void {
   }
 }
 
-function isClear({ command: [kind] }: Call): boolean {
-  return kind === 'clear'
+/** A process that cannot read the keys cannot find the oldest. */
+function mayDeleteAll({ command: [kind], evicts }: Call): boolean {
+  return kind === 'clear' || evicts
 }
 
 function isDeletion({ command: [kind] }: Call): boolean {

@@ -8,6 +8,7 @@
  *
  * The keys are those of the newest checkpoint, changed by all later batches.
  */
+import { codeOf } from '../../core/base/kind.js'
 import { OPEN_ACL } from '../../core/protocol/acl.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { joinPath } from '../../core/protocol/path.js'
@@ -32,6 +33,9 @@ export interface KeysPlace {
 
 /** A session's id in JSON. An id that a number cannot hold is a decimal string. */
 export type StoredId = number | string
+
+/** The id in a batch whose writer was between two sessions. */
+export const UNKNOWN_SESSION = 0
 
 export interface CommandBatch {
   readonly session: StoredId
@@ -217,6 +221,7 @@ export function asKeysData<R>(path: string, use: () => R): R {
   try {
     return use()
   } catch (cause) {
+    if (codeOf(cause) === 'QUOTA_EXCEEDED') throw cause
     const message = `${path} does not hold the keys of a store or a rate limiter`
     throw refusalError({ code: 'BAD_DATA', message, cause })
   }

@@ -23,7 +23,8 @@ import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeou
 import type { Validate } from '../state/config.js'
 import { checkPlace, writing } from '../common/endings.js'
 import type { ReaderCount } from './shared-keys.js'
-import type { Command, Condition, OnChange, Result, Row } from './key-table.js'
+import { Row } from './key-table.js'
+import type { Command, Condition, OnChange, Result } from './key-table.js'
 import { SYNC } from './key-writes.js'
 import type { Convert } from './key-writes.js'
 import { inTurn } from '../common/per-path.js'
@@ -100,7 +101,7 @@ export class Store<T = unknown> {
   readonly #validate: Validate<T> | undefined
   readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
   #shared: SharedKeys
-  /** On a client it keeps the copy, until `close`. */
+  /** Keeps the copy of a client or of a large store, until `close`. */
   #readerCount: ReaderCount | undefined
   #isWarned = false
 
@@ -331,8 +332,11 @@ export class Store<T = unknown> {
   }
 
   #keys(): SharedKeys {
-    if (!this.#shared.isOpen) this.#shared = SharedKeys.of(this.#session, this.path, 'store')
-    if (this.#room < 0) this.#shared.copy.room.markEvicting()
+    if (!this.#shared.isOpen) {
+      this.#shared = SharedKeys.of(this.#session, this.path, 'store')
+      this.#readerCount = undefined
+    }
+    this.#shared.use(this.#room < 0)
     this.#readerCount ??= this.#shared.addReader()
     return this.#shared
   }
@@ -375,7 +379,7 @@ export class Store<T = unknown> {
     const valueAt = (row: Row, index: number): T | undefined =>
       row.value === stored[index]
         ? this.#valueOf(row)
-        : this.#decode({ ...row, value: stored[index]! })
+        : this.#decode(new Row(row.key, stored[index]!, '', 0))
     const iterator = (function* () {
       for (const [index, row] of rows.entries()) {
         const value = valueAt(row, index)
@@ -395,7 +399,9 @@ export class Store<T = unknown> {
 
   #valueOf(row: Row | undefined): T | undefined {
     if (row === undefined) return undefined
-    return row.decodedBy === this.#validate ? (row.decoded as T) : this.#decode(row)
+    const { decoded } = row
+    if (decoded !== undefined && decoded.by === this.#validate) return decoded.value as T
+    return this.#decode(row)
   }
 
   #decode(row: Row): T | undefined {
@@ -403,12 +409,13 @@ export class Store<T = unknown> {
     try {
       const decoded = decodeValue(row.value)
       const value = by === undefined ? (decoded as T) : by(decoded)
-      if (isEncodedBytes(row.value)) return value
-      if (typeof row.value === 'string') this.#shared.copy.room.onDecoded(row.value)
-      ;[row.decoded, row.decodedBy] = [value, by]
+      // A plain number needs no decoding, and each reader of bytes gets its own Buffer.
+      if ((by === undefined && decoded === row.value) || isEncodedBytes(row.value)) return value
+      this.#shared.copy.room.onDecoded(typeof row.value === 'string' ? row.value : '')
+      row.decoded = { value, by }
       return value
     } catch (error) {
-      ;[row.decoded, row.decodedBy] = [undefined, by]
+      row.decoded = { value: undefined, by }
       if (this.#listeners.emit('invalid', error, row.key) || this.#isWarned) return undefined
       this.#isWarned = true
       // The key may be a secret, such as the id of a login.

@@ -7,7 +7,7 @@ const MIB = 1024 * 1024
 /** Above this share of the old generation, V8 spends most of its time on collections, and then ends the process. */
 const USABLE_SHARE = 0.8
 /** The heap of a thread without any state. */
-const EMPTY_BYTES = 8 * MIB
+export const EMPTY_BYTES: number = 8 * MIB
 /** The young generation consists of this many semi-spaces. */
 const SEMI_SPACES = 3
 /** The young generation takes at most this share of `--max-heap-size`. */

@@ -3,6 +3,7 @@ import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { RateLimitStore } from '../../../../lib/adapters/express-rate-limit.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { heapBudget } from '../../../../lib/recipes/common/budgets.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { insideOf } from '../../../../lib/testing/ensemble.js'
 import { warningsLike } from '../../../support.js'
@@ -15,9 +16,14 @@ const RATE = { limit: 5, interval: 3_600_000 }
 
 process.removeAllListeners('warning')
 
-function limitHeap<S extends Coordinator>(session: S, bytes = 4 * MIB): S {
+function limitHeap<S extends Coordinator>(session: S, bytes = 2 * MIB): S {
   session.scope.core.localState.heapBytes = bytes
   return session
+}
+
+function limitState(world: Parameters<typeof insideOf>[0]): void {
+  for (const { view } of insideOf(world).replicas.values())
+    Object.defineProperty(view, 'stateLimitBytes', { value: 10 * MIB })
 }
 
 async function start(t: ExecutionContext, kind: 'replica' | 'client') {
@@ -47,7 +53,7 @@ for (const kind of ['replica', 'client'] as const) {
       const { session } = await start(t, kind)
       const early = warningsLike(
         t,
-        /^the keys of \/limits take 1.\d MiB of the heap; their limit is 1.6 MiB/,
+        /^the keys of \/limits take 1.\d MiB of the heap; their limit is 1.4 MiB/,
       )
       const late = warningsLike(t, /^\/limits is full and refuses new keys/)
       const limiter = new RateLimiter(session, '/limits', RATE)
@@ -107,23 +113,24 @@ test.serial('limiters that evict leave room for new logins', async (t) => {
 
 test.serial('very many small stores share the limit', async (t) => {
   const { session } = await start(t, 'replica')
-  let keys = 0
   for (let n = 0; n < 100; n++) {
     const store = new Store(session, `/tenants/${n}`)
-    keys += await flood((key) => store.set(key, 1), 200)
+    await flood((key) => store.set(key, 1), 400)
   }
-  t.true(keys < 13_000, `${keys} keys`)
+  t.true(heapBudget.usedBytes < 2 * MIB, `${heapBudget.usedBytes} bytes`)
 })
 
 for (const evict of [false, true]) {
-  const title = evict ? 'evicts them all' : 'can clear them'
+  const title = evict ? 'evicts them only for a write' : 'can clear them'
   test.serial(`a process whose heap is too small for the keys ${title}`, async (t) => {
     const { world, other, client } = await simulated(t)
     t.teardown(() => client.close())
     const large = new Store(other, '/store')
     await flood((key) => large.set(key, 1), 12_000)
-    const small = new Store(limitHeap(client, 2 * MIB), '/store', { evict })
-    if (evict) await world.advance(2000)
+    const small = new Store(limitHeap(client, MIB), '/store', { evict })
+    await small.ready()
+    await world.advance(5000)
+    t.is(large.size, 12_000)
     await Promise.all([evict || small.clear(), small.set('key', 1)])
     t.deepEqual([...(await large.ready()).keys()], ['key'])
   })
@@ -132,7 +139,7 @@ for (const evict of [false, true]) {
 test.serial('processes that evict at the same time stay within the limit', async (t) => {
   const { sessions } = await scene(t)
   const stores = sessions.map(
-    (one) => new Store(limitHeap(one, 12 * MIB), '/cache', { evict: true }),
+    (one) => new Store(limitHeap(one, 5 * MIB), '/cache', { evict: true }),
   )
   await Promise.all(
     stores.map((store, index) => flood((key) => store.set(`${index} ${key}`, 1), 10_000)),
@@ -158,15 +165,75 @@ test.serial('the adapter for limits evicts without `maxKeys`', async (t) => {
 
 test.serial('many full stores leave room in the state for other recipes', async (t) => {
   const { world, other } = await simulated(t)
-  for (const { view } of insideOf(world).replicas.values())
-    Object.defineProperty(view, 'stateLimitBytes', { value: 10 * MIB })
+  limitState(world)
   let bytes = 0
   for (let n = 0; n < 6; n++) {
     const store = new Store(other, `/store-${n}`)
     await flood((key) => store.set(key, 'x'.repeat(200)))
     bytes += 260 * store.size
   }
-  t.true(bytes > 2.5 * MIB && bytes < 4 * MIB, `${bytes} bytes`)
+  t.true(bytes > 5 * MIB && bytes < 7 * MIB, `${bytes} bytes`)
+})
+
+for (const memory of ['heap', 'state']) {
+  test.serial(`caches that fill the ${memory} switch no limit off`, async (t) => {
+    const { world, other } = await simulated(t)
+    if (memory === 'heap') limitHeap(other)
+    else limitState(world)
+    for (let n = 0; n < 12; n++) {
+      const cache = new Store(other, `/cache-${n}`, { evict: true })
+      for (let page = 0; page < 200 - 15 * n; page++) await cache.set(`${page}`, 'x'.repeat(10_000))
+    }
+    const limiter = new RateLimiter(other, '/limits', { ...RATE, evict: true })
+    const hits = new RateLimitStore(other, '/hits', { evict: true })
+    for (let n = 0; n < 200; n++)
+      await Promise.all([limiter.consume(`${n}`), hits.increment(`${n}`)])
+    t.is(limiter.peek('0').remaining, 4)
+    t.like(await hits.get('0'), { totalHits: 1 })
+    t.true(await new Store(other, '/carts').set('ada', 1))
+  })
+}
+
+test.serial('a write to a cache far above its limit evicts only a few keys', async (t) => {
+  const { other } = await simulated(t)
+  const large = new Store(other, '/cache', { evict: true })
+  await flood((key) => large.set(key, 1), 12_000)
+  limitHeap(other)
+  await large.set('stranger-5', 2)
+  t.is(large.size, 12_000)
+  await large.set('new', 1)
+  t.true(large.size > 11_990 && large.size < 12_000, `${large.size} keys`)
+})
+
+test.serial("the application's own heap leaves less room for keys", async (t) => {
+  const { session } = await start(t, 'replica')
+  session.scope.core.localState.measureHeap = (report) => report(heapBudget.usedBytes + MIB)
+  const store = new Store(session, '/store')
+  const keys = await flood((key) => store.set(key, 1))
+  t.true(keys > 5000 && keys < 7000, `${keys} keys`)
+})
+
+test.serial('a flood of names keeps few stores open', async (t) => {
+  const { other } = await simulated(t)
+  limitHeap(other)
+  for (let n = 0; n < 200; n++) await new Store(other, `/carts/${n}`).set('tea', n)
+  t.true(other.replica.status().watches < 40)
+  t.is(new Store(other, '/carts/7').get('tea'), 7)
+})
+
+test.serial('writers of several full caches leave room for their compactions', async (t) => {
+  const { world, sessions } = await scene(t)
+  limitState(world)
+  let bytesMax = 0
+  const write = async (session: Coordinator, path: string): Promise<void> => {
+    const cache = new Store(session, path, { evict: true })
+    for (let n = 0; n < 80; n++) {
+      await Promise.all([cache.set(`${session.id} ${n}`, 'x'.repeat(50_000)), session.sync()])
+      bytesMax = Math.max(bytesMax, session.scope.state.bytes)
+    }
+  }
+  await Promise.all(sessions.flatMap((one) => ['/a', '/b', '/c'].map((path) => write(one, path))))
+  t.true(bytesMax < 10 * MIB, `${bytesMax} bytes`)
 })
 
 test.serial('the first refusal by `maxKeys` warns, and does not name the key', async (t) => {
@@ -182,7 +249,7 @@ test.serial('keys that do not fit into the heap give an error until they are few
   t.teardown(() => client.close())
   const large = new Store(other, '/store')
   await flood((key) => large.set(key, 1), 12_000)
-  const small = new Store(limitHeap(client, 2 * MIB), '/store')
+  const small = new Store(limitHeap(client, MIB), '/store')
   t.like(await reasonOf(small.set('key', 1)), { code: 'QUOTA_EXCEEDED' })
   t.throws(() => small.get('key'), { message: /raise --max-old-space-size/ })
   t.true(await new Store(client, '/flags').set('sale', true))
@@ -217,7 +284,7 @@ async function overflowing(t: ExecutionContext, evict: boolean) {
   const { world, other } = await simulated(t)
   const large = new Store(other, '/store')
   await flood((key) => large.set(key, 1), 12_000)
-  const session = limitHeap(await world.join(3, { resume: true }), 2 * MIB)
+  const session = limitHeap(await world.join(3, { resume: true }), MIB)
   await session.sync()
   await world.partition([1, 2], [3])
   return { world, large, small: new Store(session, '/store', { evict }) }
@@ -240,14 +307,15 @@ test.serial('a `clear` of too many keys also deletes those that its process lack
 })
 
 test.serial('a process that evicts all keys spares those that have replaced them', async (t) => {
-  const { world, large } = await overflowing(t, true)
+  const { world, large, small } = await overflowing(t, true)
+  const writing = small.set('mine', 1)
   await world.advance(5000)
   await large.clear()
   await large.set('fresh', 1)
   await world.advance(20_000)
   await world.heal()
-  await world.advance(15_000)
-  t.deepEqual([...large.keys()], ['fresh'])
+  await writing
+  t.deepEqual([...(await large.ready()).keys()], ['fresh', 'mine'])
 })
 
 test('an iterator of a store goes on after a `break`', async (t) => {

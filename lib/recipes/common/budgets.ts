@@ -1,0 +1,121 @@
+/**
+ * The memory that recipes may fill with a program's data: one budget in the heap of a thread, and one in the state.
+ * Each is a share of that memory, less the bytes that other things take there.
+ */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
+
+/** The shares of `heapBytes`, which is about four fifths of the heap. The second holds however large the application is. */
+const HEAP_SHARE = 0.9
+const HEAP_SHARE_MIN = 0.5
+/** At this share the heap is 95 % full, and V8 soon ends the process. */
+const HEAP_SHARE_MAX = 1.2
+/** Below this share, a measurement of the heap would decide nothing. */
+const MEASURED_SHARE = 0.1
+/** The shares of the limit on the state. The second holds however large the other znodes are. */
+const STATE_SHARE = 0.8
+const STATE_SHARE_MIN = 0.4
+/** Other znodes count only if they stay for this long. So a compaction's second checkpoint does not count. */
+const PASSING_MS = 5000
+
+export class HeapBudget {
+  /** The estimated size of all data that the budget covers. */
+  usedBytes = 0
+  /** The rest of the heap at the last two collections. The lower figure counts, because a collection can leave garbage. */
+  #otherBytes: readonly number[] = []
+  #isMeasuring = false
+
+  bytesFor({ scope: { state } }: Coordinator): number {
+    const { heapBytes, heapRoomBytes } = state
+    if (heapBytes === Infinity) return Infinity
+    const otherBytes = this.#measured(state) ?? heapBytes - heapRoomBytes
+    return Math.max(HEAP_SHARE * heapBytes - otherBytes, HEAP_SHARE_MIN * heapRoomBytes, 1)
+  }
+
+  /** True if the process would end soon, with these further bytes. */
+  isOverflowing({ scope: { state } }: Coordinator, moreBytes: number): boolean {
+    const { heapBytes, heapRoomBytes } = state
+    const freeBytes = HEAP_SHARE_MAX * heapBytes - (this.#measured(state) ?? 0)
+    return this.usedBytes + moreBytes > Math.max(freeBytes, HEAP_SHARE_MIN * heapRoomBytes)
+  }
+
+  /** Also asks for the next measurement. */
+  #measured({ heapBytes, measureHeap }: Coordinator['scope']['state']): number | undefined {
+    if (measureHeap === undefined) return undefined
+    if (this.usedBytes < MEASURED_SHARE * heapBytes) this.#otherBytes = []
+    else if (!this.#isMeasuring) {
+      this.#isMeasuring = true
+      measureHeap((liveBytes) => {
+        this.#isMeasuring = false
+        this.#otherBytes = [...this.#otherBytes.slice(-1), liveBytes - this.usedBytes]
+      })
+    }
+    return this.#otherBytes.length === 0 ? undefined : Math.max(Math.min(...this.#otherBytes), 0)
+  }
+}
+
+export const heapBudget: HeapBudget = new HeapBudget()
+
+const stateBudgets = new WeakMap<object, StateBudget>()
+
+export class StateBudget {
+  /** The estimated size of the data that this session knows of. */
+  usedBytes = 0
+  readonly #session: Coordinator
+  /** A compaction writes its data a second time, so the budget leaves room for the largest. */
+  #largest = { path: '', bytes: 0 }
+  /** The lowest size of the other znodes in the period that began at `since`, and in the period before. */
+  #others = { since: -Infinity, bytes: Infinity, earlierBytes: Infinity }
+
+  private constructor(session: Coordinator) {
+    this.#session = session
+  }
+
+  static of(session: Coordinator): StateBudget {
+    const budget = stateBudgets.get(session.scope.target) ?? new StateBudget(session)
+    stateBudgets.set(session.scope.target, budget)
+    return budget
+  }
+
+  get stateLimitBytes(): number {
+    return Math.max(this.#session.origin.stateLimitBytes(), STATE_RESERVE_BYTES)
+  }
+
+  /** True if the state has no room for long logs, or for several compactions at once. */
+  get isTight(): boolean {
+    return 4 * this.usedBytes > this.stateLimitBytes
+  }
+
+  /** True if further batches would take the room that a compaction needs. A client must assume that. */
+  get isCrowded(): boolean {
+    const { scope, hasWholeTree } = this.#session
+    if (!this.isTight || !hasWholeTree) return this.isTight
+    return scope.state.bytes + this.#largest.bytes > STATE_SHARE * this.stateLimitBytes
+  }
+
+  get bytes(): number {
+    const { stateLimitBytes } = this
+    const freeBytes = STATE_SHARE * stateLimitBytes - this.#otherBytes() - this.#largest.bytes
+    return Math.max(freeBytes, STATE_SHARE_MIN * stateLimitBytes)
+  }
+
+  /** Counts a new size of the data at that path. */
+  count(path: string, formerBytes: number, bytes: number): void {
+    this.usedBytes += bytes - formerBytes
+    if (bytes > this.#largest.bytes || path === this.#largest.path) this.#largest = { path, bytes }
+  }
+
+  #otherBytes(): number {
+    const { clock, scope, hasWholeTree } = this.#session
+    // A client does not know the size of the state.
+    if (!hasWholeTree) return 0
+    const now = clock.mono()
+    const ageMs = now - this.#others.since
+    if (ageMs > PASSING_MS) {
+      const earlierBytes = ageMs > 2 * PASSING_MS ? Infinity : this.#others.bytes
+      this.#others = { since: now, bytes: Infinity, earlierBytes }
+    }
+    this.#others.bytes = Math.min(this.#others.bytes, scope.state.bytes - this.usedBytes)
+    return Math.min(this.#others.bytes, this.#others.earlierBytes)
+  }
+}

@@ -1,0 +1,186 @@
+/**
+ * Removes the expired keys of the sets that a session does not use. Such a set has no watch, no timer and no table, but
+ * only a note here. The sweeper opens it for a moment when a key has expired, or when another process has written to it
+ * and then left it alone.
+ */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { KeyedHeap } from '../../core/base/keyed-heap.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { StateBudget, heapBudget } from '../common/budgets.js'
+import { fetchChildren, fetchStat } from '../common/reads.js'
+import { sleep } from '../common/wait-for.js'
+import { parseKeysName } from './key-znodes.js'
+import type { KeysPlace } from './key-znodes.js'
+
+const TICK_MS = 2000
+const SETS_AT_ONCE = 32
+/** The sweeper looks for writes of other processes after this time. The pause doubles while it finds none. */
+const PAUSE_MS_MIN = 15_000
+export const PAUSE_MS_MAX = 600_000
+/** Work that no caller waits for reads or writes at most this much of one set. */
+export const IDLE_BYTES_PER_MS = 20
+/** A folder is listed again after this time, which grows with the number of its names. */
+const LIST_MS = 30_000
+const LIST_MS_PER_NAME = 30
+/** A set is opened only if this many times its size is free in the heap. Short keys take half of that. */
+const HEAP_FACTOR = 10
+
+/** What a process knows of a set that it does not use. */
+export interface Note<Memo> extends Omit<KeysPlace, 'folder'> {
+  /** The path's `pzxid` at the last look. */
+  pzxid?: number | undefined
+  /** When to open the set, by the monotonic clock; `undefined` if its present keys are unknown. */
+  openAt?: number | undefined
+  /** Its share of the state's budget. */
+  readonly bytes: number
+  /** What the set gets back when it is opened. */
+  readonly memo?: Memo | undefined
+}
+
+interface Entry<Memo> extends Note<Memo> {
+  pauseMs: number
+}
+
+/** The sets that the session has open. */
+interface OpenSets {
+  has(place: KeysPlace): boolean
+  /** Opens the set, which takes its note, and compacts it. The set leaves a new note when it closes. */
+  tidy(place: KeysPlace): Promise<void>
+}
+
+export class KeySweeper<Memo> {
+  readonly #session: Coordinator
+  readonly #sets: OpenSets
+  readonly #entries = new Map<string, Entry<Memo>>()
+  /** The keys of `#entries`, by the time of their next look. */
+  readonly #due = new KeyedHeap<string>()
+  /** The heap that is set aside for the sets which the sweeper has opened. */
+  #openBytes = 0
+  #isRunning = false
+
+  constructor(session: Coordinator, sets: OpenSets) {
+    this.#session = session
+    this.#sets = sets
+  }
+
+  add({ session, path, kind, pzxid, openAt, bytes, memo }: Note<Memo>): void {
+    const entry = { session, path, kind, pzxid, openAt, bytes, memo, pauseMs: PAUSE_MS_MIN }
+    this.#entries.set(keyOf(entry), entry)
+    StateBudget.of(session).count(path, 0, bytes)
+    this.#plan(entry)
+    if (!this.#isRunning) void this.#run()
+  }
+
+  /** Removes the note of a set. */
+  take(place: KeysPlace): Memo | undefined {
+    const key = keyOf(place)
+    const entry = this.#entries.get(key)
+    if (entry === undefined) return undefined
+    this.#entries.delete(key)
+    this.#due.delete(key)
+    StateBudget.of(place.session).count(place.path, entry.bytes, 0)
+    return entry.memo
+  }
+
+  /** Also sweeps the sets in this folder that the session has never used, until it ends. Never rejects. */
+  async sweepFolder({ session, path: folder, kind }: KeysPlace): Promise<void> {
+    for (let pauseMs = TICK_MS; await this.#pause(pauseMs);) {
+      // The session may lack the permission.
+      const names = await fetchChildren(session, folder).catch(() => [])
+      for (const [index, name] of names.entries()) {
+        const note = { session, path: joinPath(folder, name), kind, bytes: 0 }
+        if (!this.#entries.has(keyOf(note)) && !this.#sets.has(note)) this.add(note)
+        if (index % 1000 === 999) await this.#nextTurn()
+      }
+      pauseMs = LIST_MS + LIST_MS_PER_NAME * names.length
+    }
+  }
+
+  /** Never rejects. */
+  async #run(): Promise<void> {
+    this.#isRunning = true
+    while (this.#entries.size > 0 && (await this.#pause(TICK_MS))) {
+      for (let some = this.#takeDue(); some.length > 0; some = this.#takeDue()) {
+        await Promise.all(some.map((entry) => this.#visit(entry)))
+        await this.#nextTurn()
+      }
+    }
+    this.#isRunning = false
+  }
+
+  #takeDue(): Entry<Memo>[] {
+    const { alive, draining, clock } = this.#session
+    const some: Entry<Memo>[] = []
+    if (!alive || draining) return some
+    while (some.length < SETS_AT_ONCE) {
+      const key = this.#due.popBelow(clock.mono())
+      if (key === undefined) break
+      some.push(this.#entries.get(key)!)
+    }
+    return some
+  }
+
+  /** Never rejects. */
+  async #visit(entry: Entry<Memo>): Promise<void> {
+    // The application may open the set during each wait.
+    const isUnused = (): boolean => this.#entries.get(keyOf(entry)) === entry
+    const { session, path } = entry
+    entry.pauseMs = Math.min(2 * entry.pauseMs, PAUSE_MS_MAX)
+    try {
+      const stat = await fetchStat(session, path)
+      if (stat === null || stat.numChildren === 0) {
+        if (isUnused()) this.take(entry)
+      } else if (stat.pzxid !== entry.pzxid) {
+        Object.assign(entry, { pzxid: stat.pzxid, openAt: undefined, pauseMs: PAUSE_MS_MIN })
+      } else if ((entry.openAt ?? 0) <= session.clock.mono()) await this.#open(entry, isUnused)
+    } catch {
+      // The calls of the application report why the znodes cannot be read.
+      entry.openAt = undefined
+    }
+    if (isUnused()) this.#plan(entry)
+  }
+
+  async #open(entry: Entry<Memo>, isUnused: () => boolean): Promise<void> {
+    const { session } = entry
+    const bytes = await storedBytesOf(entry)
+    const heapBytes = HEAP_FACTOR * bytes
+    const now = session.clock.mono()
+    if (bytes === 0) entry.openAt = Infinity
+    else if (entry.openAt === undefined) entry.openAt = now + bytes / IDLE_BYTES_PER_MS
+    else if (heapBudget.usedBytes + this.#openBytes + heapBytes > heapBudget.bytesFor(session))
+      entry.openAt = now + entry.pauseMs
+    else if (isUnused()) {
+      this.#openBytes += heapBytes
+      await this.#sets.tidy(entry).finally(() => (this.#openBytes -= heapBytes))
+    }
+  }
+
+  #plan(entry: Entry<Memo>): void {
+    const lookAt = this.#session.clock.mono() + entry.pauseMs
+    this.#due.set(keyOf(entry), Math.min(lookAt, entry.openAt ?? Infinity))
+  }
+
+  /** Resolves with false if the session has ended. */
+  #pause(ms: number): Promise<boolean> {
+    return sleep(this.#session, ms).then(
+      () => true,
+      () => false,
+    )
+  }
+
+  #nextTurn(): Promise<void> {
+    return new Promise((resolve) => this.#session.clock.afterTurn(resolve))
+  }
+}
+
+function keyOf({ session, path, kind }: KeysPlace): string {
+  return kind + session.scope.toTreePath(path)
+}
+
+/** Returns 0 if the path holds no such keys. It may belong to another recipe. */
+async function storedBytesOf({ session, path, kind }: KeysPlace): Promise<number> {
+  const names = await fetchChildren(session, path)
+  const own = names.filter((name) => parseKeysName(name)?.kind === kind)
+  const stats = await Promise.all(own.map((name) => fetchStat(session, joinPath(path, name))))
+  return stats.reduce((sum, stat) => sum + (stat?.dataLength ?? 0), 0)
+}
