@@ -10,11 +10,11 @@ import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import { leave } from '../common/entry.js'
 import { notReady, isThere } from '../common/reads.js'
+import { dropAnswers } from './key-answers.js'
 import type { KeyCopy } from './key-copy.js'
 import { HOLD } from './key-folder.js'
 import type { Row } from './key-table.js'
 import {
-  UNKNOWN_SESSION,
   checkpointPath,
   createBatch,
   createPart,
@@ -22,7 +22,6 @@ import {
   lockPath,
   nextPosition,
   positionOf,
-  storedIdOf,
   syncAhead,
   useReserve,
 } from './key-znodes.js'
@@ -126,18 +125,6 @@ export async function deleteOverflow(
   }
 }
 
-/** Drops the results that no writer needs any more. */
-export function dropAnswers({ session, folder }: KeysPlace, { answers, table }: KeyCopy): void {
-  const own = storedIdOf(session)
-  for (const { position, session: writer, until = 0 } of answers.values()) {
-    const isNeeded =
-      folder === undefined && writer !== UNKNOWN_SESSION
-        ? typeof writer === 'number' && session.scope.state.hasSession(writer)
-        : writer === own || until > table.time
-    if (!isNeeded) answers.delete(position)
-  }
-}
-
 async function catchUp({ folder }: KeysPlace, copy: KeyCopy): Promise<void> {
   do {
     await folder?.learn()
@@ -147,9 +134,9 @@ async function catchUp({ folder }: KeysPlace, copy: KeyCopy): Promise<void> {
 
 /** @param czxid That of the lock. If the path is deleted, another session can create the lock again. */
 async function replaceBatches(place: KeysPlace, copy: KeyCopy, czxid: number): Promise<void> {
-  const { path, folder } = place
+  const { path } = place
   const { rows, time, shiftMs } = copy.table
-  if (folder !== undefined) dropAnswers(place, copy)
+  dropAnswers(place, copy.answers, time)
   const { base, isMisplaced } = copy
   const position = isMisplaced ? nextPosition(place) - 1 : copy.position
   const keys = rows.size

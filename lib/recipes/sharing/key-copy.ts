@@ -11,9 +11,9 @@ import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Clock } from '../../app/session/port.js'
+import { checkWriter, confirmAnswers } from './key-answers.js'
 import { KeyRoom } from './key-room.js'
 import {
-  UNKNOWN_SESSION,
   splitRuns,
   checkpointPath,
   listKeysZnodes,
@@ -357,7 +357,7 @@ export class KeyCopy {
     if (this.listeners.size > 0) table.onChange = (before, after) => changes.push([before, after])
     try {
       this.#apply(name, position)
-      this.#checkWriter(position)
+      checkWriter(this.#place, this.answers, position)
     } catch {
       return false
     } finally {
@@ -367,18 +367,6 @@ export class KeyCopy {
     this.aheadMs = Math.max(this.aheadMs, leastMs)
     for (const [before, after] of changes) this.#tell(before, after)
     return true
-  }
-
-  /** A new batch that names an ended session was sent again by that session's successor. */
-  #checkWriter(position: number): void {
-    const { hasWholeTree, scope } = this.#place.session
-    const answer = this.answers.get(position)
-    if (
-      hasWholeTree &&
-      typeof answer?.session === 'number' &&
-      !scope.state.hasSession(answer.session)
-    )
-      this.answers.set(position, { ...answer, session: UNKNOWN_SESSION })
   }
 
   /** Returns the number of the batch's commands. */
@@ -394,9 +382,7 @@ export class KeyCopy {
         this.room.checkGrowth(all)
         const results = this.table.apply(all, ctime, version)
         const until = this.table.time + ANSWER_TIMEOUTS * timeoutMs
-        const writer = this.answers.get(done)?.session
-        if (writer === UNKNOWN_SESSION) this.answers.delete(done)
-        else if (writer === session) this.#forgetAnswers(session, done)
+        confirmAnswers(this.answers, session, done)
         const answer = { position, zxid, until, session, results }
         if (results.length > 0) this.answers.set(position, answer)
         this.#expected.get(seen)?.push(answer)
@@ -407,13 +393,6 @@ export class KeyCopy {
     )
     this.room.count(this.table)
     return count
-  }
-
-  #forgetAnswers(writer: Answer['session'], done: number): void {
-    for (const { position, session } of this.answers.values()) {
-      if (position > done) return
-      if (session === writer) this.answers.delete(position)
-    }
   }
 
   *#readAll({ batches, others }: KeysZnodes): Generator<number, void> {

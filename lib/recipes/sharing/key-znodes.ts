@@ -34,9 +34,6 @@ export interface KeysPlace {
 /** A session's id in JSON. An id that a number cannot hold is a decimal string. */
 export type StoredId = number | string
 
-/** The id in a batch whose writer was between two sessions. */
-export const UNKNOWN_SESSION = 0
-
 export interface CommandBatch {
   readonly session: StoredId
   /** An id of the batch, which keeps versions unique if the positions begin anew. Batches of 0.2.0 have a number. */

@@ -12,13 +12,14 @@ import { warn } from '../../app/api/warning.js'
 import { StateBudget } from '../common/budgets.js'
 import { peekStat } from '../common/reads.js'
 import { isExpected } from '../common/endings.js'
-import { compact, dropAnswers, endHold } from './key-compaction.js'
+import { dropAnswers, isNeeded } from './key-answers.js'
+import { compact, endHold } from './key-compaction.js'
 import { KeyCopy } from './key-copy.js'
 import { KeyFolder } from './key-folder.js'
 import { KEY_UNITS_MAX } from '../../core/base/limits.js'
 import { IDLE_BYTES_PER_MS, KeySweeper, PAUSE_MS_MAX } from './key-sweeper.js'
 import { KeyWrites } from './key-writes.js'
-import { UNKNOWN_SESSION, listKeysZnodes, lockPath, storedIdOf } from './key-znodes.js'
+import { listKeysZnodes, lockPath } from './key-znodes.js'
 import type { KeysKind, KeysPlace } from './key-znodes.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchCallbacks } from '../common/persistent-watch.js'
@@ -223,7 +224,7 @@ export class SharedKeys {
     if (this.#isTimeInDoubt()) writes.flush()
     const isQuiet = position === this.#seen.position && !writes.isBusy
     this.#seen = { position, base, baseAt: base === this.#seen.base ? this.#seen.baseAt : now }
-    dropAnswers(this.#place, copy)
+    dropAnswers(this.#place, copy.answers, copy.table.time)
     this.#usedAt ??= now
     // A replica's large set stays longer, because its next caller would have to wait for the reading.
     const largeMs = this.#place.folder === undefined ? table.heapBytes / IDLE_BYTES_PER_MS : 0
@@ -273,12 +274,8 @@ export class SharedKeys {
 
   /** Some results are kept until a time of the table. Only a further batch moves that time. */
   #hasOverdueAnswer(): boolean {
-    const { session: own, folder } = this.#place
-    return [...this.copy.answers.values()].some(({ session, until = 0 }) => {
-      const isTimed =
-        folder === undefined ? session === UNKNOWN_SESSION : session !== storedIdOf(own)
-      return isTimed && until < this.copy.now()
-    })
+    const { copy } = this
+    return [...copy.answers.values()].some((one) => !isNeeded(this.#place, one, copy.now()))
   }
 
   /** Does the work for which the sweeper has opened the set, and closes it again. Never rejects. */
@@ -291,7 +288,7 @@ export class SharedKeys {
       await copy.catchUp()
       if (!this.isOpen) return
       copy.read()
-      dropAnswers(this.#place, copy)
+      dropAnswers(this.#place, copy.answers, copy.table.time)
       const isDue = this.#isTimeInDoubt() || this.#hasGarbage()
       if (isDue && !copy.isCompacting && this.#hasRoomToCompact)
         await (this.#compaction ?? this.#compact())
