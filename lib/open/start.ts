@@ -7,6 +7,7 @@ import { checkOpenOptions, deploymentOf } from './open-options.js'
 import type { Deployment, OpenOptions } from './open-options.js'
 import { OpenService } from './open-service.js'
 import { Shared } from './shared.js'
+import { warnOfUnknownVariables } from './unknown-variables.js'
 import { Variables } from './variables.js'
 
 /** Publishes each session that `open` has connected. `vivarium/cluster` learns from it that a worker is ready. */
@@ -17,6 +18,7 @@ export async function start(
   values: Readonly<Record<string, string | undefined>>,
 ): Promise<Shared> {
   checkOpenOptions(options)
+  warnOfUnknownVariables(values)
   const variables = new Variables(values)
   const deployment = deploymentOf(options, variables)
   const session = await sessionOf(deployment).catch((error: unknown) => {

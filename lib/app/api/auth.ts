@@ -14,6 +14,7 @@ import { IDENTITIES_MAX, IDENTITY_UNITS_MAX } from '../../core/base/limits.js'
 import type { Identity } from '../../core/protocol/acl.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { badArguments, describe } from './arguments.js'
+import { warnOnce } from './warning.js'
 
 const COLON = 0x3a
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
@@ -79,6 +80,11 @@ export function withProof(
     throw new ZooKeeperError(
       'AUTH_FAILED',
       `addAuth does not accept these credentials with scheme ${describe(scheme)}; use scheme 'digest' with 'user:password'`,
+    )
+  }
+  if (/^digest:.*:/is.test(textOf(proof) ?? '')) {
+    warnOnce(
+      "these credentials prove a user named 'digest': auth, VIVARIUM_AUTH and addAuth take 'user:password'. Only the command's --auth begins with the scheme",
     )
   }
   const news = proved.filter(({ scheme: own, id }) => {

@@ -120,7 +120,8 @@ function read<Kind extends 'exists' | 'getData' | 'getChildren2'>(
 /** As in ZooKeeper's shell, the text begins with its scheme. Only a server can judge that, because it may have further schemes. */
 function credentialOf(text: string): Credential {
   const colon = text.indexOf(':')
-  if (colon < 1) throw usageFailure(`--auth ${text}: expected SCHEME:AUTH`)
+  if (colon < 1)
+    throw usageFailure('--auth has no scheme: expected SCHEME:AUTH, as in digest:user:password')
   return { scheme: text.slice(0, colon), auth: text.slice(colon + 1) }
 }
 

@@ -260,7 +260,7 @@ const MISUSES: readonly (readonly [readonly string[], RegExp])[] = [
   [['rm', '-r', '/'], /refused/],
   [['rm', '-r', '-v', '1', '/a'], /does not go with/],
   [['create', '/a', '--acl', 'world:anyone'], /--acl world:anyone/],
-  [['create', '/a', '--auth', 'nobody'], /--auth nobody/],
+  [['create', '/a', '--auth', 'nobody'], /--auth has no scheme(?!.*nobody)/],
   [['watch', '/a', '--count', 'many'], /--count many/],
   [['ls', '--dir', '/x', '--auth', 'a:b'], /excludes/],
   [['ls', '--id', '1'], /--id is for --dir/],

@@ -1,0 +1,32 @@
+/** Warns of variables that look like those of `open`, but have no effect. */
+import { warnOnce } from '../app/api/warning.js'
+
+const OF_OPEN =
+  'ADVERTISE AUTH CONNECT DIR DISCOVER FOUNDERS ID LISTEN NAME PEERS SECRET SIZE TLS TOKEN VOTERS ZONE'
+const OF_LIBRARY = 'DRAIN_MS LOCK_TOKEN NODE_FLAGS'
+const OF_TESTS =
+  'TEST_.+ .+_GROUND COVERAGE EXIT_ROUNDS IN_THREAD QUICK SEEDS? SHORT THOROUGH TORTURE_MS'
+const KNOWN = new RegExp(
+  `^VIVARIUM_(${[OF_OPEN, OF_LIBRARY, OF_TESTS].join(' ').replaceAll(' ', '|')})$`,
+)
+/** Kubernetes sets these for each service whose name begins with `vivarium`. The pattern is for `NAME=value`. */
+const SERVICE_LINK = /^\w+_(SERVICE_(HOST|PORT)|PORT_\d+_|PORT=(tcp|udp|sctp):)/
+/** Also matches a mistyped prefix, and a name that has taken in other text of its file. */
+const SIMILAR = /\bviv[a-z]{3,5}m[_.-]\w+/i
+
+export function warnOfUnknownVariables(values: Readonly<Record<string, string | undefined>>): void {
+  for (const [name, value = ''] of Object.entries(values)) {
+    // The rest of the name is not shown, because a malformed line can put a secret there.
+    const [shown] = SIMILAR.exec(name) ?? []
+    if (shown === undefined || value === '') continue
+    if (KNOWN.test(name) || SERVICE_LINK.test(`${name}=${value}`)) continue
+    warnOnce(`open ignores the variable ${shown}: ${reasonFor(name, shown)}`)
+  }
+}
+
+function reasonFor(name: string, shown: string): string {
+  if (name.startsWith('\ufeff')) return 'its name begins with the byte order mark of its file'
+  if (name !== shown) return 'its name has further characters, such as a blank'
+  if (KNOWN.test(name.toUpperCase())) return 'its name must be in capitals'
+  return `expected VIVARIUM_ and one of ${OF_OPEN.replaceAll(' ', ', ')}`
+}
