@@ -21,6 +21,7 @@ import { endless } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { checkJob, runInTurn } from './singleton.js'
 import type { SingletonRun, Turn } from './singleton.js'
+import { usingName } from './twins.js'
 import { dateOf } from '../common/date.js'
 import { sleep } from '../common/wait-for.js'
 
@@ -108,10 +109,13 @@ export function schedule<S extends Coordinator = DefaultSession>(
     for (const warning of cron.warnings) warn(`the schedule ${describe(name)}: ${warning}`)
     const path = `/schedules/${name}`
     const plan = { path, ...checked }
-    if (!session.hasWholeTree) await createState(session, path, stop)
-    return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
-      stop,
-      resume: true,
+    const times = `${cron.expression} ${cron.timeZone}`
+    return usingName({ session, path, stop, times }, async () => {
+      if (!session.hasWholeTree) await createState(session, path, stop)
+      return runInTurn(session, `${path}/turns`, (ending, turn) => follow(plan, ending, turn), {
+        stop,
+        resume: true,
+      })
     })
   })
 }

@@ -23,6 +23,7 @@ import { mirrored } from '../common/reads.js'
 import { withParent } from '../common/parents.js'
 import { checkJob } from './singleton.js'
 import type { SingletonRun } from './singleton.js'
+import { usingName } from './twins.js'
 
 const SHARDS_MAX = 10_000
 
@@ -86,7 +87,10 @@ export function shards<S extends Coordinator = DefaultSession>(
   return endless(session, `the shards ${describe(name)}`, options?.signal, async (stop) => {
     checkOptions(options, ['signal'])
     checkShards(name, count, job)
-    return start(session, `/shards/${name}`, count, job as ShardJob<Coordinator>, stop)
+    const path = `/shards/${name}`
+    return usingName({ session, path, stop }, () =>
+      start(session, path, count, job as ShardJob<Coordinator>, stop),
+    )
   })
 }
 

@@ -12,6 +12,7 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { LeaderElection } from '../locks/leader-election.js'
 import type { Leadership } from '../locks/leader-election.js'
 import { endless } from '../common/endings.js'
+import { usingName } from './twins.js'
 
 export interface SingletonOptions {
   /**
@@ -86,10 +87,13 @@ export function singleton<T, S extends Coordinator = DefaultSession>(
     checkOptions(options, ['signal', 'resume'])
     checkBoolean('resume', options?.resume)
     checkJob("a singleton's name", name, job)
-    return runInTurn(session, `/singletons/${name}`, job as SingletonJob<T, Coordinator>, {
-      stop,
-      resume: options?.resume,
-    })
+    const path = `/singletons/${name}`
+    return usingName({ session, path, stop }, () =>
+      runInTurn(session, path, job as SingletonJob<T, Coordinator>, {
+        stop,
+        resume: options?.resume,
+      }),
+    )
   })
 }
 

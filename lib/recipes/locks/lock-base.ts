@@ -13,6 +13,7 @@ import type { OwnContender } from '../common/entry.js'
 import { inSessions } from '../common/session-life.js'
 import type { LockHandle } from '../common/ownership.js'
 import { Ownership } from '../common/ownership.js'
+import { noteHolder, noteWait } from './self-wait.js'
 import { contend, contendNow } from './waiting.js'
 import type { ContendOptions } from './line.js'
 
@@ -56,6 +57,8 @@ export interface HeldZnode extends Pick<OwnContender, 'path' | 'czxid'> {
 
 /** A lock's algorithm. Its methods acquire the lock, and call `take` when the session certainly owns it. */
 export interface LockAlgorithm {
+  /** The least number of holders that can make a call wait. Default: 1. */
+  readonly permits?: number
   contend<T>(session: Coordinator, signal: AbortSignal, take: (own: HeldZnode) => T): Promise<T>
   contendNow<T>(
     session: Coordinator,
@@ -161,7 +164,9 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
 
   readonly #adopt: Adopt = (own, token) => {
     const endJob = own.session.jobs.begin({ name: `the lock ${this.path}` })
+    const endHolder = noteHolder(this.#session, this.path)
     const onEnd = (): void => {
+      endHolder()
       this.#held.delete(ownership)
       endJob()
     }
@@ -185,6 +190,7 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
     checkSignal(given)
     given?.throwIfAborted()
     if (this.#disposal !== undefined) throw this.#disposal
+    const endWait = noteWait(this.#session, this.path, this.#algorithm.permits)
     // `AbortSignal.any` is not used, because the memory that it attaches to a long-lived signal is freed late or never.
     const wait = new AbortController()
     const stopListening = given && onAbort(given, () => wait.abort(given.reason))
@@ -196,6 +202,7 @@ export class LockBase<Handle extends LockHandle<Coordinator>> implements Lockabl
     } finally {
       this.#waits.delete(wait)
       stopListening?.()
+      endWait?.()
       endJob()
     }
   }

@@ -41,7 +41,7 @@ export class Semaphore<S extends AnySession<S> = DefaultSession> extends LockBas
     super(
       session,
       path,
-      queued({ path, label: LABEL.permit, queueData: data, rule, check }),
+      { permits, ...queued({ path, label: LABEL.permit, queueData: data, rule, check }) },
       plainHandle,
     )
     this.permits = permits

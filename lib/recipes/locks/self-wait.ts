@@ -1,0 +1,38 @@
+/**
+ * Warns of a lock that seems to wait for itself: this thread held it at the call, and that holder still has it a minute later.
+ *
+ * `AsyncLocalStorage` could tell a nested call at once. But it slows every promise of the application before Node 24, and it
+ * cannot follow a handle from `acquire`.
+ */
+import { warnOnce } from '../../app/api/warning.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { ThreadUses } from './thread-uses.js'
+
+const WARN_AFTER_MS = 60_000
+
+/** Holders are numbered in the order in which they got their locks. */
+const holders = new ThreadUses<number>()
+let lastHolder = 0
+
+/** @returns The function to call when the holder has released or lost the lock. */
+export function noteHolder(session: Coordinator, path: string): () => void {
+  return holders.add(session, path, (lastHolder += 1))
+}
+
+/** @returns The function to call when the wait is over; `undefined` if the call cannot wait for itself. */
+export function noteWait(
+  session: Coordinator,
+  path: string,
+  permits: number = 1,
+): (() => void) | undefined {
+  const own = holders.of(session, path)
+  if (own === undefined || own.size < permits) return undefined
+  const lastAtCall = lastHolder
+  const timer = session.clock.setTimer(WARN_AFTER_MS, () => {
+    if (([...own][permits - 1] ?? Infinity) > lastAtCall) return
+    warnOnce(
+      `a call has waited a minute for the lock ${path}, which this process itself holds. A lock is not re-entrant: if its holder awaits that call, it waits for ever`,
+    )
+  })
+  return () => session.clock.clearTimer(timer)
+}

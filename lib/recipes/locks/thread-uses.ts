@@ -1,0 +1,22 @@
+/** The present uses of each path, by all sessions that share a replica or a client in this thread. */
+import type { Coordinator } from '../../app/session/coordinator.js'
+
+export class ThreadUses<Use> {
+  readonly #threads = new WeakMap<object, Map<string, Set<Use>>>()
+
+  /** Returns the uses, the oldest first; `undefined` if there is none. */
+  of({ jobs, scope }: Coordinator, path: string): ReadonlySet<Use> | undefined {
+    return this.#threads.get(jobs.all)?.get(scope.toTreePath(path))
+  }
+
+  /** @returns The function that removes the use. Idempotent. */
+  add({ jobs, scope }: Coordinator, path: string, use: Use): () => void {
+    const key = scope.toTreePath(path)
+    const paths = this.#threads.get(jobs.all) ?? new Map<string, Set<Use>>()
+    const uses = paths.get(key) ?? new Set<Use>()
+    this.#threads.set(jobs.all, paths.set(key, uses.add(use)))
+    return () => {
+      if (uses.delete(use) && uses.size === 0) paths.delete(key)
+    }
+  }
+}
