@@ -86,6 +86,15 @@ function checkWords({ words: [least, most], usage }: Command, found: readonly st
   throw usageFailure(`${what} arguments, expected ${usage}`)
 }
 
+/** Returns the arguments that may name a file or a directory. The placeholders of the help tell them. */
+export function filePathsOf({ options, usage }: Command, { given, words }: Parsed): string[] {
+  const ofOptions = Object.entries(options).flatMap(([name, { value }]) =>
+    value === 'DIR' || value === 'FILE' ? (textOf(given, name) ?? []) : [],
+  )
+  const ofWords = /FILE|zoo\.cfg/.test(usage) ? words.slice(usage.includes('PATH') ? 1 : 0) : []
+  return [...ofOptions, ...ofWords]
+}
+
 /** Returns the text of an option; `undefined` if it was not given. */
 export function textOf(given: Given, name: string): string | undefined {
   const value = given[name]

@@ -3,7 +3,8 @@
  * The entry point of the command `vivarium`. It finds and runs a command, and converts a thrown error to an exit code.
  */
 import { readFileSync } from 'node:fs'
-import { commandHelp, generalHelp, parseCommand } from './command.js'
+import { warnIfUnexpanded } from '../app/api/unexpanded-path.js'
+import { commandHelp, filePathsOf, generalHelp, parseCommand } from './command.js'
 import { COMMANDS } from './command-table.js'
 import { EXIT, failureOf, usageFailure } from './failure.js'
 import type { ExitCode } from './failure.js'
@@ -21,6 +22,7 @@ async function main(args: readonly string[]): Promise<number> {
   if (command === undefined) throw usageFailure(`there is no command '${name}' (try --help)`)
   const { given, words } = parseCommand(command, rest)
   if (given['help'] === true) return help(name)
+  for (const path of filePathsOf(command, { given, words })) warnIfUnexpanded(path)
   return command.run(given, words, new Output(given['json'] === true))
 }
 

@@ -142,6 +142,8 @@ export class OpenService implements Service {
     if (state === 'suspended') this.#beAway(this.session.clock.mono())
     else this.#beBack()
     if (error !== undefined) this.report(error, this.#context)
+    // A remaining listener means that the program handles the failure (unhandled-failure.ts).
+    if (state === 'failed' && this.#onError === warnOf) this.session.off('state', this.#onState)
   }
 
   readonly #sendProbe = (): void => {

@@ -12,6 +12,7 @@ import type { CheckedTls } from '../../shell/tls/credentials.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import { exposureOf, makeDirectory } from '../../shell/directory/data-directory.js'
 import { badArguments, describe } from '../api/arguments.js'
+import { warnIfUnexpanded } from '../api/unexpanded-path.js'
 import { adviceFor } from './join-advice.js'
 import { Deferred } from '../api/deferred.js'
 import type { ReplicaHandle, Session } from '../session/session.js'
@@ -29,6 +30,7 @@ import { CLOSE_TIMEOUT_MS } from '../session/session-chain.js'
 import { formsOfSecret } from './secret.js'
 import { SharedReplica } from './shared-replica.js'
 import type { Settings, Share } from './shared-replica.js'
+import { watchForFailure } from './unhandled-failure.js'
 
 /** If `join` waits longer than this for its session, a warning names the missing members. */
 const WARN_AFTER_MS = 3000
@@ -91,13 +93,17 @@ export function join(options: AttachOptions): Promise<Session>
  */
 export function join(options: JoinOptions): Promise<Session>
 export async function join(options: AttachOptions | JoinOptions): Promise<Session> {
-  return isAttaching(options) ? attach(checkAttachOptions(options)) : joinWith(options, {})
+  if (isAttaching(options)) return attach(checkAttachOptions(options))
+  const session = await joinWith(options, {})
+  watchForFailure(session)
+  return session
 }
 
 export async function joinWith(options: JoinOptions, internals: JoinInternals): Promise<Session> {
   const checked = checkJoinOptions(options)
   checked.signal?.throwIfAborted()
   const tls = await checkMemberTls(checked.tls)
+  warnIfUnexpanded(checked.dir)
   const dir = makeDirectory(checked.dir)
   const exposure = exposureOf(dir, checked.ensemble.kind === 'shared')
   if (exposure !== undefined) process.emitWarning(exposure, { type: 'VivariumWarning' })

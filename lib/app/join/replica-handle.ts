@@ -110,9 +110,14 @@ export class OpenReplica implements ReplicaHandle {
     return this.#reports.last
   }
 
+  /** True from the call of `close` on. */
+  get isClosed(): boolean {
+    return this.#closing !== undefined
+  }
+
   /** True if the replica closes or has failed. */
   get isEnding(): boolean {
-    return this.#closing !== undefined || this.#view.isOver
+    return this.isClosed || this.#view.isOver
   }
 
   /** The jobs of all sessions of this handle. */

@@ -10,6 +10,7 @@ import {
   checkSignal,
   describe,
 } from '../api/arguments.js'
+import { warnIfUnexpanded } from '../api/unexpanded-path.js'
 import type { ReplicaHandle } from '../session/session.js'
 
 /** The directory of each replica's files. The code that makes a handle calls `bindDirectory`. */
@@ -47,6 +48,7 @@ export async function backup(
   if (options.timeout !== undefined) checkDuration('timeout', options.timeout, 1, 2 ** 31 - 1)
   checkSignal(options.signal)
   checkText('file', file)
+  if (typeof from === 'string') warnIfUnexpanded(from)
   const { backupDirectory } = await import('./write-backup.js')
   if (typeof from === 'string') return backupDirectory(from, file, options)
   const replica = typeof from === 'object' && from !== null ? from.replica : undefined
@@ -124,6 +126,6 @@ function isNext(id: unknown, before: number = 0): boolean {
 }
 
 function checkText(name: string, value: unknown): void {
-  if (typeof value === 'string' && value !== '') return
+  if (typeof value === 'string' && value !== '') return warnIfUnexpanded(value)
   throw badArguments(`'${name}' must be a path, not ${describe(value)}`)
 }

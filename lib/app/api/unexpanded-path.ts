@@ -1,0 +1,16 @@
+/** Warns of a file's path that was written for a shell, but has not passed through one. */
+import { resolve } from 'node:path'
+import { warnOnce } from './warning.js'
+
+/** Matches `~ann` at the start. Matches `~`, `$HOME` and `${HOME}` anywhere, because a program may have made the path absolute. */
+const UNEXPANDED = /(?:^~[\w.-]+|(?<=^|\/)(?:~|\$[A-Z_]+|\$\{\w+\}))(?=\/|$)/
+
+export function warnIfUnexpanded(path: string): void {
+  const found = UNEXPANDED.exec(path)
+  if (found === null) return
+  const [name] = found
+  warnOnce(
+    `only a shell expands the ${name} in ${path}, so this process uses ${resolve(path)}. Files that are there do not move with a corrected path`,
+    resolve(path.slice(0, found.index), name),
+  )
+}
