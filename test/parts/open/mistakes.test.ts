@@ -1,0 +1,164 @@
+// A likely mistake gets one warning, and a correct program gets none.
+import test from 'ava'
+import { readdirSync, readFileSync } from 'node:fs'
+import { warnIfUnexpanded } from '../../../lib/app/api/unexpanded-path.js'
+import { open } from '../../../lib/index.js'
+import type { Shared } from '../../../lib/index.js'
+import { start } from '../../../lib/open/start.js'
+import { warnOfUnknownVariables } from '../../../lib/open/unknown-variables.js'
+import { Lock, Locks, ReadWriteLock, Semaphore, SimpleLock } from '../../../lib/recipes/index.js'
+import { rootPath, warningsLike } from '../../support.js'
+import { inBoth, services } from './support.js'
+
+const idle = (): void => undefined
+/** A process warns of each name only once, so each kind of session has its own. */
+const nameFor = ({ zk }: Shared): string => (zk.hasWholeTree ? 'replica' : 'client')
+const pathsIn = (warnings: string[]): string[] =>
+  warnings.map((text) => /\/[^\s,]+/.exec(text)![0]).sort()
+
+test.serial('a variable without effect is named once, and its value is not shown', async (t) => {
+  const { zk } = await services(t, 'replicas')
+  const warnings = warningsLike(t, /ignores the variable/)
+  const expected = {
+    VIVARIUM_DISCOVERY: /VIVARIUM_DISCOVERY: expected .* DISCOVER,/,
+    VIVARUIM_DIR: /VIVARUIM_DIR: expected/,
+    VIVARIUM_PORT: /VIVARIUM_PORT: expected/,
+    vivarium_peers: /vivarium_peers: .* capitals/,
+    '\ufeffVIVARIUM_DISCOVER': /VIVARIUM_DISCOVER: .* byte order mark/,
+    'VIVARIUM_SECRET: hidden': /VIVARIUM_SECRET: .* further characters/,
+  }
+  const values = Object.fromEntries(Object.keys(expected).map((name) => [name, 'hidden']))
+  await start({ session: zk }, values)
+  await start({ session: zk }, values)
+  const found = await warnings()
+  t.is(found.length, 6)
+  for (const [index, pattern] of Object.values(expected).entries()) t.regex(found[index]!, pattern)
+  t.notRegex(found.join(), /hidden/)
+})
+
+test.serial('the variables of the library and of Kubernetes get no warning', async (t) => {
+  const warnings = warningsLike(t, /ignores the variable/)
+  const own = readdirSync(rootPath('lib'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts'))
+    .flatMap((file) => readFileSync(rootPath(`lib/${file}`), 'utf8').match(/VIVARIUM_\w+/g) ?? [])
+  warnOfUnknownVariables({
+    ...Object.fromEntries(own.map((name) => [name, '1'])),
+    VIVARIUM_SERVICE_HOST: '10.0.0.1',
+    VIVARIUM_SERVICE_PORT_HTTP: '80',
+    VIVARIUM_SHOP_PORT: 'tcp://10.0.0.1:80',
+    VIVARIUM_PORT_80_TCP_ADDR: '10.0.0.1',
+    VIVARIUM_EMPTY: '',
+    MY_VIVARIUM_DIR: '/a',
+  })
+  t.deepEqual(await warnings(), [])
+})
+
+test.serial('only a path that a shell would have expanded gets a warning', async (t) => {
+  const warnings = warningsLike(t, /only a shell/)
+  const wrong = ['~/a', '~ann/a', '/app/~/a', '$HOME/a', '${HOME}']
+  for (const path of [...wrong, '~/b', 'a~/b', '/a/~b', 'a$B']) warnIfUnexpanded(path)
+  t.deepEqual(
+    (await warnings()).map((text) => / in (.*?),/.exec(text)?.[1]),
+    wrong,
+  )
+})
+
+test.serial(
+  'credentials that begin with their scheme get a warning without the password',
+  async (t) => {
+    const { zk } = await services(t, 'replicas')
+    const warnings = warningsLike(t, /a user named 'digest'/)
+    for (const auth of ['digest:hidden', 'ann:digest:hid:den']) await zk.addAuth('digest', auth)
+    t.deepEqual(await warnings(), [])
+    for (const auth of ['digest:ann:hidden', 'digest:joe:hidden']) await zk.addAuth('digest', auth)
+    t.is((await warnings()).length, 1)
+    t.notRegex((await warnings()).join(), /hidden/)
+  },
+)
+
+inBoth(
+  test.serial,
+  'two jobs with one name get one warning',
+  async (t, { world, one, two, expire }) => {
+    const warnings = warningsLike(t, /has started .* twice/)
+    const name = nameFor(one)
+    const startJobs = (shared: Shared) => [
+      shared.schedule(name, '0 8 * * *', idle),
+      shared.singleton(name, idle),
+      shared.shards(name, 2, idle),
+    ]
+    const first = startJobs(one)
+    startJobs(two)
+    await world.advance(1000)
+    for (const job of first) void job.stop()
+    startJobs(one)
+    await expire(one)
+    t.deepEqual(await warnings(), [])
+    startJobs(one)
+    startJobs(one)
+    t.deepEqual(pathsIn(await warnings()), [
+      `/schedules/${name}`,
+      `/shards/${name}`,
+      `/singletons/${name}`,
+    ])
+  },
+)
+
+test.serial(
+  'sessions of one process may repeat a schedule, but only with the same times',
+  async (t) => {
+    const { zk } = await services(t, 'replicas')
+    const warnings = warningsLike(t, /has started .* twice/)
+    for (const hour of [8, 20]) {
+      const shared = await open({ session: await zk.replica.openSession(), onError: idle })
+      shared.schedule('same', '0 8 * * *', idle)
+      shared.schedule('other', `0 ${hour} * * *`, idle)
+    }
+    t.deepEqual(pathsIn(await warnings()), ['/schedules/other'])
+  },
+)
+
+inBoth(
+  test.serial,
+  'each kind of lock that waits for itself gets one warning',
+  async (t, { world, one }) => {
+    const warnings = warningsLike(t, /itself holds/)
+    const [{ zk }, name] = [one, nameFor(one)]
+    const held = await new Lock(zk, `/handle/${name}`).acquire()
+    void new Lock(held.session, `/handle/${name}`).acquire()
+    void one.lock(name, () => Promise.allSettled([one.lock(name, idle), one.lock(name, idle)]))
+    const semaphore = new Semaphore(zk, `/permits/${name}`, 2)
+    const simple = new SimpleLock(zk, `/simple/${name}`)
+    const { read, write } = new ReadWriteLock(zk, `/upgrade/${name}`)
+    for (const lock of [semaphore, semaphore, simple, read]) await lock.acquire()
+    for (const lock of [semaphore, simple, write]) void lock.acquire()
+    const locks = new Locks(zk, '/web')
+    locks.request(name, () => locks.request(name, idle)).catch(idle)
+    await world.advance(65_000)
+    const kinds = ['handle', 'locks', 'permits', 'simple', 'upgrade', 'web']
+    t.deepEqual(
+      pathsIn(await warnings()),
+      kinds.map((kind) => `/${kind}/${name}`),
+    )
+  },
+)
+
+inBoth(
+  test.serial,
+  'a long wait for other holders gets no warning',
+  async (t, { world, one, two }) => {
+    const warnings = warningsLike(t, /itself holds/)
+    await new Lock(two.zk, '/foreign').acquire()
+    void new Lock(one.zk, '/foreign').acquire()
+    for (const { zk } of [one, two]) await new Semaphore(zk, '/pool', 2).acquire()
+    void new Semaphore(one.zk, '/pool', 2).acquire()
+    const busy = new Semaphore(one.zk, '/busy', 2)
+    const [, first] = [await busy.acquire(), await busy.acquire()]
+    void busy.acquire()
+    void busy.acquire()
+    await world.advance(50_000)
+    await first.release()
+    await world.advance(70_000)
+    t.deepEqual(await warnings(), [])
+  },
+)

@@ -1,0 +1,40 @@
+/** Likely mistakes that only a real process shows. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { COMMAND } from '../../parts/cli/support.js'
+import { Child, programPath, temporaryDirectory } from '../../support.js'
+
+const PROGRAM = programPath('system/process/mistakes-program.js')
+
+for (const way of ['open', 'join']) {
+  test.serial(
+    `a worker that ignores the failure of its replica ends with 1 (${way})`,
+    async (t) => {
+      const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
+      t.is(code, 1)
+      t.regex(stderr, /this process ends with code 1: .*the thread of the replica/)
+    },
+  )
+}
+
+for (const way of ['onError', 'listener', 'close', 'closeReplica', 'drain', 'again', 'exitCode']) {
+  test.serial(`a worker that handles the failure keeps its exit code (${way})`, async (t) => {
+    const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
+    t.is(code, 0, stderr)
+  })
+}
+
+test.serial('a ~ in a path gets one warning, and stays the name of a folder', async (t) => {
+  const cwd = temporaryDirectory(t)
+  for (const [program, ...args] of [
+    [PROGRAM, '~/data', 'again'],
+    [COMMAND, 'inspect', '--dir=~/data'],
+    [COMMAND, 'backup', '--dir=~/data', '~/backup'],
+    [COMMAND, 'restore', '--dir=~/restored', '~/backup'],
+  ]) {
+    const { code, stderr } = await Child.start(t, program!, args, { cwd }).end()
+    t.deepEqual([code, stderr.match(/only a shell expands the ~/g)?.length], [0, 1], stderr)
+  }
+  t.true(existsSync(join(cwd, '~/restored')))
+})
