@@ -291,7 +291,12 @@ export async function serve(
   checkOptions(options)
   const { replica } = session as Session
   const gateway = await serveReplica(replica, { ...options, sharePort: options?.sharePort ?? true })
-  const closeAtEnd = (): void => void (session.endReason && gateway.close())
+  const closeAtEnd = (): void => {
+    if (session.endReason === undefined) return
+    // A remaining listener would count as the program's handler of a failure.
+    session.off('state', closeAtEnd)
+    void gateway.close()
+  }
   session.on('lapse', closeAtEnd).on('state', closeAtEnd)
   closeAtEnd()
   return gateway
