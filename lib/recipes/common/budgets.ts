@@ -8,8 +8,8 @@ import { STATE_RESERVE_BYTES } from '../../core/base/limits.js'
 /** The shares of `heapBytes`, which is about four fifths of the heap. The second holds however large the application is. */
 const HEAP_SHARE = 0.9
 const HEAP_SHARE_MIN = 0.5
-/** At this share the heap is 95 % full, and V8 soon ends the process. */
-const HEAP_SHARE_MAX = 1.2
+/** At this share the heap is about 98 % full. A lower one would refuse stores that 0.2.0 opens. */
+const HEAP_SHARE_MAX = 1.25
 /** Below this share, a measurement of the heap would decide nothing. */
 const MEASURED_SHARE = 0.1
 /** The shares of the limit on the state. The second holds however large the other znodes are. */
@@ -86,10 +86,11 @@ export class StateBudget {
     return 4 * this.usedBytes > this.stateLimitBytes
   }
 
-  /** True if further batches would take the room that a compaction needs. A client must assume that. */
+  /** True if further batches would take the room that a compaction needs. A client can only guess that. */
   get isCrowded(): boolean {
     const { scope, hasWholeTree } = this.#session
-    if (!this.isTight || !hasWholeTree) return this.isTight
+    if (!hasWholeTree) return this.usedBytes > STATE_SHARE_MIN * this.stateLimitBytes
+    if (!this.isTight) return false
     return scope.state.bytes + this.#largest.bytes > STATE_SHARE * this.stateLimitBytes
   }
 

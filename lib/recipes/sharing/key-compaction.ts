@@ -47,13 +47,15 @@ export async function compact(
   const { session } = place
   const lock = lockPath(place)
   if (place.folder?.isKnown === false) await place.folder.learn()
+  const sentAt = session.clock.wall()
   // The empty batch removes the expired keys, and gives the checkpoint a position that no other has.
   const [made] = await send(place, [
     op.create(lock, '', { ephemeral: true }),
     createBatch(place, [], done),
   ])
   assert(made?.kind === 'create', 'the first result must be that of the create')
-  const { czxid } = made.stat
+  const { czxid, ctime } = made.stat
+  copy.onOwnWrite(ctime, sentAt)
   try {
     await (place.folder === undefined ? copy.load() : catchUp(place, copy))
     // The table and the list of znodes must show the same moment.

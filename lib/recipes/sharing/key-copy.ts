@@ -35,6 +35,7 @@ import type {
   KeysZnodes,
   Part,
 } from './key-znodes.js'
+import { heapBudget } from '../common/budgets.js'
 import { notReady } from '../common/reads.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 
@@ -87,8 +88,10 @@ export class KeyCopy {
   /** Resolves when the slices of `load` have ended. */
   #loading: Promise<void> | undefined
   #interruptions = 0
-  /** Why the keys of that checkpoint have not fitted into the heap. Only a new checkpoint is worth another reading. */
-  #overflow: { readonly czxid: number | undefined; readonly error: unknown } | undefined
+  /** Why the keys of that checkpoint have not fitted into the heap. Only a new checkpoint, or fewer other keys, are worth another reading. */
+  #overflow:
+    | { readonly czxid: number | undefined; readonly othersBytes: number; readonly error: unknown }
+    | undefined
   /** False until a client has read the keys once. Listeners get no events for that reading. */
   #hasShown: boolean
   /** What decided the session's permissions when the copy was read. */
@@ -403,7 +406,9 @@ export class KeyCopy {
     const first = head?.name ?? batches[0]
     const czxid =
       first === undefined ? undefined : session.local.existsSync(joinPath(path, first))?.czxid
-    if (this.#overflow !== undefined && this.#overflow.czxid === czxid) throw this.#overflow.error
+    const overflow = this.#overflow
+    if (overflow && overflow.czxid === czxid && heapBudget.usedBytes >= 0.9 * overflow.othersBytes)
+      throw overflow.error
     // Only listeners need the old table, and the heap may have no room for both.
     const before = this.listeners.size > 0 ? this.table : new KeyTable()
     this.table = new KeyTable()
@@ -423,9 +428,11 @@ export class KeyCopy {
         yield commands + (this.logBytes - logBytes) / PARSED_BYTES
       }
     } catch (error) {
-      this.#overflow = codeOf(error) === 'QUOTA_EXCEEDED' ? { czxid, error } : undefined
       this.table = before
       this.room.count(undefined)
+      const othersBytes = heapBudget.usedBytes
+      this.#overflow =
+        codeOf(error) === 'QUOTA_EXCEEDED' ? { czxid, othersBytes, error } : undefined
       throw error
     }
     this.#overflow = undefined

@@ -3,7 +3,7 @@
  * and each leaves room for the others. The writer decides, so the limits are no part of the stored format.
  *
  * All sets share a budget in the heap, and one in the state (budgets.ts). A set is full when the free part of a budget is
- * less than a quarter of its own size; a set that evicts also leaves the last eighth free. A reserve of a further eighth
+ * less than a quarter of its own size; a large set that evicts also leaves the last eighth free. A reserve of a further eighth
  * serves present keys, tiny stores and small rate limits.
  */
 import { refusalError } from '../../app/api/refusal.js'
@@ -20,8 +20,12 @@ const WITH_RESERVE = 9 / 8
 /** A store may use the reserve up to this size, and a rate limit up to this share of the budget. */
 const TINY_BYTES = 64 * 1024
 const SMALL_LIMIT_SHARE = 1 / 16
-/** A budget can fall after caches have filled it. A store then still gets this size, and a rate limit `TINY_BYTES`. */
+/** A cache of up to this share of the budget needs to leave only the same share free. Up to these bytes it may use the reserve. */
+const SMALL_CACHE_SHARE = 1 / 32
+const CACHE_BYTES_MIN = 4096
+/** A budget can fall after caches have filled it. A store then still gets these bytes, until the budget is exceeded by that factor. */
 const BYTES_MIN = 16 * 1024
+const FALLEN_FACTOR = 3 / 2
 /** A set takes at most this share of the state's limit, because a compaction needs room for its batches and two checkpoints. */
 const OWN_STATE_SHARE = 1 / 5
 /** Decoded values may take the free part of the heap's budget, within these shares of that budget. */
@@ -67,6 +71,8 @@ export class KeyRoom {
   #counted: Size = { bytes: 0, heapBytes: 0 }
   /** The growth by commands that are on their way. */
   readonly #coming: Growth = { bytes: 0, heapBytes: 0, keys: 0 }
+  /** The size that evictions allow: the limit, or the lowest size of a set that was found above it. */
+  readonly #allowed: Size = { bytes: Infinity, heapBytes: Infinity }
   #isClosed = false
 
   constructor(place: KeysPlace) {
@@ -120,7 +126,7 @@ export class KeyRoom {
     const isNumber = typeof adding === 'number'
     if (size + (isNumber ? adding : adding.length) <= capacity) return
     if (isNumber || size + this.#growthBy(adding).keys > capacity)
-      this.#checkHeap(capacity * MAP_ENTRY_BYTES)
+      this.#checkHeap(2 * capacity * MAP_ENTRY_BYTES)
   }
 
   #checkHeap(moreBytes: number): void {
@@ -128,6 +134,8 @@ export class KeyRoom {
     const { heapBytes } = this.#counted
     // Tiny sets go on, because giving them up would free too little.
     if (heapBytes < TINY_BYTES || !heapBudget.isOverflowing(session, moreBytes)) return
+    // The others must go on, so only the largest set gives up.
+    if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
     const message = `the keys of ${path} do not fit into this process's heap, which is full at ${sizeText(heapBytes)} of them: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
   }
@@ -190,19 +198,23 @@ export class KeyRoom {
   }
 
   /**
-   * Returns how many of the newest keys may stay after these commands; `undefined` if all may. A set far above its limit
-   * shrinks only by the size of the commands, so that one write never deletes much.
+   * Returns how many of the newest keys may stay after these commands; `undefined` if all may. A set that was found above
+   * its limit shrinks only by the size of the commands, so that one write never deletes much of what was stored.
    */
   keysThatFit(commands: readonly Command[]): number | undefined {
     const { fullness, limit, mayGrow } = this.#measure()
+    const [counted, allowed] = [this.#counted, this.#allowed]
+    for (const of of ['bytes', 'heapBytes'] as const)
+      allowed[of] = Math.max(Math.min(allowed[of], counted[of]), limit[of])
     if (fullness < 1 || this.#table === undefined) return undefined
     const { rows } = this.#table
-    const growth = this.#growthBy(commands)
+    const own = this.#growthBy(commands)
     // Further hits of known visitors must not make a limit forget others.
-    if (growth.bytes === 0 || (growth.keys === 0 && this.isLimit && mayGrow)) return undefined
-    const [counted, coming] = [this.#counted, this.#coming]
+    if (own.bytes === 0 || (own.keys === 0 && this.isLimit && mayGrow)) return undefined
+    // Commands that are sent early are a part of `#coming`.
+    const growth = this.#coming.bytes > own.bytes ? this.#coming : own
     const bytesOver = (of: keyof Size): number =>
-      Math.min(counted[of] - EVICTED_FULLNESS * limit[of], growth[of])
+      counted[of] + growth[of] - Math.max(EVICTED_FULLNESS * limit[of], allowed[of] - own[of])
     let [bytes, heapBytes, count] = [bytesOver('bytes'), bytesOver('heapBytes'), rows.size]
     for (const row of rows.values()) {
       if (bytes <= 0 && heapBytes <= 0) break
@@ -210,11 +222,10 @@ export class KeyRoom {
       heapBytes -= heapBytesOf(row)
       count -= 1
     }
-    const shareOf = (of: keyof Size): number => (limit[of] - counted[of]) / (coming[of] + 1)
-    const comingShare = Math.max(Math.min(shareOf('bytes'), shareOf('heapBytes'), 1), 0)
-    // The commands of a limiter add their keys after the eviction.
-    const later = this.#place.kind === 'limits' ? growth.keys - 1 : 0
-    return Math.max(count + Math.floor(comingShare * coming.keys) - later, 1)
+    // The commands of a limiter add their keys after the eviction, which has a key of its own.
+    if (this.#place.kind === 'limits') return count + 1
+    const shareOver = Math.max(bytes / growth.bytes, heapBytes / growth.heapBytes, 0)
+    return Math.max(count + Math.floor((1 - shareOver) * growth.keys), 1)
   }
 
   #growthBy(commands: readonly Command[]): Growth {
@@ -231,13 +242,18 @@ export class KeyRoom {
   }
 
   /** Returns the size at which this set is full, by the rule at the head of this file. */
-  #limitIn(budget: number, othersBytes: number): number {
-    const limit = ((this.evicts ? EVICTING_SHARE : 1) * budget - othersBytes) / (1 + SPARE_SHARE)
-    const reserve = WITH_RESERVE * budget - othersBytes
+  #limitIn(budget: number, othersBytes: number, memoryBytes: number): number {
+    if (budget === Infinity) return Infinity
+    const freeOf = (share: number): number => share * budget - othersBytes
+    const limit = Math.max(freeOf(this.evicts ? EVICTING_SHARE : 1) / (1 + SPARE_SHARE), 1)
     if (this.isLimit)
-      return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, reserve), TINY_BYTES)
-    if (this.evicts) return Math.max(limit, 1)
-    return Math.max(limit, Math.min(TINY_BYTES, reserve), BYTES_MIN)
+      return Math.max(limit, Math.min(SMALL_LIMIT_SHARE * budget, freeOf(WITH_RESERVE)), TINY_BYTES)
+    if (this.evicts) {
+      const small = Math.min(SMALL_CACHE_SHARE * budget, freeOf(1 - SMALL_CACHE_SHARE))
+      return Math.max(limit, small, Math.min(CACHE_BYTES_MIN, freeOf(WITH_RESERVE)))
+    }
+    const least = Math.min(BYTES_MIN, freeOf(FALLEN_FACTOR), memoryBytes - othersBytes)
+    return Math.max(limit, Math.min(TINY_BYTES, freeOf(WITH_RESERVE)), least)
   }
 
   #measure(): Measure {
@@ -250,8 +266,19 @@ export class KeyRoom {
     const budget = { bytes: state.bytes, heapBytes: heapBudget.bytesFor(session) }
     const ownBytesMax = OWN_STATE_SHARE * state.stateLimitBytes
     const limit = {
-      bytes: Math.min(this.#limitIn(budget.bytes, state.usedBytes - counted.bytes), ownBytesMax),
-      heapBytes: this.#limitIn(budget.heapBytes, heapBudget.usedBytes - counted.heapBytes),
+      bytes: Math.min(
+        this.#limitIn(
+          budget.bytes,
+          state.usedBytes - counted.bytes,
+          state.stateLimitBytes - ownBytesMax,
+        ),
+        ownBytesMax,
+      ),
+      heapBytes: this.#limitIn(
+        budget.heapBytes,
+        heapBudget.usedBytes - counted.heapBytes,
+        session.scope.state.heapBytes,
+      ),
     }
     // The limits fall while other sets grow, so the room of the present keys does not depend on them.
     const grown = Math.max(

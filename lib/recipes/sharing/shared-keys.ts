@@ -9,7 +9,7 @@ import { badArguments, describe } from '../../app/api/arguments.js'
 import type { TimerHandle } from '../../app/session/port.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
-import { StateBudget } from '../common/budgets.js'
+import { StateBudget, heapBudget } from '../common/budgets.js'
 import { peekStat } from '../common/reads.js'
 import { isExpected } from '../common/endings.js'
 import { dropAnswers, isNeeded } from './key-answers.js'
@@ -44,6 +44,8 @@ const UNUSED_MS = 30_000
 const SMALL_BYTES = 256 * 1024
 /** A session keeps one small set open for this many bytes of its heap. Each takes about 8 KiB besides its keys. */
 const HEAP_BYTES_PER_SET = 64 * 1024
+/** It keeps only this many when keys take most of the heap's budget. */
+const SETS_MIN = 8
 
 /** What a set has learnt, and would not find in its znodes. */
 interface Memo {
@@ -191,8 +193,11 @@ export class SharedKeys {
   /** Closes old sets early, so that a flood of names cannot fill the heap. */
   #makeRoom(): void {
     const { inOrder } = this.#sets
-    const countMax = 1 + this.#place.session.scope.state.heapBytes / HEAP_BYTES_PER_SET
-    for (let tries = 0; tries < 4 && inOrder.size > countMax; tries++) {
+    const { session } = this.#place
+    const isCrowded = (): boolean =>
+      inOrder.size > session.scope.state.heapBytes / HEAP_BYTES_PER_SET ||
+      (inOrder.size > SETS_MIN && heapBudget.usedBytes > 0.8 * heapBudget.bytesFor(session))
+    for (let tries = 0; tries < 4 && isCrowded(); tries++) {
       const oldest = inOrder.values().next().value!
       inOrder.delete(oldest)
       if (oldest.#isSmall && oldest.#mayClose) oldest.#leaveToSweeper(LOG_MS_MIN)

@@ -196,7 +196,7 @@ for (const memory of ['heap', 'state']) {
 
 test.serial('a write to a cache far above its limit evicts only a few keys', async (t) => {
   const { other } = await simulated(t)
-  const large = new Store(other, '/cache', { evict: true })
+  const large = new Store(limitHeap(other, 100 * MIB), '/cache', { evict: true })
   await flood((key) => large.set(key, 1), 12_000)
   limitHeap(other)
   await large.set('stranger-5', 2)
@@ -234,6 +234,27 @@ test.serial('writers of several full caches leave room for their compactions', a
   }
   await Promise.all(sessions.flatMap((one) => ['/a', '/b', '/c'].map((path) => write(one, path))))
   t.true(bytesMax < 10 * MIB, `${bytesMax} bytes`)
+})
+
+test.serial('large values of several writers evict enough small ones', async (t) => {
+  const { world, sessions } = await scene(t)
+  limitState(world)
+  const caches = sessions.map((one) => new Store(one, '/cache', { evict: true }))
+  await flood((key) => caches[0]!.set(key, 'x'.repeat(1000)), 2200)
+  for (let n = 0; n < 30; n++)
+    await Promise.all(caches.map((cache, at) => cache.set(`${at} ${n}`, 'x'.repeat(50_000))))
+  t.true([...caches[0]!.values()].join().length < 2.3 * MIB)
+})
+
+test.serial('a store that fills the heap does not make a limit forget its keys', async (t) => {
+  const { other, client } = await simulated(t)
+  t.teardown(() => client.close())
+  const rate = { ...RATE, limit: 1, evict: true }
+  await flood((key) => new Store(other, '/store').set(key, 1), 8000)
+  await flood((key) => new RateLimiter(other, '/limits', rate).consume(key), 600)
+  const store = await new Store(limitHeap(client, MIB), '/store').ready()
+  t.like(await new RateLimiter(client, '/limits', rate).consume('stranger-9'), { allowed: false })
+  t.is(store.size, 8000)
 })
 
 test.serial('the first refusal by `maxKeys` warns, and does not name the key', async (t) => {
