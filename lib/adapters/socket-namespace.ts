@@ -30,6 +30,10 @@ export class SharedNamespace implements Receiver {
     this.#remove = servers.add(this)
   }
 
+  get hasClients(): boolean {
+    return this.#namespace.sockets.size > 0
+  }
+
   close(): Promise<void> {
     return (this.#closing ??= this.#remove())
   }

@@ -5,16 +5,20 @@
 import { randomBytes } from 'node:crypto'
 import { joinPath } from '../core/protocol/path.js'
 import { argumentError } from '../app/api/arguments.js'
+import { refusalError } from '../app/api/refusal.js'
 import { isExpected } from '../recipes/common/endings.js'
 import { roomBytesOf } from '../recipes/common/multis.js'
+import { fetchStat } from '../recipes/common/reads.js'
+import { MESSAGES } from '../recipes/common/znode-names.js'
 import { GroupMembership } from '../recipes/groups/group-membership.js'
 import type { Member } from '../recipes/groups/group-membership.js'
 import { Topic } from '../recipes/sharing/topic.js'
-import { MESSAGE_BYTES_MAX } from '../recipes/sharing/topic-messages.js'
+import { IDLE_MS, MESSAGE_BYTES_MAX } from '../recipes/sharing/topic-messages.js'
 import type { Subscription } from '../recipes/sharing/topic-subscription.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import { fromText, toText, TYPE } from './packet-text.js'
 import type { Message } from './packet-text.js'
+import { libraryNow } from './peer.js'
 import { isPending, placeOf } from './place.js'
 import type { SessionSource } from './place.js'
 import { Outbox } from './socket-outbox.js'
@@ -27,6 +31,7 @@ import type { Service } from '../app/session/service.js'
 export interface Receiver {
   readonly uid: string
   readonly nsp: string
+  readonly hasClients: boolean
   /** Gets the messages of other servers, except for answers. */
   onMessage(message: Message): void
   /** Messages are missing here. */
@@ -153,6 +158,7 @@ export class SocketServers {
   }
 
   async #start(source: SessionSource): Promise<void> {
+    const begunAt = libraryNow()
     try {
       // A session that is there is used in this turn, because `close` or `drain` may follow in it.
       const { session, path, service } = placeOf(
@@ -177,6 +183,11 @@ export class SocketServers {
       if (this.#hasUnsent) this.#delayDrain()
       if (!session.hasWholeTree) await Promise.all([group.ready(), messages.ready()])
       for (const member of group.members.values()) this.#onMember(member, true)
+      const receivers = [...this.#receivers.values()]
+      if (receivers.some(({ hasClients }) => hasClients))
+        await this.#checkStart(session, topic.path, begunAt)
+      // A client that has already left must not recover its connection.
+      else for (const receiver of receivers) receiver.onMissed()
     } catch (error) {
       this.#failure = error
       // The constructor of the socket.io server must return first.
@@ -185,6 +196,16 @@ export class SocketServers {
     const steps = this.#waiting ?? []
     this.#waiting = undefined
     for (const step of steps) step()
+  }
+
+  /** Clients have connected before the subscription began. They stay only if the topic shows that it has had no message. */
+  async #checkStart(session: Coordinator, topic: string, begunAt: number): Promise<void> {
+    const stat = await fetchStat(session, joinPath(topic, MESSAGES)).catch(() => undefined)
+    // A message sets the data or adds a child. The first child is the folder of the subscribers.
+    const isUnused = stat === null || (stat?.version === 0 && stat.cversion <= 1)
+    if (isUnused && libraryNow() - begunAt < IDLE_MS) return
+    const message = `clients may have missed messages of ${topic}, because they connected before this server was ready`
+    this.#onMissed(refusalError({ code: 'MESSAGES_MISSED', message }))
   }
 
   /**

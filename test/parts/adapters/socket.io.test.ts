@@ -252,6 +252,22 @@ test('before the session is there, own clients get each call at once, and other 
   t.true((await fetching)[1]?.rooms.has('room'))
 })
 
+for (const kind of ['replica', 'client'])
+  for (const isMissed of [true, false])
+    test(`a starting server on a ${kind} ${isMissed ? 'closes connections that have missed a' : 'keeps connections that have missed no'} broadcast`, async (t) => {
+      const [a, b, world] = await start(t, kind === 'client' ? { client: {} } : {})
+      const session = new Deferred<Coordinator>()
+      const early = await serve(t, session.promise)
+      const client = await early.client()
+      const outcome = Promise.race([next(client, 'disconnect'), next(client, 'text')])
+      if (isMissed) await a.io.timeout(PATIENCE_MS).emitWithAck('missed')
+      session.resolve(kind === 'client' ? await connectTo(world) : b.zk)
+      await counts(early.io, 3)
+      a.io.emit('text', 'later')
+      t.is(await outcome, isMissed ? 'transport close' : 'later')
+      t.deepEqual(early.errors.map(codeOf), isMissed ? ['MESSAGES_MISSED'] : [])
+    })
+
 test('the call of a listener comes after the call that caused it, at all servers', async (t) => {
   const [a, b] = await start(t)
   const [, far] = [await a.client(), await b.client()]
