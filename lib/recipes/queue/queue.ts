@@ -134,6 +134,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     this.#isTemporary = options?.temporary === true
   }
 
+  /** Adds an item without an id, and resolves with its path. Options of the type `any` get this form. */
+  put(data: Data, options: PutOptions & { readonly id?: never }): Promise<string>
   /**
    * Adds an item, unless one with that id is in the queue: waiting, delayed or running. A dead letter does not count.
    *

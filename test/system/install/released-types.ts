@@ -80,6 +80,9 @@ export const wider = (handle: recipes.LockHandle): recipes.LockHandle<Coordinato
 export const numbers = (status: Status, restored: Restored): number[] =>
   [...status.stalled.map(({ id }) => id), status.bytesLimit / 2, restored.tokensAbove + 1]
 
+// Options of the type any
+export const item: Promise<string> = new Queue(zk, '/a').put('a', JSON.parse('{}'))
+
 // Code for both kinds of session
 export async function held<S extends Coordinator>(session: S, job: recipes.ScheduledJob<S>): Promise<S> {
   void schedule(session, 'a', '@daily', job)
@@ -110,7 +113,22 @@ void new Lock(Promise.resolve(zk), '/a')
 void shards(Promise.resolve(zk), 'a', 2, () => undefined)
 `
 
+const FOR_IDS = `
+import type { PutOnceOptions, PutOptions, Queue } from 'vivarium/recipes'
+declare const queue: Queue
+declare const plain: PutOptions
+declare const once: PutOnceOptions
+
+export const paths: Promise<string>[] = [queue.put('a'), queue.put('a', plain), queue.put('a', { key: 'k' })]
+export const double: Pick<Queue, 'put'> = { put: async () => '/a' }
+// @ts-expect-error a put with an id may do nothing
+export const literal: Promise<string> = queue.put('a', { id: 'a' })
+// @ts-expect-error a put with an id may do nothing
+export const declared: Promise<string> = queue.put('a', once)
+`
+
 export const RELEASED_TYPES: Readonly<Record<string, string>> = {
   '0.1.0': FOR_SESSIONS,
   '0.2.0': FOR_CLIENTS,
+  '0.3.0': FOR_IDS,
 }
