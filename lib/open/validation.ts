@@ -1,7 +1,7 @@
 /** The option `validate`, in the forms that libraries for schemas offer. */
 import { isDeepStrictEqual } from 'node:util'
 import { escaped } from '../core/base/brief.js'
-import { isBytes } from '../core/base/kind.js'
+import { isBytes, reasonOf } from '../core/base/kind.js'
 import { badArguments, describe } from '../app/api/arguments.js'
 import { handled } from '../app/api/deferred.js'
 import { refusalError } from '../app/api/refusal.js'
@@ -24,6 +24,13 @@ export interface StandardSchema<T, Input = unknown> {
   readonly '~standard': {
     readonly validate: (value: unknown) => Outcome<T> | Promise<Outcome<T>>
     readonly types?: { readonly input: Input; readonly output: T } | undefined
+  }
+}
+
+interface ZodSchema<T> {
+  readonly safeParse?: (value: unknown) => {
+    readonly data: T
+    readonly error?: { readonly issues: readonly Issue[] }
   }
 }
 
@@ -77,7 +84,7 @@ export function checkValidator(validator: unknown): void {
 export function validated<T>(validator: Validator<T> | undefined, value: unknown): T {
   if (validator === undefined) return value as T
   if (isSchema(validator)) {
-    const outcome = synchronous(validator['~standard'].validate(value))
+    const outcome = synchronous(outcomeOf(validator, value))
     if (outcome.issues === undefined) return outcome.value as T
     throw refusedBySchema(outcome.issues)
   }
@@ -125,8 +132,33 @@ function isSchema(value: unknown): value is StandardSchema<unknown> {
   return typeof standard?.validate === 'function'
 }
 
+/** @throws ZooKeeperError `BAD_DATA` if a refinement or a conversion of the schema throws. */
+function outcomeOf<T>(
+  schema: StandardSchema<T> & ZodSchema<T>,
+  value: unknown,
+): Outcome<T> | Promise<Outcome<T>> {
+  let outcome: Outcome<T> | Promise<Outcome<T>> | undefined
+  try {
+    outcome = schema['~standard'].validate(value)
+    if (!isPromise(outcome) || schema.safeParse === undefined) return outcome
+    // After any exception, zod tries again asynchronously. Only its own method shows that exception at once.
+    void handled(outcome)
+    const { data, error } = schema.safeParse(value)
+    return error === undefined ? { value: data } : { issues: error.issues }
+  } catch (cause) {
+    const message = reasonOf(cause)
+    // These words are in zod's errors for a schema that really is asynchronous.
+    if (outcome !== undefined && /synchronous parse/i.test(message)) return outcome
+    throw Object.assign(refusedBySchema([{ message }]), { cause })
+  }
+}
+
+export function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
+  return typeof (value as Partial<Promise<T>> | null | undefined)?.then === 'function'
+}
+
 function synchronous<T>(result: T | Promise<T>): T {
-  if (typeof (result as Partial<Promise<T>> | undefined)?.then !== 'function') return result as T
+  if (!isPromise(result)) return result
   void handled(Promise.resolve(result))
   throw badArguments("option 'validate' must be synchronous, but it has returned a promise")
 }
