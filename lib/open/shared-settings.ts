@@ -1,20 +1,26 @@
 /** A `Config` that is loaded before the program gets it. Reading it writes nothing, so an unused name has no znode. */
 import { codeOf } from '../core/base/kind.js'
-import { badArguments, checkFunction, describe } from '../app/api/arguments.js'
+import { parentOf } from '../core/protocol/path.js'
+import { badArguments, checkBoolean, checkFunction, describe } from '../app/api/arguments.js'
+import { handled } from '../app/api/deferred.js'
 import type { Coordinator } from '../app/session/coordinator.js'
 import type { ErrorContext } from '../app/session/service.js'
 import { namedPath } from '../recipes/common/named-paths.js'
+import { peekStat } from '../recipes/common/reads.js'
 import { abortable, toJson } from '../recipes/common/requests.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Config } from '../recipes/state/config.js'
+import { preserving } from '../recipes/state/hidden-data.js'
+import type { PreserveOptions } from '../recipes/state/hidden-data.js'
 import { listening, untilAborted } from './background.js'
 import type { Running } from './background.js'
 import type { Check, Made } from './named-objects.js'
 import type { OpenService } from './open-service.js'
-import { checkSecondPass, frozen } from './validation.js'
+import { checkSecondPass, frozen, isPromise } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
-export interface SettingsOptions<T, V = Validator<T>> extends ValidateOptions<T, V> {
+export interface SettingsOptions<T, V = Validator<T>>
+  extends ValidateOptions<T, V>, PreserveOptions {
   /** The value while none is stored. */
   readonly initial: T
 }
@@ -34,7 +40,7 @@ class Checked<T> {
   }
 }
 
-interface Parts<T> {
+interface Parts<T> extends PreserveOptions {
   readonly service: OpenService
   readonly context: ErrorContext
   readonly config: Config<Checked<T>, Coordinator>
@@ -58,11 +64,12 @@ export class SharedSettings<T = unknown, Input = T> {
   static make<T>(
     service: OpenService,
     name: string,
-    given: unknown,
+    { initial: given, preserve }: Partial<SettingsOptions<unknown>>,
     check: Check<T>,
   ): Made<SharedSettings<T>> {
     if (given === undefined)
       throw badArguments(`the settings ${describe(name)} need the option 'initial'`)
+    checkBoolean('preserve', preserve)
     const { session } = service
     const context = { kind: 'settings', name } as const
     const path = namedPath('settings', name)
@@ -78,7 +85,15 @@ export class SharedSettings<T = unknown, Input = T> {
       if (!isDeleted(error)) service.report(error, context)
       else if (config.fault !== undefined) deleted.add(config.value)
     })
-    const object = new SharedSettings<T>({ service, context, config, initial, check, deleted })
+    const object = new SharedSettings<T>({
+      service,
+      context,
+      config,
+      initial,
+      check,
+      deleted,
+      preserve,
+    })
     return { object, close: () => config.close() }
   }
 
@@ -110,22 +125,30 @@ export class SharedSettings<T = unknown, Input = T> {
   set(value: Input, options?: TimeoutOptions): Promise<void> {
     const { service, config, check } = this.#parts
     return service.callWithSignal(this.path, options, async (signal) => {
-      await config.set(new Checked(value, check), { signal })
+      const checked = new Checked(value, check)
+      const [{ session }, parent] = [service, parentOf(this.path)]
+      // Without the parent, the write would be repeated behind later requests of the session.
+      if (peekStat(session, this.path) === null && !peekStat(session, parent))
+        void handled(session.patient.create(parent, '', { signal }))
+      await config.set(checked, { signal })
     })
   }
 
   /** Replaces the value by the result of `change`, which may run more than once. Resolves with the new value. */
   update(change: (value: T) => Input | Promise<Input>, options?: TimeoutOptions): Promise<T> {
-    const { service, config, check } = this.#parts
-    const toChecked = (next: Input): Checked<T> => {
-      const checked = new Checked(next, check)
-      checkSecondPass(check, checked.value)
-      return checked
-    }
+    const { service, config, initial, check, preserve } = this.#parts
+    const place = { session: service.session, path: this.path, validate: check, preserve }
     return service.callWithSignal(this.path, options, async (signal) => {
       checkFunction('the first argument of update', change)
-      const limited = ({ value }: Checked<T>): Checked<T> | Promise<Checked<T>> => {
+      const limited = (old: Checked<T>): Checked<T> | Promise<Checked<T>> => {
+        const { value } = old
         checkSecondPass(check, value)
+        const complete = preserving(place, old === initial ? undefined : old.toJSON(), value)
+        const toChecked = (next: Input): Checked<T> => {
+          const checked = new Checked(complete(next), check)
+          checkSecondPass(check, checked.value)
+          return checked
+        }
         const next = change(value)
         return isPromise(next) ? abortable(next, signal).then(toChecked) : toChecked(next)
       }
@@ -150,8 +173,4 @@ export class SharedSettings<T = unknown, Input = T> {
 
 function isDeleted(fault: unknown): boolean {
   return codeOf(fault) === 'NO_NODE'
-}
-
-function isPromise<T>(value: T | Promise<T>): value is Promise<T> {
-  return typeof (value as Partial<Promise<T>> | null | undefined)?.then === 'function'
 }

@@ -1,7 +1,9 @@
 /** A `Store` whose reads are asynchronous. So they show all earlier writes, and are the same on replicas and on clients. */
 import { checkFunction } from '../app/api/arguments.js'
 import type { ErrorContext } from '../app/session/service.js'
+import { writing } from '../recipes/common/endings.js'
 import { namedPath } from '../recipes/common/named-paths.js'
+import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { Store } from '../recipes/sharing/store.js'
 import type {
@@ -20,7 +22,7 @@ import { asStored, checkSecondPass, frozen } from './validation.js'
 import type { ValidateOptions, Validator } from './validation.js'
 
 export interface SharedStoreOptions<T = unknown, V = Validator<T>>
-  extends Pick<StoreOptions, 'ttl' | 'maxKeys' | 'evict'>, ValidateOptions<T, V> {}
+  extends Pick<StoreOptions, 'ttl' | 'maxKeys' | 'evict' | 'preserve'>, ValidateOptions<T, V> {}
 
 export class SharedStore<T = unknown, Input = T> {
   readonly path: string
@@ -75,7 +77,10 @@ export class SharedStore<T = unknown, Input = T> {
     return this.#service.call(this.path, options, (given) => this.#store.add(key, n, given))
   }
 
-  /** Replaces the value by the result of `change`; `undefined` deletes the key. `change` may run more than once. */
+  /**
+   * Replaces the value by the result of `change`; `undefined` deletes the key. `change` sees all earlier writes, and may run
+   * more than once.
+   */
   update<Next extends Input | undefined>(
     key: string,
     change: (value: T | undefined) => Next | PromiseLike<Next>,
@@ -84,14 +89,14 @@ export class SharedStore<T = unknown, Input = T> {
     return this.#service.call(this.path, options, (given) => {
       checkFunction('the second argument of update', change)
       const check = this.#check
-      if (check === undefined) return this.#store.update<never>(key, change as never, given)
+      if (check === undefined) return this.#update(key, change as never, given)
       const checked = async (value: T | undefined): Promise<never> => {
         if (value !== undefined) checkSecondPass(check, value)
         const next = await change(value)
         if (next !== undefined) checkSecondPass(check, check(asStored(next)))
         return next as never
       }
-      return this.#store.update(key, checked, given)
+      return this.#update(key, checked, given)
     })
   }
 
@@ -119,6 +124,22 @@ export class SharedStore<T = unknown, Input = T> {
         (await store.ready({ signal })).has(''),
       )
       await untilAborted(signal, () => store.off('change', emit))
+    })
+  }
+
+  /** The sync and the update share one timeout. */
+  #update(
+    key: string,
+    change: (value: T | undefined) => Promise<never>,
+    options: StoreWriteOptions,
+  ): Promise<never> {
+    checkTimeoutOptions(options, ['ttl', 'signal', 'timeout'])
+    const [{ session }, { path }] = [this.#service, this]
+    return withTimeout({ session, path }, options, (signal) => {
+      const updating = this.#store
+        .ready({ signal })
+        .then((store) => store.update<never>(key, change, { ttl: options.ttl, signal }))
+      return writing(session, path, signal, updating)
     })
   }
 

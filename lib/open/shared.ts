@@ -59,7 +59,7 @@ export class Shared<S extends Coordinator = Coordinator> {
       object: new SharedQueue(service, name, check),
     }))
     this.#stores = new NamedObjects(
-      ['ttl', 'maxKeys', 'evict', 'validate'],
+      ['ttl', 'maxKeys', 'evict', 'validate', 'preserve'],
       (name, options, check) => ({
         object: new SharedStore(service, name, options ?? {}, check),
       }),
@@ -70,8 +70,8 @@ export class Shared<S extends Coordinator = Coordinator> {
     this.#limits = new NamedObjects(['limit', 'interval', 'evict'], (name, options) => ({
       object: new SharedLimit(service, name, options),
     }))
-    this.#settings = new NamedObjects(['initial', 'validate'], (name, options, check) =>
-      SharedSettings.make(service, name, options?.initial, check),
+    this.#settings = new NamedObjects(['initial', 'validate', 'preserve'], (name, options, check) =>
+      SharedSettings.make(service, name, options ?? {}, check),
     )
   }
 

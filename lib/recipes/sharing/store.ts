@@ -21,6 +21,8 @@ import { abortable } from '../common/requests.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
 import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
+import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
+import type { PreserveOptions } from '../state/hidden-data.js'
 import { checkPlace, writing } from '../common/endings.js'
 import type { ReaderCount } from './shared-keys.js'
 import { Row } from './key-table.js'
@@ -31,7 +33,7 @@ import { inTurn } from '../common/per-path.js'
 import { SharedKeys, checkKey } from './shared-keys.js'
 import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
 
-export interface StoreOptions<T = unknown> {
+export interface StoreOptions<T = unknown> extends PreserveOptions {
   /** The time to live in ms of keys that are written without one. Default: `Infinity`. */
   readonly ttl?: number | undefined
   /** With this many keys, a write of a new key rejects with `QUOTA_EXCEEDED`. */
@@ -99,6 +101,7 @@ export class Store<T = unknown> {
   readonly #room: number
   readonly #timeoutMs: number | undefined
   readonly #validate: Validate<T> | undefined
+  readonly #preserve: boolean | undefined
   readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
   #shared: SharedKeys
   /** Keeps the copy of a client or of a large store, until `close`. */
@@ -112,8 +115,9 @@ export class Store<T = unknown> {
    */
   constructor(session: Coordinator, path: string, options?: StoreOptions<T>) {
     checkPlace(session, path)
-    checkOptions(options, ['ttl', 'maxKeys', 'evict', 'timeout', 'validate'])
-    const { ttl, maxKeys, evict, timeout, validate } = options ?? {}
+    checkOptions(options, ['ttl', 'maxKeys', 'evict', 'timeout', 'validate', 'preserve'])
+    const { ttl, maxKeys, evict, timeout, validate, preserve } = options ?? {}
+    checkBoolean('preserve', preserve)
     checkBoolean('evict', evict)
     if (maxKeys !== undefined) checkInteger('maxKeys', maxKeys, Number.MAX_SAFE_INTEGER)
     checkTimeout(timeout)
@@ -124,6 +128,7 @@ export class Store<T = unknown> {
     this.#room = evict === true ? -(maxKeys ?? Number.MAX_SAFE_INTEGER) : (maxKeys ?? 0)
     this.#timeoutMs = timeout
     this.#validate = validate
+    this.#preserve = preserve
     this.#shared = SharedKeys.of(session, path, 'store')
     this.#keys()
   }
@@ -235,12 +240,14 @@ export class Store<T = unknown> {
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
-          const changing = Promise.resolve(change(this.#valueOf(row)))
+          const value = this.#valueOf(row)
+          const complete = this.#preserving(row, value)
+          const changing = Promise.resolve(change(value))
           const next = await abortable(changing, isWithdrawal(signal) ? signal : undefined)
           const command: Command =
             next === undefined
               ? ['delete', key, condition]
-              : [kind, key, this.#encode(next), ttlMs, this.#room, condition]
+              : [kind, key, this.#encode(complete(next)), ttlMs, this.#room, condition]
           if (await this.#submit(command, this.#isDone, step)) return next
         }
       }
@@ -388,6 +395,14 @@ export class Store<T = unknown> {
     })()
     // Like the iterator of a Map, it goes on after a `break`.
     return Object.assign(iterator, { return: undefined }) as IterableIterator<R>
+  }
+
+  #preserving(row: Row | undefined, value: T | undefined): (next: unknown) => unknown {
+    const validate = this.#validate
+    if (row === undefined || validate === undefined) return (next) => next
+    const place = { session: this.#session, path: this.path, validate, preserve: this.#preserve }
+    if (value === undefined) beforeReplacingInvalid(place)
+    return preserving(place, value === undefined ? undefined : decodeValue(row.value), value)
   }
 
   #encode(value: unknown): number | string {

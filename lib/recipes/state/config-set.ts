@@ -18,7 +18,9 @@ import {
   checkName,
   checkOptions,
   checkPath,
+  checkRequestOptions,
 } from '../../app/api/arguments.js'
+import { handled } from '../../app/api/deferred.js'
 import { checkSameZnode, checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -39,6 +41,7 @@ import { checkPlace, quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 import { LiveObject, LiveWatch } from './live-object.js'
+import { inTurns } from './turns.js'
 
 /** Name of the znode that exists while the values are complete. Used only with the option `ready`. */
 const READY = 'ready'
@@ -188,14 +191,30 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   async #change(mirror: Mirror, values: ConfigValues, options?: RequestOptions): Promise<void> {
-    checkOptions(options, ['signal'])
+    checkRequestOptions(options)
     const changes = this.#encode(values)
     // The sync is needed because another process may have written values that this change removes or replaces, and this
     // process may not know them yet.
-    await this.#session.patient.sync(this.path, options)
+    const syncing = handled(this.#session.patient.sync(this.path, options))
+    // A `replace` writes all names.
+    const paths = this.#hasReady ? [this.path] : changes.map(([path]) => path)
+    await inTurns(this.#session, paths, options?.signal, async (endTurn) => {
+      await syncing
+      await this.#commit(mirror, changes, options?.signal, endTurn)
+    })
+  }
+
+  async #commit(
+    mirror: Mirror,
+    changes: readonly Change[],
+    signal: AbortSignal | undefined,
+    endTurn: () => void,
+  ): Promise<void> {
     let unchecked: readonly string[] = []
     const attempt = (mayCheck: boolean): Promise<readonly OperationResult<Coordinator['id']>[]> =>
-      this.#attempt(this.#session, mirror, options?.signal, () => {
+      this.#attempt(this.#session, mirror, signal, () => {
+        // A change that adds and removes no name cannot spoil the plan of the next one.
+        if (changes.every(([path, data]) => data !== undefined && this.#isThere(path))) endTurn()
         const absent = changes.flatMap(([path, data]) =>
           data === undefined && !this.#isThere(path) ? path : [],
         )
@@ -241,15 +260,17 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   async #replace(values: ConfigValues, options: RequestOptions | undefined): Promise<void> {
-    checkOptions(options, ['signal'])
+    checkRequestOptions(options)
     if (!this.#hasReady)
       throw badArguments("replace() needs a ConfigSet created with the option 'ready'")
     const encoded = this.#encode(values)
     const signal = options?.signal
     // The znode `writing` ends with its session. So after an expiry the writes must not go on, but begin again.
-    await inSessions(this.#session, { signal }, (session) =>
-      mirrored(session, this.path, EXTENT, (mirror) =>
-        this.#replaceIn(session, mirror, new Map(encoded), signal),
+    await inTurns(this.#session, [this.path], signal, () =>
+      inSessions(this.#session, { signal }, (session) =>
+        mirrored(session, this.path, EXTENT, (mirror) =>
+          this.#replaceIn(session, mirror, new Map(encoded), signal),
+        ),
       ),
     )
     // A client's write can resolve at an expiry, before its copy shows it.

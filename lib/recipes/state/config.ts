@@ -7,7 +7,13 @@
 import { escaped } from '../../core/base/brief.js'
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
-import { badArguments, checkBoolean, checkOptions, describe } from '../../app/api/arguments.js'
+import {
+  badArguments,
+  checkBoolean,
+  checkOptions,
+  checkSignal,
+  describe,
+} from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
 import { refusalError } from '../../app/api/refusal.js'
 import { warn } from '../../app/api/warning.js'
@@ -15,15 +21,18 @@ import type { AnySession, DefaultSession } from '../../app/session/any-session.j
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { isSameData } from '../../core/protocol/stat.js'
 import { createIfAbsent } from '../common/parents.js'
-import { checkMayWrite, replaceData, toJson } from '../common/requests.js'
+import { abortable, checkMayWrite, replaceData, toJson } from '../common/requests.js'
 import { awaitState } from '../common/wait-for.js'
 import { Latest } from '../common/latest.js'
 import { mirrored, notReady } from '../common/reads.js'
-import { inTurn } from '../common/per-path.js'
 import { isLostWithSession } from '../common/session-life.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { preserving } from './hidden-data.js'
+import type { PreserveOptions } from './hidden-data.js'
 import { LiveObject, LiveWatch } from './live-object.js'
+import { earlierOverwrites, overwrite } from './overwrites.js'
+import { inTurns } from './turns.js'
 
 /** After this many conflicts, an update checks whether it may write at all. */
 const ATTEMPTS_BEFORE_CHECK = 4
@@ -31,7 +40,7 @@ const ATTEMPTS_BEFORE_CHECK = 4
 /** Returns the value to use, like the `parse` of zod and similar libraries. Throws if the value is invalid. */
 export type Validate<T> = (value: unknown) => T
 
-export interface ConfigOptions<T> {
+export interface ConfigOptions<T> extends PreserveOptions {
   readonly validate: Validate<T>
   /** The value until a valid one is read from the znode. `ready()` creates a missing znode with this value. */
   readonly initial?: T
@@ -83,6 +92,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   ConfigEvents<T, S>
 > {
   readonly #validate: Validate<T>
+  readonly #preserve: boolean | undefined
   readonly #initial: { readonly value: T } | undefined
   readonly #latest: Latest<T>
   readonly #watch: LiveWatch<ConfigEvents<T, S>>
@@ -106,7 +116,8 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
    */
   constructor(session: S | Coordinator, path: string, options: ConfigOptions<T>) {
     checkPlace(session, path)
-    checkOptions(options, ['validate', 'initial', 'resume'])
+    checkOptions(options, ['validate', 'initial', 'resume', 'preserve'])
+    checkBoolean('preserve', options?.preserve)
     checkBoolean('resume', options?.resume)
     if (typeof options?.validate !== 'function') {
       const found = describe(options?.validate)
@@ -128,6 +139,7 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     this.#watch = watch
     this.#latest = latest
     this.#validate = options.validate
+    this.#preserve = options.preserve
     this.#initial = initial
     this.#shown = initial && { value: initial.value, version: -1 }
     this.#refresh()
@@ -220,15 +232,9 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   async #set(value: T, options?: SetOptions): Promise<number> {
     checkOptions(options, ['version', 'signal'])
     const { version = -1, signal } = options ?? {}
+    checkSignal(signal)
     const data = toJson(this.#validate(value))
-    for (;;) {
-      try {
-        return (await this.#session.patient.setData(this.path, data, version, { signal })).version
-      } catch (error) {
-        if (codeOf(error) !== 'NO_NODE' || version !== -1) throw error
-      }
-      if (await createIfAbsent(this.#session, this.path, data, signal)) return 0
-    }
+    return overwrite(this.#session, this.path, { data, version, signal })
   }
 
   /**
@@ -254,27 +260,25 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     if (typeof change !== 'function')
       throw badArguments('the first argument of Config.update() must be a function')
     const signal = options?.signal
+    const setting = earlierOverwrites(this.#session, this.path)
     // The sync is needed because this process may not know a recent change yet.
     await this.#session.patient.sync(this.path, options)
-    let isAsync = false
-    const observed = (value: T): T | Promise<T> => {
-      const result = change(value)
-      isAsync ||= typeof (result as Partial<Promise<T>> | null | undefined)?.then === 'function'
-      return result
-    }
-    const first = await this.#tryUpdate(observed, signal)
-    if (first !== undefined) return first.value
-    const repeat = async (): Promise<T> => {
-      for (let attempts = 2; ; attempts++) {
-        const updated = await this.#tryUpdate(change, signal)
+    return inTurns(this.#session, [this.path], signal, async (endTurn) => {
+      await abortable(setting, signal)
+      const observed = (value: T): T | Promise<T> => {
+        const result = change(value)
+        // An asynchronous `change` must not hold a turn, because it may wait for another update.
+        if (typeof (result as Partial<Promise<T>> | null | undefined)?.then === 'function')
+          endTurn()
+        return result
+      }
+      for (let attempts = 1; ; attempts++) {
+        const updated = await this.#tryUpdate(observed, signal)
         if (updated !== undefined) return updated.value
         if (attempts === ATTEMPTS_BEFORE_CHECK)
           await checkMayWrite(this.#session, this.path, signal)
       }
-    }
-    // Calls that have met a conflict take turns, so that they do not make each other fail again and again. An
-    // asynchronous `change` must not hold a turn, because it may wait for another update.
-    return isAsync ? repeat() : inTurn(this.#session, this.path, signal, repeat)
+    })
   }
 
   /** @returns `undefined` if another write came first. */
@@ -283,9 +287,16 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
     signal: AbortSignal | undefined,
   ): Promise<{ readonly value: T } | undefined> {
     signal?.throwIfAborted()
-    const { value, stat } = this.#current()
+    const { value, stored, stat } = this.#current()
+    const place = {
+      session: this.#session,
+      path: this.path,
+      validate: this.#validate,
+      preserve: this.#preserve,
+    }
+    const complete = preserving(place, stored, value)
     const next = this.#validate(await change(value))
-    return (await this.#write(toJson(next), stat, signal)) ? { value: next } : undefined
+    return (await this.#write(toJson(complete(next)), stat, signal)) ? { value: next } : undefined
   }
 
   /**
@@ -311,13 +322,13 @@ export class Config<T, S extends AnySession<S> = DefaultSession> extends LiveObj
   }
 
   /** Returns the stored value and its stat, for a compare-and-set. */
-  #current(): { readonly value: T; readonly stat: Stat | null } {
+  #current(): { readonly value: T; readonly stored?: unknown; readonly stat: Stat | null } {
     const there = this.#session.local.existsSync(this.path)
     if (this.#initial !== undefined && this.#hasNoValue(there))
       return { value: this.#initial.value, stat: there }
     if (there === null) throw noNode(this.path)
     const { data, stat } = this.#session.local.getDataSync(this.path, { encoding: 'json' })
-    return { value: this.#validate(data), stat }
+    return { value: this.#validate(data), stored: data, stat }
   }
 
   /** An empty znode has no value yet, unless `validate` makes one of it. */

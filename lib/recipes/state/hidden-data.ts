@@ -1,0 +1,157 @@
+/**
+ * Stored data that `validate` hides from the function of an `update`, as an older schema does after a rollback. The option
+ * `preserve` keeps that data. Without the option, a warning reports its loss.
+ */
+import { isBytes } from '../../core/base/kind.js'
+import { refusalError } from '../../app/api/refusal.js'
+import { warn } from '../../app/api/warning.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { toJson } from '../common/requests.js'
+
+/** Paths may come from data, so a session emits only this many warnings. */
+const WARNINGS_MAX = 20
+
+export interface PreserveOptions {
+  /**
+   * `update` keeps the stored fields that `validate` leaves out. It rejects if it cannot, or if `validate` refuses the stored
+   * value. Default: false; a warning reports the loss.
+   */
+  readonly preserve?: boolean | undefined
+}
+
+interface Place extends PreserveOptions {
+  readonly session: Coordinator
+  readonly path: string
+  readonly validate: (value: unknown) => unknown
+}
+
+type Fields = Record<string, unknown>
+
+const warned = new WeakMap<Coordinator, Set<string>>()
+
+/** @throws ZooKeeperError `BAD_DATA` with the option `preserve`. */
+export function beforeReplacingInvalid(place: Place): void {
+  if (place.preserve === true) throw refusal(place, "'validate' refuses the stored value")
+  warnOfLoss(place, "a stored value that 'validate' refuses")
+}
+
+/**
+ * Call this before the function of the update, because that may modify `shown`.
+ *
+ * @param stored `undefined` if nothing is stored.
+ * @param shown What `validate` has made of `stored`.
+ * @returns A function that converts the update's result into the value to store.
+ */
+export function preserving(
+  place: Place,
+  stored: unknown,
+  shown: unknown,
+): (next: unknown) => unknown {
+  const seen = stored === undefined || stored === shown ? undefined : tryCopy(shown)
+  const { preserve, validate } = place
+  const isHidden = preserve === true ? !isSame(stored, seen) : lacksParts(stored, seen)
+  return (next) => {
+    const plain = seen !== undefined && isHidden ? tryCopy(next) : undefined
+    if (plain === undefined) return next
+    const whole = merge(stored, seen, plain)
+    if (preserve !== true) {
+      if (whole === undefined || lacksParts(whole, plain))
+        warnOfLoss(place, "stored fields that 'validate' leaves out")
+      return next
+    }
+    // A kept field must not change what readers get. It could if `validate` renames it.
+    const read = (value: unknown): unknown => tryCopy(validate(tryCopy(value)))
+    const wanted = read(plain)
+    if (whole !== undefined && isSame(read(whole), wanted)) return whole
+    throw refusal(place, "its result has no clear place for stored data that 'validate' leaves out")
+  }
+}
+
+/** Applies the change from `seen` to `next` to `stored`. Returns `undefined` if the result is ambiguous. */
+function merge(stored: unknown, seen: unknown, next: unknown): unknown {
+  if (isFields(stored) && isFields(seen) && isFields(next)) {
+    const fields = new Map(Object.entries(next))
+    for (const [name, value] of Object.entries(stored)) {
+      const isSeen = Object.hasOwn(seen, name)
+      if (isSeen && fields.has(name)) fields.set(name, merge(value, seen[name], next[name]))
+      else if (!isSeen && !fields.has(name)) fields.set(name, value)
+    }
+    return [...fields.values()].includes(undefined) ? undefined : Object.fromEntries(fields)
+  }
+  if (!Array.isArray(stored) || !Array.isArray(seen) || !Array.isArray(next))
+    return isSame(seen, next) ? stored : next
+  if (stored.length === seen.length) return mergeItems(stored, seen, next)
+  if (!lacksParts(stored, seen)) return next
+  return isSame(seen, next) ? stored : undefined
+}
+
+/** Items have no names, so only an unchanged one can be recognized. */
+function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknown {
+  const unused = new Map<string, number[]>(seen.map((item) => [toJson(item), []]))
+  for (const [at, item] of seen.entries()) unused.get(toJson(item))!.push(at)
+  const texts = next.map(toJson)
+  const sources = texts.map((text) => unused.get(text)?.shift())
+  const [hasNew, remaining] = [sources.includes(undefined), new Set(texts)]
+  for (const [at, item] of seen.entries()) {
+    const text = toJson(item)
+    // An item that is gone may have become a new one. Of equal items, any one may be gone.
+    const isInDoubt = unused.get(text)!.length > 0 && (hasNew || remaining.has(text))
+    if (isInDoubt && lacksParts(stored[at], item)) return undefined
+  }
+  return sources.map((from, at) =>
+    from === undefined ? next[at] : merge(stored[from], seen[from], next[at]),
+  )
+}
+
+/** True if `whole` has a field or an item, at any depth, that `part` lacks. */
+function lacksParts(whole: unknown, part: unknown): boolean {
+  return (
+    areAlike(whole, part) &&
+    Object.entries(whole as Fields).some(
+      ([name, value]) =>
+        !Object.hasOwn(part as Fields, name) || lacksParts(value, (part as Fields)[name]),
+    )
+  )
+}
+
+/** Compares JSON values. The order of fields does not count. */
+function isSame(left: unknown, right: unknown): boolean {
+  if (!areAlike(left, right)) return left === right
+  const [entries, other] = [Object.entries(left as Fields), right as Fields]
+  return (
+    entries.length === Object.keys(other).length &&
+    entries.every(([name, value]) => Object.hasOwn(other, name) && isSame(value, other[name]))
+  )
+}
+
+/** True for two arrays, and for two objects. */
+function areAlike(left: unknown, right: unknown): boolean {
+  return Array.isArray(left) ? Array.isArray(right) : isFields(left) && isFields(right)
+}
+
+function isFields(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !isBytes(value)
+}
+
+/** Returns `undefined` for bytes, and for a value that JSON cannot express. */
+function tryCopy(value: unknown): unknown {
+  try {
+    return isBytes(value) ? undefined : JSON.parse(toJson(value))
+  } catch {
+    return undefined
+  }
+}
+
+function refusal({ path }: Place, reason: string): Error {
+  const message = `an update of ${path} has written nothing, because ${reason}`
+  return refusalError({ code: 'BAD_DATA', message })
+}
+
+/** The warning names no key and no field, because those may be secrets. */
+function warnOfLoss({ session, path }: Place, what: string): void {
+  const message = `an update of ${path} drops ${what}. The option 'preserve' keeps such data`
+  const messages = warned.get(session) ?? new Set()
+  if (messages.has(message) || messages.size === WARNINGS_MAX) return
+  warned.set(session, messages.add(message))
+  warn(message)
+}

@@ -1,0 +1,183 @@
+// Calls see the earlier writes of all processes, keep their order, and lose no data that `validate` hides.
+import test from 'ava'
+import { Config, ConfigSet } from '../../../lib/recipes/index.js'
+import { warningsLike } from '../../support.js'
+import { codeOf } from '../recipes/support.js'
+import { inBoth, services } from './support.js'
+
+interface Cart {
+  readonly n: number
+  readonly items: readonly { readonly id: string }[]
+}
+
+/** The schema of an older release. It knows no notes, and no negative `n`. */
+function older(value: unknown): Cart {
+  const { n, items } = value as Cart
+  if (n < 0) throw Object.assign(new Error('negative'), { code: 'BAD_DATA' })
+  return { n, items: items.map(({ id }) => ({ id })) }
+}
+
+const [A, B] = [
+  { id: 'a', note: 'first' },
+  { id: 'b', note: 'second' },
+]
+const NEWER = { n: 1, note: 'gift', items: [A, B] }
+const EMPTY: Cart = { n: 0, items: [] }
+const RATE = { limit: 1, interval: 600_000 }
+
+inBoth(test, 'update sees the resolved write of another process', async (t, { one, two }) => {
+  for (let n = 0; n < 20; n++) {
+    const [writer, reader] = n % 2 === 0 ? [one, two] : [two, one]
+    await writer.store('s').set('k', n)
+    await reader.store('s').update('k', (value) => t.is(value, n))
+  }
+})
+
+inBoth(test, 'consume sees the resolved write of another process', async (t, { one, two }) => {
+  const limits = [one.limit('l', RATE), two.limit('l', RATE)]
+  for (let n = 0; n < 20; n++) {
+    const [here, there] = [limits[n % 2]!, limits[1 - (n % 2)]!]
+    await there.reset('k')
+    t.like(await here.consume('k'), { allowed: true })
+    t.like(await there.consume('k', 0), { remaining: 0 })
+  }
+})
+
+inBoth(test, 'a refusal holds before a later reset, and in an outage', async (t, scene) => {
+  const limit = scene.one.limit('l', RATE)
+  await limit.consume('k')
+  t.like(await Promise.all([limit.consume('k'), limit.reset('k')]), [{ allowed: false }])
+  t.like(await limit.consume('k'), { allowed: true })
+  await scene.world.partition([1], [2], [3])
+  t.like(await limit.consume('k'), { allowed: false })
+  await scene.world.heal()
+})
+
+inBoth(test, 'the first writes to a name keep their order', async (t, { world, one }) => {
+  for (let pauseMs = 0; pauseMs < 10; pauseMs++) {
+    const inRow = async <T>(write: (n: number) => Promise<T>): Promise<T[]> => {
+      const writes = [write(0), write(1)]
+      for (let n = 2; n < 6; n++) {
+        await world.advance(pauseMs)
+        writes.push(write(n))
+      }
+      return Promise.all(writes)
+    }
+    const config = new Config(one.zk, `/${pauseMs}/config`, { validate: Number })
+    t.deepEqual(await inRow((n) => config.set(n)), [0, 1, 2, 3, 4, 5])
+    const settings = await one.settings(`${pauseMs}`, { initial: '' })
+    await inRow((n) => settings.update((text) => text + n))
+    t.is(settings.value, '012345')
+    for (const ready of [false, true]) {
+      const set = new ConfigSet(one.zk, `/${pauseMs}/${ready}`, { ready })
+      await inRow((n) => (ready && n % 2 === 1 ? set.replace({ n }) : set.change({ n })))
+      t.deepEqual(await set.ready(), { n: 5 })
+    }
+  }
+})
+
+inBoth(test, 'a repeated set does not undo a later one', async (t, { world, one, zk }) => {
+  for (let pauseMs = 0; pauseMs < 5; pauseMs++) {
+    const config = new Config(one.zk, `/${pauseMs}/c`, { validate: Number })
+    const writes = [
+      config.set(1),
+      one.zk.create(`/${pauseMs}`),
+      one.zk.create(config.path, '0'),
+      config.set(2),
+    ]
+    await world.advance(pauseMs)
+    await Promise.all([...writes, config.update((n) => n * 10)])
+    await zk.sync()
+    t.is(String(zk.getDataSync(config.path).data), '20')
+  }
+})
+
+inBoth(test, 'the first set of settings comes before the next request', async (t, { one }) => {
+  const settings = await one.settings('s', { initial: 0 })
+  await Promise.all([settings.set(1), one.zk.setData(settings.path, '2')])
+  t.is(await settings.update((n) => n), 2)
+})
+
+inBoth(test, 'with preserve, update keeps hidden data or rejects', async (t, { one, two }) => {
+  const options = { validate: older, preserve: true }
+  const store = one.store('s', options)
+  const settings = await one.settings('s', { ...options, initial: EMPTY })
+  const config = new Config(one.zk, settings.path, options)
+  const whole = new Config(two.zk, settings.path, { validate: (value) => value })
+  const rows: [stored: object, change: (cart: Cart) => Cart, result?: object][] = [
+    [NEWER, ({ items }) => ({ n: 2, items }), { ...NEWER, n: 2 }],
+    [NEWER, ({ n, items }) => ({ n, items: items.slice(1) }), { ...NEWER, items: [B] }],
+    [
+      NEWER,
+      ({ n, items }) => ({ n, items: [{ id: 'c' }, ...items.toReversed()] }),
+      { ...NEWER, items: [{ id: 'c' }, B, A] },
+    ],
+    [NEWER, ({ n }) => ({ n, items: [{ id: 'c' }, { id: 'b' }] })],
+    [{ n: 1, items: [A, { ...B, id: 'a' }] }, ({ n, items }) => ({ n, items: items.slice(1) })],
+    [{ ...NEWER, n: -1 }, () => EMPTY],
+  ]
+  for (const [stored, change, result] of rows) {
+    const ended = async (updating: Promise<unknown>): Promise<unknown> =>
+      result === undefined ? t.is(await codeOf(updating), 'BAD_DATA') : updating
+    await two.store('s').set('k', stored)
+    await ended(store.update('k', (cart = EMPTY) => change(cart)))
+    t.deepEqual(await two.store('s').get('k'), result ?? stored)
+    for (const each of [settings, config.on('invalid', () => undefined)]) {
+      await whole.set(stored)
+      await ended(each.update(change))
+      t.deepEqual(await whole.ready(), result ?? stored)
+    }
+  }
+})
+
+test('a preserved field does not undo the update, and a replaced value stays', async (t) => {
+  const { one, two } = await services(t, 'replicas')
+  const validate = (value: unknown): object => {
+    const { old, name } = value as Record<string, string>
+    return { name: old ?? name, theme: 'light' }
+  }
+  const store = one.store('s', { validate, preserve: true })
+  const rename = (): Promise<object> => store.update('k', (user) => ({ ...user, name: 'bo' }))
+  await store.set('k', { old: 'ann' })
+  t.is(await codeOf(rename()), 'BAD_DATA')
+  await store.set('k', { name: 'ann', theme: 'neon' })
+  await rename()
+  t.deepEqual(await two.store('s').get('k'), { name: 'bo', theme: 'neon' })
+  t.throws(() => one.store('s', { preserve: 1 as never }), { code: 'BAD_ARGUMENTS' })
+})
+
+test('without preserve, update drops hidden data and warns once', async (t) => {
+  const warnings = warningsLike(t, /an update of/)
+  const { one, two } = await services(t, 'replicas')
+  const store = one.store('s', { validate: older })
+  const settings = await one.settings('s', { validate: older, initial: NEWER })
+  for (const n of [1, 1, -1, -1]) {
+    await settings.update((cart) => cart)
+    await two.store('s').set('k', { ...NEWER, n })
+    await store.update('k', (cart = EMPTY) => cart)
+    t.deepEqual(await two.store('s').get('k'), n < 0 ? EMPTY : older(NEWER))
+  }
+  await settings.set(NEWER)
+  await settings.update((cart) => cart)
+  t.is((await warnings()).length, 3)
+  t.regex(
+    (await warnings()).join(),
+    /stores.s drops stored fields.*stores.s drops a stored value.*settings.s drops/,
+  )
+})
+
+test('a refinement that throws gives BAD_DATA, unlike an asynchronous one', async (t) => {
+  const { one } = await services(t, 'replicas')
+  let cause = new Error('Invalid URL')
+  const fail = (): never => {
+    throw cause
+  }
+  const likeZod = { '~standard': { validate: async () => fail() }, safeParse: fail }
+  for (const validate of [{ '~standard': { validate: fail } }, likeZod])
+    t.like(await t.throwsAsync(one.store('s', { validate }).set('k', 1)), {
+      code: 'BAD_DATA',
+      cause,
+    })
+  cause = new Error('Encountered Promise during synchronous parse. Use .parseAsync() instead.')
+  await t.throwsAsync(one.store('s').set('k', 1), { message: /must be synchronous/ })
+})
