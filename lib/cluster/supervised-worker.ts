@@ -175,6 +175,7 @@ export class SupervisedWorker {
     worker.on('message', (message: unknown) => {
       const report = reportIn(message)
       if (report !== undefined) this.#onReport(report)
+      else passToWatcher(message)
     })
     worker.on('listening', () => {
       this.#isListening = true
@@ -295,6 +296,14 @@ export class SupervisedWorker {
   get #isLasting(): boolean {
     return performance.now() - this.#since >= LASTING_MS
   }
+}
+
+/** Under `node --watch`, each process names its files to its parent. The watcher must also learn those of the workers. */
+function passToWatcher(message: unknown): void {
+  if (process.env['WATCH_REPORT_DEPENDENCIES'] === undefined) return
+  if (!['watch:import', 'watch:require'].some((key) => key in Object(message))) return
+  // The empty callback swallows the error of a closed channel.
+  process.send?.(message, undefined, undefined, () => undefined)
 }
 
 /**

@@ -16,7 +16,7 @@ import { performance } from '../time/real-time.js'
 import { showLife } from '../directory/life-sign.js'
 import { PERMISSIONS_ADVICE } from '../storage/file-access.js'
 import { openingFailureOf } from './opening-failure.js'
-import { ownFile } from './own-file.js'
+import { ownFile, ownFileFlags } from './own-file.js'
 import {
   FLAG_GONE,
   FLAG_RELEASED,
@@ -71,13 +71,13 @@ export class ReplicaThread extends ViewChannel {
     this.#isInstance = options.ensemble.kind === 'instance'
     this.#hasViews = options.hosted === undefined
     this.gone = new Int32Array(new SharedArrayBuffer(FLAGS * Int32Array.BYTES_PER_ELEMENT))
-    const { NODE_OPTIONS: _, ...env } = process.env
+    // With the second variable, `node --watch` makes a thread post the names of its files.
+    const { NODE_OPTIONS: _, WATCH_REPORT_DEPENDENCIES: __, ...env } = process.env
     this.port = startWorker(ownFile('./replica-thread.bundle.cjs', import.meta.url), {
       name: 'vivarium replica',
       workerData: { options, flags: this.gone, taken: this.#taken },
-      // An empty list, so that flags of the application, such as a loader or a debugger, do not apply to this thread. A
-      // heap limit still applies.
-      execArgv: [],
+      // Flags of the application, such as a loader or a debugger, do not apply to this thread. A heap limit still applies.
+      execArgv: ownFileFlags(),
       env: { ...env, ...heapFlagsEnv() },
     })
     this.port.on('message', (message: FromThread) => this.#onMessage(message))
@@ -156,7 +156,8 @@ export class ReplicaThread extends ViewChannel {
     if (message.kind === 'warn') return this.#events.warn?.(message.text)
     if (message.kind === 'lookUp') return this.#lookUp(message.number)
     if (message.kind === 'left') return this.#onLeft?.()
-    this.#fail(message.code, message.reason)
+    // Node and its tools may post messages of their own.
+    if (message.kind === 'failed') this.#fail(message.code, message.reason)
   }
 
   #lookUp(number: number): void {
