@@ -12,6 +12,8 @@ export const EMPTY_BYTES: number = 8 * MIB
 const SEMI_SPACES = 3
 /** The young generation takes at most this share of `--max-heap-size`. */
 const YOUNG_SHARE_MAX = 0.25
+/** No version of V8 chooses a larger young generation by itself. */
+const YOUNG_MIB_MAX = 288
 const FLAGS_VARIABLE = 'VIVARIUM_NODE_FLAGS'
 
 /** The bytes of this thread's heap that the state and the watches can take. */
@@ -38,24 +40,34 @@ function nodeFlags(): string {
 
 /** The heap's limit includes the young generation. `resourceLimits` has its size only in a worker thread, and is wrong if a flag sets it. */
 function youngMib(limitMib: number): number {
-  const semiMib = flagMib('max-semi-space-size')
+  const semiMib = flagValue('max-semi-space-size')
   if (semiMib > 0) return SEMI_SPACES * nextPowerOfTwo(semiMib)
-  if (flagMib('max-heap-size') > 0)
-    return limitMib - (flagMib('max-old-space-size') || limitMib * (1 - YOUNG_SHARE_MAX))
+  if (flagValue('max-heap-size') > 0)
+    return limitMib - (flaggedOldMib() || limitMib * (1 - YOUNG_SHARE_MAX))
+  const restMib = limitMib - flaggedOldMib()
+  // A program can change `NODE_OPTIONS` for its children. Such a flag does not fit the limit of this heap.
+  if (restMib > 0 && restMib < limitMib && restMib <= YOUNG_MIB_MAX) return restMib
   return resourceLimits.maxYoungGenerationSizeMb ?? SEMI_SPACES * defaultSemiSpaceMib()
 }
 
+/** Returns 0 if no flag sets the size of the old generation. */
+function flaggedOldMib(): number {
+  const share = flagValue('max-old-space-size-percentage') / 100
+  return Math.floor((share * memoryBytes()) / MIB) || flagValue('max-old-space-size')
+}
+
 /** Returns 0 if the flag is not given. */
-function flagMib(name: string): number {
-  const pattern = new RegExp(`--${name}="?(\\d+)`, 'g')
+function flagValue(name: string): number {
+  const pattern = new RegExp(`--${name}[= ]"?(\\d*\\.?\\d+)`, 'g')
   return Number([...nodeFlags().replaceAll('_', '-').matchAll(pattern)].at(-1)?.[1] ?? 0)
 }
 
-/** An upper bound. From Node.js 24 on, a semi-space grows with the memory. */
+/** An upper bound. From Node.js 24 on, a semi-space grows with the memory. Node.js 26 halves it. */
 function defaultSemiSpaceMib(): number {
   const { node, bun } = process.versions
   if (Number.parseInt(node) < 24 || bun !== undefined) return 16
-  return Math.min(Math.max(nextPowerOfTwo(memoryBytes() / MIB / 64), 16), 64)
+  const semiMib = Math.min(nextPowerOfTwo(memoryBytes() / MIB / 64), 64)
+  return Math.max(Number.parseInt(node) < 26 ? semiMib : semiMib / 2, 16)
 }
 
 function nextPowerOfTwo(number: number): number {

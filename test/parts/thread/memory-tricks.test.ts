@@ -35,10 +35,20 @@ for (const [situation, how] of Object.entries({
   test(`the room for the state is four fifths of the old generation, ${situation}`, async (t) => {
     const roomMib =
       (await printedBy('memory/heap-room', 'console.log(lib.heapRoomBytes())', how)) / MIB
-    // A machine with little memory has a smaller young generation than the library assumes.
-    t.true(roomMib <= 0.8 * 256 && roomMib >= 0.6 * 256, `${roomMib} MiB`)
+    t.is(Math.round(roomMib), Math.round(0.8 * 256 - 8))
   })
 }
+
+test('a heap flag that a program sets for its children does not change its own room', async (t) => {
+  const program = `
+    const before = lib.heapRoomBytes()
+    const changes = [16, 100_000].map((mib) => {
+      process.env.NODE_OPTIONS = '--max-old-space-size=' + mib
+      return Math.abs(lib.heapRoomBytes() - before)
+    })
+    console.log(Math.max(...changes))`
+  t.is(await printedBy('memory/heap-room', program), 0)
+})
 
 test('with --max-heap-size, the room is most of that size', async (t) => {
   const flags = ['--max-heap-size=200']
