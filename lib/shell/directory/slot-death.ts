@@ -19,15 +19,20 @@ import { SharedDirectory } from './shared-directory.js'
 import { isHolderGone } from './slot-holder.js'
 import { lockPathOf } from './slots.js'
 
-/** True only if the process has certainly ended. Never rejects. */
+/**
+ * True only if the process has certainly ended. Never rejects.
+ *
+ * @param isLocal  True if the members are linked by Unix sockets. They are then on one machine, even if its name changes.
+ */
 export async function hasDied(
   dir: string,
   replica: number,
   incarnationKey: number,
+  isLocal: boolean = false,
 ): Promise<boolean> {
   try {
     const lockPath = lockPathOf(dir, replica)
-    if (!isHolderGone({ lockPath }, incarnationKey) || isLocked(lockPath)) return false
+    if (!isHolderGone({ lockPath }, incarnationKey, isLocal) || isLocked(lockPath)) return false
     const directory = new SharedDirectory(dir)
     return await isSilent(directory, replica).finally(() => directory.close())
   } catch {

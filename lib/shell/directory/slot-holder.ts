@@ -14,6 +14,9 @@ import type { Slot } from './slots.js'
 
 const log = createDebug('vivarium:slots')
 
+/** A Mac changes its host name with its network. */
+const FIRST_HOST = hostname()
+
 type HeldSlot = Pick<Slot, 'lockPath'>
 
 interface HolderFile {
@@ -74,7 +77,7 @@ export function holderOf(slot: HeldSlot): Holder {
   const file = read(pathOf(slot))
   if (file === undefined) return UNKNOWN
   const { pid, host, identity } = file
-  if (!isVisible(file)) {
+  if (!isVisible(file, slot)) {
     const name = `process ${pid} of another pid namespace (host name ${host})`
     return { ...UNKNOWN, name }
   }
@@ -85,13 +88,15 @@ export function holderOf(slot: HeldSlot): Holder {
 /**
  * True if the file names that incarnation, on this host and with this lock file, and the kernel knows no such pid. False
  * if both processes have /proc, which alone decides then.
+ *
+ * @param isLocal  True if that incarnation certainly ran on this host, under any host name.
  */
-export function isHolderGone(slot: HeldSlot, incarnationKey: number): boolean {
+export function isHolderGone(slot: HeldSlot, incarnationKey: number, isLocal: boolean): boolean {
   const file = read(pathOf(slot))
   if (file?.incarnationKey !== incarnationKey) return false
   if (file.identity !== undefined && ownProcess() !== undefined) return false
   if (file.lock === undefined || file.lock !== lockOf(slot)) return false
-  return file.host === hostname() && !exists(file.pid)
+  return (isLocal || [FIRST_HOST, hostname()].includes(file.host)) && !exists(file.pid)
 }
 
 function lockOf({ lockPath }: HeldSlot): string | undefined {
@@ -100,12 +105,15 @@ function lockOf({ lockPath }: HeldSlot): string | undefined {
 }
 
 /** True if the holder's pid means the same process here. */
-function isVisible({ host, identity }: HolderFile): boolean {
+function isVisible({ host, identity, lock }: HolderFile, slot: HeldSlot): boolean {
   const own = ownProcess()
   if (own !== undefined && identity !== undefined)
     return own.bootId === identity.bootId && own.pidNamespace === identity.pidNamespace
   // Other systems have no pid namespaces. On Linux, a process without /proc may be in any.
-  return process.platform !== 'linux' && host === hostname()
+  if (process.platform === 'linux') return false
+  return (
+    host === hostname() || (identity === undefined && lock !== undefined && lock === lockOf(slot))
+  )
 }
 
 function exists(pid: number): boolean {

@@ -89,7 +89,8 @@ export async function openSlot(
         releaseSlot(isExit)
       },
       publish: (zxid) => writer.write(zxid),
-      hasDied: (replica, key) => hasDied(dirname(slot.lockPath), replica, key),
+      hasDied: (replica, key) =>
+        hasDied(dirname(slot.lockPath), replica, key, slot.listen.startsWith('unix:')),
       memory: new MemoryLimit(options),
       opened,
       transport: ({ identity: member, accept }) => {

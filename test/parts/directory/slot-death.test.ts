@@ -70,6 +70,11 @@ test('a copy of the directory, another host and a deleted lock file prove nothin
   t.false(await hasDied(dir, 2, KEY))
 })
 
+test('among members with Unix sockets, a change of the host name does not hide a death', async (t) => {
+  t.true(await hasDied(leftBehind(t, { host: 'former-name' }), 2, KEY, true))
+  t.false(await hasDied(leftBehind(t, { host: 'former-name', pid: process.pid }), 2, KEY, true))
+})
+
 const onLinux = process.platform === 'linux' ? test : test.skip
 
 onLinux('a process of another pid namespace may outlive the thread of its replica', async (t) => {
