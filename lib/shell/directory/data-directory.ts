@@ -1,9 +1,10 @@
 /** Creates the directory of `join` if it is missing, and checks which other users may write to it. */
-import { mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, realpathSync, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { accessErrorOf } from '../storage/file-access.js'
+import { keepOutOfGit } from './gitignore.js'
 
 const PRIVATE = 0o700
 /** The usual mode of a new directory. The system removes the bits of the process's umask. */
@@ -19,7 +20,9 @@ const STICKY = 0o1000
  */
 export function makeDirectory(dir: string): string {
   try {
+    const isNew = !existsSync(resolve(dir))
     makeWithParents(resolve(dir), PRIVATE)
+    if (isNew) keepOutOfGit(dir)
     const real = realpathSync(dir)
     if (statSync(real).isDirectory()) return real
     throw new Error(`ENOTDIR: ${real} is not a directory`)

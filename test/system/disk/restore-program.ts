@@ -1,6 +1,6 @@
 /**
  * Restores a backup into small file systems. `node restore-program.js <backup> <mount point> <KiB> …` prints for each size
- * the error's code and the files that are left but for locks, as one line of JSON. It needs a mount namespace of its own.
+ * the error's code and the files that are left but for locks and `.gitignore`, as one line of JSON. It needs a mount namespace of its own.
  */
 import { execFileSync } from 'node:child_process'
 import { existsSync, readdirSync } from 'node:fs'
@@ -28,7 +28,7 @@ async function restoreInto(file: string, dir: string, kib: number): Promise<Rest
     code = String((error as { code?: unknown }).code)
   }
   const names = existsSync(dir) ? readdirSync(dir) : []
-  return { kib, code, znodes, left: names.filter((name) => !name.endsWith('.lock')) }
+  return { kib, code, znodes, left: names.filter((name) => !/\.(lock|gitignore)$/.test(name)) }
 }
 
 const [file = '', mount = '', ...sizes] = process.argv.slice(2)

@@ -1,0 +1,28 @@
+/** The `.gitignore` of a new directory. It names only this library's files, because a user may put other files there. */
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+
+/** Git ignores sockets by itself. */
+const NAMES = [
+  '.gitignore',
+  'ensemble.json',
+  'restored.json',
+  'vivarium-instance.json',
+  'before-recovery-??????/',
+  'recovering-??????/',
+  ...['db.witness', 'db.damaged*', 'zxid', 'wanted', 'lent', 'stays'].map((end) => `[0-9]*.${end}`),
+]
+/** Other programs use these endings too, so the rest of the name must be the id of a slot. */
+const ENDINGS = ['db', 'db-wal', 'db-shm', 'lock', 'pid']
+/** Git has no pattern for a number of any length. */
+const IDS = Array.from({ length: 10 }, (_, index) => '[0-9]'.repeat(index + 1))
+
+export function keepOutOfGit(dir: string): void {
+  const names = [...NAMES, ...IDS.flatMap((id) => ENDINGS.map((ending) => `${id}.${ending}`))]
+  const text = `# Keeps the files of Vivarium out of git.\n${names.map((name) => `/${name}\n`).join('')}`
+  try {
+    writeFileSync(join(dir, '.gitignore'), text, { flag: 'wx', mode: 0o600 })
+  } catch {
+    // Another process has written it, or the disk is full. A replica works without it.
+  }
+}
