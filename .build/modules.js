@@ -31,6 +31,17 @@ const WHOLE = [
 /** Short jobs load only this entry. So it is one file, with its own copy of the few modules that it shares with a replica. */
 const CLIENT = 'client/index.js'
 
+/**
+ * Stands for the package `debug`, which throws while it loads in an ES module that esbuild has bundled. That error would
+ * come before the advice of lib/shell/thread/own-file.ts.
+ */
+const DEBUG = `try {
+  module.exports = require('debug')
+} catch {
+  module.exports = () => () => {}
+}
+`
+
 export async function writeModules() {
   rmSync(to, { recursive: true, force: true })
   const graph = await importsOf([...publicEntries, 'cli/index.js'])
@@ -75,6 +86,7 @@ export async function writeModules() {
   // `links` takes each importer for a file of the top folder. Only the preload of workers is not.
   const preload = join(to, files.get('cluster/worker.js'))
   writeFileSync(preload, readFileSync(preload, 'utf8').replaceAll(' from "./', ' from "../'))
+  writeFileSync(join(to, 'debug.cjs'), DEBUG)
   copyTypes(to)
   for (const entry of publicEntries.filter((path) => path !== 'index.js')) {
     writeFileSync(
@@ -102,6 +114,7 @@ function links(files, written) {
   return {
     name: 'links',
     setup({ onResolve, onLoad }) {
+      onResolve({ filter: /^debug$/ }, () => ({ path: './debug.cjs', external: true }))
       onResolve({ filter: /^[./]/ }, ({ path, kind, resolveDir, namespace, importer }) => {
         if (namespace === 'written') return { path, external: true }
         const module = slashed(relative(from, resolve(resolveDir, path)))

@@ -246,4 +246,16 @@ for (const format of ['esm', 'cjs'] as const) {
     await build({ entryPoints, outfile, format, bundle: true, platform: 'node', logLevel: 'error' })
     t.regex(await said(outfile), /^INSTALLATION .*--external:vivarium/)
   })
+
+  test(`in a bundle (${format}), open gives that advice too, also beside other entry points`, async (t) => {
+    const outfile = join(temporaryDirectory(t), `main.${format === 'esm' ? 'mjs' : 'cjs'}`)
+    const contents = `
+      import { open } from 'vivarium'
+      export { admin } from 'vivarium/admin'
+      export { serve } from 'vivarium/gateway'
+      open(process.argv[2]).catch((error) => console.log(error.code, error.message))`
+    const stdin = { contents, resolveDir: project }
+    await build({ stdin, outfile, format, bundle: true, platform: 'node', logLevel: 'error' })
+    t.regex(await said(outfile), /^INSTALLATION .*--external:vivarium/)
+  })
 }
