@@ -12,6 +12,7 @@ import { lendAddon, lendPrebuilt } from './addon.js'
 import { base, project, row, said } from './commands.js'
 import { checkFrameworks } from './frameworks.js'
 import { checkKeyv } from './keyv-suite.js'
+import { checkManagers } from './managers.js'
 import { COMPILER_OPTIONS, TYPED } from './programs.js'
 import { MORE_SETTINGS, NEW_SETTINGS, OLD_SETTINGS, SETTINGS } from './programs.js'
 import { checkRuntimes } from './runtimes.js'
@@ -37,23 +38,7 @@ const repository = join(base, 'repository')
 await said(base, 'git', 'clone', '--quiet', rootPath(), repository)
 const fromGit = `git+${pathToFileURL(repository).href}`
 
-async function checkManagers(): Promise<void> {
-  const INSTALLERS: readonly (readonly [name: string, ...command: string[]])[] = [
-    ['npm', 'npm', 'install', '--ignore-scripts'],
-    ['pnpm', 'npx', '--yes', 'pnpm@10', 'add', '--ignore-scripts'],
-    ['Yarn 1', 'npx', '--yes', 'yarn@1', 'add', '--ignore-scripts'],
-    ['Yarn 4', 'npx', '--yes', '--package=@yarnpkg/cli-dist@4', 'yarn', 'add'],
-  ]
-  for (const [name, command = '', ...args] of INSTALLERS) {
-    const dir = project(`tarball-${name.replace(' ', '-')}`)
-    if (name === 'Yarn 4') writeFileSync(join(dir, 'yarn.lock'), '')
-    const install = async (): Promise<string> => {
-      await said(dir, command, ...args, name === 'Yarn 4' ? `vivarium@file:${tarball}` : tarball)
-      return loaded(dir)
-    }
-    await row(`${name}: from the tarball`, install, BOTH_JOINED)
-  }
-
+async function checkGit(): Promise<void> {
   // Scripts run here, as they build the library.
   await lendPrebuilt()
   const git = project('git-npm')
@@ -132,7 +117,8 @@ const { values, positionals } = parseArgs({
 })
 const nodes = [process.execPath, ...positionals]
 const PARTS = {
-  managers: checkManagers,
+  managers: () => checkManagers(nodes, tarball),
+  git: checkGit,
   runtimes: () => checkRuntimes(nodes, tarball, fromGit),
   tools: checkTools,
   keyv: () => checkKeyv(nodes.at(-1) ?? process.execPath, tarball),

@@ -1,7 +1,7 @@
 /** The README's programs on each Node, on Bun and on Deno, after an installation without a compiler. */
 import {
   existsSync,
-  mkdirSync,
+  mkdtempSync,
   readFileSync,
   readdirSync,
   symlinkSync,
@@ -12,13 +12,14 @@ import { rootPath } from '../../support.js'
 import { NEEDS_ADDON, lendAddon } from './addon.js'
 import { Command, base, project, row, said } from './commands.js'
 import type { Place } from './commands.js'
+import { MODULE_PARTS } from './programs.js'
 
 /** The start of a command line that runs a program. */
-type Runtime = readonly [string, ...string[]]
+export type Runtime = readonly [string, ...string[]]
 
-/** In order: a job, a lock, live configuration, znodes. */
+/** In order: a job, and znodes with a recipe. */
 const PROGRAMS = [...readFileSync(rootPath('README.md'), 'utf8').matchAll(/```ts\n([^]*?)```/g)]
-const ALL_RUN = /^fencing token \d+ every [\d.]+ ms \/member-\d+ taken over/
+const ALL_RUN = /^\/member-\d+ [^]*fencing token \d+ taken over/
 
 export async function checkRuntimes(
   nodes: readonly string[],
@@ -32,7 +33,7 @@ export async function checkRuntimes(
     ).split(' ')
     // An older Node needs the install script, which the rows of the package managers cover.
     if (Number(napi) < 10) continue
-    const env = { PATH: pathWithoutCompiler(node, `bin-${version}`) }
+    const env = withoutCompiler(node, true)
     const ways = [
       ['the tarball, without scripts', '--ignore-scripts', tarball],
       ['git, with scripts', fromGit],
@@ -69,6 +70,13 @@ async function checkMixed(dir: string, node: string): Promise<void> {
     const name = `${basename(other[0])} ${version}, in one directory with the last Node`
     await row(name, () => runPrograms(dir, other, [node]), ALL_RUN)
   }
+  const [bun] = others[0]!
+  writeFileSync(join(dir, 'parts.mjs'), MODULE_PARTS)
+  await row(
+    'bun: the console and workers',
+    () => said(dir, bun, 'parts.mjs', 'parts'),
+    /^200 true true$/,
+  )
 }
 
 /** The package of a runtime has a package for each system, and installs those that fit. */
@@ -77,45 +85,56 @@ function binaryIn(scope: string, file: string): string {
   return join(scope, name, file)
 }
 
-/** Runs the short programs with `first`. Then both runtimes start the job, and each takes it over from the other. */
-async function runPrograms(cwd: string, first: Runtime, second: Runtime): Promise<string> {
+export function writePrograms(dir: string): void {
   for (const [index, [, code = '']] of PROGRAMS.entries())
-    writeFileSync(join(cwd, `${index}.mjs`), code)
+    writeFileSync(join(dir, `${index}.mjs`), code)
+}
+
+/** Runs the short program with `first`. Then both runtimes start the job, and each takes it over from the other. */
+async function runPrograms(cwd: string, first: Runtime, second: Runtime): Promise<string> {
+  writePrograms(cwd)
   const place: Place = { cwd, env: { DENO_DIR: join(base, 'deno') } }
-  const answers: string[] = []
-  for (const [index, pattern] of [/fencing token \d+/, /every .* ms/, /\/member-\d+/].entries()) {
-    const output = await said(place, ...first, `${index + 1}.mjs`)
-    answers.push(pattern.exec(output)?.[0] ?? output)
-  }
+  return `${await said(place, ...first, '1.mjs')} ${await takeOver(place, [first, second, first])}`
+}
+
+/** Starts the README's first program with each runtime in turn, and then kills the process before it. */
+export async function takeOver(place: Place, runtimes: readonly Runtime[]): Promise<string> {
   const started: Command[] = []
   try {
-    for (const runtime of [first, second, first]) {
+    for (const runtime of runtimes) {
       const owner = started.at(-1)
       const next = new Command(place, ...runtime, '0.mjs')
       started.push(next)
       if (owner !== undefined) {
         // The owner prints a line each second.
-        const length = owner.stdout.length * 3
-        await owner.until('the job goes on', () => owner.stdout.length >= length)
-        if (next.stdout !== '') return 'two processes ran the job'
+        const runs = runsOf(owner) + 3
+        await owner.until('the job goes on', () => runsOf(owner) >= runs)
+        if (runsOf(next) > 0) return 'two processes ran the job'
         await owner.stop('SIGKILL')
       }
-      await next.until('the job runs', () => next.stdout.includes('runs the job'))
+      await next.until('the job runs', () => runsOf(next) > 0)
     }
   } finally {
     await Promise.all(started.map((each) => each.stop('SIGKILL')))
   }
-  return `${answers.join(' ')} taken over`
+  return 'taken over'
 }
 
-/** Returns a folder with links to this Node, its npm, git and what git needs. */
-function pathWithoutCompiler(node: string, name: string): string {
-  const folder = join(base, name)
-  mkdirSync(folder)
+function runsOf({ stdout }: Command): number {
+  return stdout.split('runs the job').length - 1
+}
+
+/**
+ * Returns variables with which only this Node, its npm, git and what scripts need are found.
+ *
+ * @param isOffline  True if install scripts must not look for a prebuilt binary.
+ */
+export function withoutCompiler(node: string, isOffline: boolean): NodeJS.ProcessEnv {
+  const folder = mkdtempSync(join(base, 'bin-'))
   const searched = [dirname(node), ...(process.env['PATH'] ?? '').split(delimiter)]
-  for (const program of ['node', 'npm', 'git', 'sh', 'sed', 'basename', 'uname']) {
+  for (const program of ['node', 'npm', 'git', 'sh', 'sed', 'basename', 'dirname', 'uname']) {
     const found = searched.map((dir) => join(dir, program)).find((path) => existsSync(path))
     if (found !== undefined) symlinkSync(found, join(folder, program))
   }
-  return folder
+  return { PATH: folder, npm_config_build_from_source: String(isOffline) }
 }
