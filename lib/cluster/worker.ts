@@ -5,7 +5,8 @@
  * Threads and child processes of a worker inherit its flags, and load this file too. There it does nothing.
  */
 import cluster from 'node:cluster'
-import { subscribe } from 'node:diagnostics_channel'
+import { channel } from 'node:diagnostics_channel'
+import type { Channel } from 'node:diagnostics_channel'
 import type { ReplicaMessage } from '../app/join/join.js'
 import { setInterval } from '../shell/time/real-time.js'
 import { WorkerReporter } from './worker-reporter.js'
@@ -14,14 +15,21 @@ import type { ClientMessage } from './worker-reporter.js'
 /** How often the worker polls its replica's status to report it to the primary. Some changes cause no event. */
 const REPORT_MS = 200
 
+/** The export keeps these channels alive. Bun 1.3 would otherwise collect them with their listeners. */
+export const channels: Readonly<Record<'replica' | 'client' | 'ready', Channel>> = {
+  replica: channel('vivarium:replica'),
+  client: channel('vivarium:client'),
+  ready: channel('vivarium:ready'),
+}
+
 if (cluster.worker !== undefined) {
   // A primary process of 0.2.0 may outlive an upgrade of the package. It imports this file with the time in the URL.
   const inUrl = new URL(import.meta.url).searchParams.get('drainMs')
   const drainMs = Number(inUrl ?? process.env['VIVARIUM_DRAIN_MS'])
   const reporter = new WorkerReporter(cluster.worker, drainMs)
-  subscribe('vivarium:replica', (message) => reporter.joined(message as ReplicaMessage))
-  subscribe('vivarium:client', (message) => reporter.connected(message as ClientMessage))
-  subscribe('vivarium:ready', () => reporter.serves())
+  channels.replica.subscribe((message) => reporter.joined(message as ReplicaMessage))
+  channels.client.subscribe((message) => reporter.connected(message as ClientMessage))
+  channels.ready.subscribe(() => reporter.serves())
   setInterval(() => reporter.report(), REPORT_MS).unref()
   process.on('SIGTERM', reporter.onTerminate)
   // Workers ignore SIGINT. Ctrl-C in a terminal also signals the primary process, which can then stop the workers in
