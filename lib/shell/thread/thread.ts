@@ -157,7 +157,7 @@ export class ReplicaThread extends ViewChannel {
     if (message.kind === 'lookUp') return this.#lookUp(message.number)
     if (message.kind === 'left') return this.#onLeft?.()
     // Node and its tools may post messages of their own.
-    if (message.kind === 'failed') this.#fail(message.code, message.reason)
+    if (message.code !== undefined) this.#fail(message.code, message.reason)
   }
 
   #lookUp(number: number): void {
