@@ -22,10 +22,11 @@ function managersIn(tools: string, needsScript: boolean): Manager[] {
   const plain = { node: ['node'], vivarium: ['node_modules/.bin/vivarium'] } as const
   const yarn = tool('@yarnpkg/cli-dist/bin/yarn.js')
   const builds = `--allow-build=${needsScript ? '' : '!'}better-sqlite3,!msgpackr-extract`
+  const scripts = needsScript ? [] : ['--ignore-scripts']
   return [
     { name: 'npm', add: ['npm', 'install'], ...plain },
     { name: 'pnpm', add: [...tool('pnpm/bin/pnpm.mjs'), 'add', builds], ...plain },
-    { name: 'Yarn 1', add: [...tool('yarn/bin/yarn.js'), 'add'], ...plain },
+    { name: 'Yarn 1', add: [...tool('yarn/bin/yarn.js'), 'add', ...scripts], ...plain },
     {
       name: 'Yarn 4',
       add: [...yarn, 'add'],
