@@ -1,4 +1,4 @@
-/** Today's recipes share their znodes with those of the last release, and work at the gateways of every release. */
+/** Today's recipes share their znodes with those of earlier releases, and work at the gateways of every release. */
 import type { ExecutionContext } from 'ava'
 import type * as Gateway from '../../../lib/gateway/index.js'
 import { connect } from '../../../lib/client/index.js'
@@ -8,7 +8,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
 import { HANG_MS } from './member.js'
-import { LAST, RELEASED, SECOND, THIRD, test } from './test.js'
+import { LAST, RELEASED, SECOND, THIRD, UP_TO_THIRD, test } from './test.js'
 
 async function start(
   t: ExecutionContext,
@@ -24,10 +24,14 @@ async function start(
   return zk
 }
 
-for (const leader of [LAST, TODAY]) {
-  test(`both builds count together while ${leader.name} leads`, async (t) => {
+for (const builds of [
+  [THIRD, TODAY],
+  [TODAY, THIRD],
+  [LAST, TODAY],
+  [TODAY, LAST],
+] as const) {
+  test(`${builds[1].name} counts together with its leader ${builds[0].name}`, async (t) => {
     const base = temporaryDirectory(t)
-    const builds = [leader, leader === LAST ? TODAY : LAST]
     const users = []
     for (const [index, build] of builds.entries()) {
       const kinds = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -72,7 +76,7 @@ for (const build of RELEASED) {
   })
 }
 
-for (const build of RELEASED) {
+for (const build of UP_TO_THIRD) {
   test(`${build.name} serves ids and keys as a leader, and its consumers pass over such items`, async (t) => {
     const base = temporaryDirectory(t)
     const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
@@ -128,6 +132,13 @@ test('0.2.0 lists and deletes a dead letter with an id and a key, but cannot put
   t.deepEqual(await queue.counts(), { waiting: 0, running: 0, delayed: 0, dead: 1 })
   await letter!.delete()
   t.deepEqual(await queue.deadLetters(), [])
+})
+
+test('the last release puts a dead letter back with its id, and takes it', async (t) => {
+  const [old, queue] = await withDeadLetter(t, LAST)
+  await (await old.deadLetters())[0]!.retry()
+  t.is(await queue.put('again', { id: 'a' }), undefined)
+  t.is(String(await old.take()), 'tagged')
 })
 
 test('0.1.0 puts a dead letter back without its id and its key', async (t) => {

@@ -1,4 +1,4 @@
-/** A sync stays right beside released builds, which answer it by a txn and publish no zxid. */
+/** A sync stays right beside released builds. Those before 0.3.0 answer it by a txn and publish no zxid. */
 import type * as Library from '../../../lib/index.js'
 import { ZxidReader } from '../../../lib/shell/directory/published-zxid.js'
 import { canPublish } from '../../parts/directory/publishing.js'
@@ -6,7 +6,7 @@ import { eventually, temporaryDirectory } from '../../support.js'
 import { Remote } from '../remote.js'
 import { TODAY } from './builds.js'
 import type { Build } from './builds.js'
-import { LAST, RELEASED, test } from './test.js'
+import { LAST, THIRD, UP_TO_THIRD, test } from './test.js'
 
 async function start(build: Build, dir: string): Promise<Library.Session> {
   const { join } = (await import(`${build.library}index.js`)) as typeof Library
@@ -14,14 +14,18 @@ async function start(build: Build, dir: string): Promise<Library.Session> {
 }
 
 for (const [leading, other] of [
+  [THIRD, TODAY],
+  [TODAY, THIRD],
   [LAST, TODAY],
   [TODAY, LAST],
 ] as const) {
-  test(`a sync of ${other.name} is fresh, and a txn, while ${leading.name} leads`, async (t) => {
+  const release = leading === TODAY ? other : leading
+  const isTxn = release === THIRD
+  test(`a sync of ${other.name} is fresh${isTxn ? ', and a txn,' : ''} while ${leading.name} leads`, async (t) => {
     const dir = temporaryDirectory(t)
     // One process cannot hold two versions.
     const first = leading === TODAY ? await Remote.join(t, { dir }) : undefined
-    await using released = await start(LAST, dir)
+    await using released = await start(release, dir)
     const today = first ?? (await Remote.join(t, { dir }))
     const ofToday = {
       create: (path: string) => today.call('create', path, ''),
@@ -38,12 +42,12 @@ for (const [leading, other] of [
       await leader.create(`/${n}`)
       const written = (await leader.status()).lastZxid
       await reader.sync()
-      t.true((await reader.status()).lastZxid > written)
+      t.true((await reader.status()).lastZxid >= written + (isTxn ? 1 : 0))
     }
   })
 }
 
-for (const build of canPublish ? RELEASED : []) {
+for (const build of canPublish ? UP_TO_THIRD : []) {
   test(`the zxid of a killed voter no longer counts when ${build.name} has its slot`, async (t) => {
     const dir = temporaryDirectory(t)
     const voter = await Remote.join(t, { dir })
