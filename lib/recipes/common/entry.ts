@@ -23,6 +23,7 @@ import { isLostWithSession, isWithoutReceipt } from './session-life.js'
 import { LAST_NUMBER, parseContender, usedUp } from './contenders.js'
 import type { Contender } from './contenders.js'
 import { SharedWrites } from './shared-writes.js'
+import { withReserve } from './reserve.js'
 
 const FLAGS = { ephemeral: true, sequential: true } as const
 const FLAGS_WITH_STAT = { ...FLAGS, stat: true } as const
@@ -145,7 +146,7 @@ export async function initQueueData(
   try {
     const stat = known ?? session.local.existsSync(path)
     if (stat === null || stat.dataLength > 0) return
-    await replaceData(session, path, data, stat)
+    await withReserve(path, (ops) => replaceData(session, path, data, stat, undefined, ops))
   } catch {
     // Another process was faster, or an ACL forbids the write, or the session is ending. The error is ignored, because
     // `ContendOptions.check` (line.ts) validates the znode's data later.

@@ -14,7 +14,7 @@ import { isLostWithSession } from './session-life.js'
  *
  * - `scaffold`: the leader deletes it when it is empty, unless the application uses it too (app/session/namespace.ts). That
  *   suits paths with a key, such as `/orders/<id>/payment`. A child of the tree's root and the root of a namespace stay,
- *   because applications list them and create their own znodes in them.
+ *   because applications list them and create their own znodes in them. In a full state they are scaffolds too.
  * - `container`: the leader deletes it after its last child. Its ancestors are scaffolds.
  * - `lasting`: it stays, like its ancestors.
  */
@@ -168,7 +168,7 @@ async function fetchMissing(session: Coordinator, path: string): Promise<string[
 function create(
   session: Coordinator,
   path: string,
-  { lifetime, data }: ParentOptions,
+  { lifetime = 'scaffold', data }: ParentOptions,
 ): Promise<unknown> {
   return creating.ensure(session, path, (forget) => {
     const stays =
@@ -182,6 +182,11 @@ function create(
         codeOf(error) === 'NODE_EXISTS' || (codeOf(error) === 'NO_NODE' && path !== '/')
       if (!isRace && !isLostWithSession(session, error)) throw error
     }
-    return handled(session.patient.create(path, data, options).then(forget, onError))
+    // A full state still has room for scaffolds.
+    const orScaffold = (error: unknown): unknown =>
+      codeOf(error) === 'QUOTA_EXCEEDED' && stays && lifetime === 'scaffold'
+        ? session.patient.create(path, data, { ttl: SCAFFOLD }).then(forget, onError)
+        : onError(error)
+    return handled(session.patient.create(path, data, options).then(forget, orScaffold))
   })
 }

@@ -1,5 +1,6 @@
 /** Steps that several recipes use for their requests. */
 import { checkUnchanged, op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
 import { codeOf, isError } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
@@ -45,6 +46,7 @@ export function abortable<T>(
 /**
  * Replaces the data of a znode, unless it was written or deleted since it had the stat `read`.
  *
+ * @param others Further operations of the same multi.
  * @returns The new stat; `undefined` if another write came first.
  * @throws ZooKeeperError `OUTCOME_UNKNOWN` if a server that compares only versions has written to a later znode.
  */
@@ -54,8 +56,9 @@ export async function replaceData(
   data: Data,
   read: Stat,
   signal?: AbortSignal,
+  others: readonly Op[] = [],
 ): Promise<Stat | undefined> {
-  const ops = [checkUnchanged(path, read), op.setData(path, data)]
+  const ops = [checkUnchanged(path, read), op.setData(path, data), ...others]
   const results = await session.patient.multi(ops, { signal }).catch((error: unknown) => {
     if (codeOf(error) !== 'BAD_VERSION' && codeOf(error) !== 'NO_NODE') throw error
     return []

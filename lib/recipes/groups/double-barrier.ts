@@ -28,6 +28,7 @@ import { awaitAbsence, waitFor } from '../common/wait-for.js'
 import { EXTENT, WaitingMembers, READY, roundOf } from './waiting-members.js'
 import type { Round } from './waiting-members.js'
 import { LABEL } from '../common/znode-names.js'
+import { withReserve } from '../common/reserve.js'
 
 /** This many members fit into the multi that begins a round. */
 const SIZE_MAX = 500
@@ -211,8 +212,11 @@ export class DoubleBarrier {
     const data = JSON.stringify(members)
     const begin =
       version === undefined ? op.create(this.#ready, data) : op.setData(this.#ready, data, version)
+    const ops = [...members.map((name) => op.check(this.#at(name))), begin]
     try {
-      await this.#session.patient.multi([...members.map((name) => op.check(this.#at(name))), begin])
+      await withReserve(this.path, (reserving) =>
+        this.#session.patient.multi([...ops, ...reserving]),
+      )
     } catch (error) {
       if (isLostWithSession(this.#session, error)) return
       const code = codeOf(error)

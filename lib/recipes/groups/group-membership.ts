@@ -16,6 +16,7 @@ import { checkPlace, quiet } from '../common/endings.js'
 import { mirrored } from '../common/reads.js'
 import { inSessions } from '../common/session-life.js'
 import { withParent } from '../common/parents.js'
+import type { Lifetime } from '../common/parents.js'
 import { abortable, toJson } from '../common/requests.js'
 import { awaitAbsence } from '../common/wait-for.js'
 import { Cache } from '../state/cache.js'
@@ -257,14 +258,16 @@ export class GroupMembership<S extends AnySession<S> = DefaultSession> {
     const options = { ephemeral: true, sequential: name === undefined, stat: true } as const
     const create = (): Promise<Created<Coordinator['id']>> =>
       session.patient.create(path, data, options)
-    const lifetime = this.#isTemporary ? 'scaffold' : 'lasting'
+    let lifetime: Lifetime = this.#isTemporary ? 'scaffold' : 'lasting'
     for (;;) {
       try {
         const made = await withParent(session, this.path, create, { lifetime })
         return { path: made.path, czxid: made.stat.czxid }
       } catch (error) {
-        if (codeOf(error) !== 'NODE_EXISTS' || name !== undefined) throw error
-        await this.#skipNumber(session)
+        // A full state still has room for scaffolds.
+        if (codeOf(error) === 'QUOTA_EXCEEDED' && lifetime === 'lasting') lifetime = 'scaffold'
+        else if (codeOf(error) !== 'NODE_EXISTS' || name !== undefined) throw error
+        else await this.#skipNumber(session)
       }
     }
   }

@@ -14,6 +14,7 @@ import { itemCreation, multiInFolders, pathIn, tagDeletions } from './queue-fold
 import type { Claim } from './queue-index.js'
 import type { Mark } from './queue-mark.js'
 import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
+import { withReserve } from '../common/reserve.js'
 import { describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
 
@@ -215,9 +216,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
           op.delete(item.path),
           op.delete(lock),
           ...unmarking,
-          ...others,
         ]
-        const answer = multiInFolders(session, ops, item.isTemporary)
+        const answer = withReserve(claim.queue, (reserving) =>
+          multiInFolders(session, [...ops, ...reserving, ...others], item.isTemporary),
+        )
         this.#ownership.surrender()
         return answer
       })

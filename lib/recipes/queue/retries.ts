@@ -23,6 +23,7 @@ import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
 import { countSurvivors, fetchWasAlone, wasAlone } from './queue-mark.js'
 import type { Stat } from '../common/persistent-watch.js'
+import { withReserve } from '../common/reserve.js'
 
 const DELAY_MS = 1000
 const DELAY_MS_MAX = 3_600_000
@@ -133,7 +134,10 @@ export class Retries {
     if (step === 'run' || (step === 'runAlone' && isAlone)) {
       if (mark.isSet) return true
       const ops = [checkSameZnode(place.lock, place.token), mark.set(isAlone)]
-      await this.#orRequeue(item, multiInFolders(this.#session, ops, claim.item.isTemporary))
+      const marking = withReserve(claim.queue, (reserving) =>
+        multiInFolders(this.#session, [...ops, ...reserving], claim.item.isTemporary),
+      )
+      await this.#orRequeue(item, marking)
       return true
     }
     mark.remove()

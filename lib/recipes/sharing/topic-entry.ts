@@ -3,13 +3,14 @@
  * with the oldest entry deletes the kept writes after a while.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Stat } from '../common/persistent-watch.js'
 import { childrenOf } from '../common/reads.js'
 import { maskError, readAcl } from './inherited-acl.js'
 import { multisOf } from '../common/multis.js'
+import { withReserve } from '../common/reserve.js'
 import { createMessages } from './topic-subscribers.js'
 import { keptNumber, subscribersPath } from './topic-messages.js'
 
@@ -42,7 +43,8 @@ export class TopicEntry {
     const session = this.#session
     const folder = subscribersPath(this.#path)
     const found = await readAcl(session, this.#path)
-    if (found === undefined) return createMessages(session, this.#path)
+    if (found === undefined)
+      return withReserve(parentOf(this.#path), (ops) => createMessages(session, this.#path, ops))
     await this.#delete()
     // A name without a sequence number is also known after a lost answer.
     this.#own = joinPath(folder, session.uniqueId().join('-'))

@@ -2,6 +2,8 @@
 import { codeOf } from '../../core/base/kind.js'
 import type { Acl } from '../../core/protocol/acl.js'
 import { parentOf } from '../../core/protocol/path.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { createParent } from '../common/parents.js'
 import { PerPath, Users } from '../common/per-path.js'
@@ -107,7 +109,11 @@ export class TopicSubscribers {
 }
 
 /** Lets a client create the znode of the messages, with the ACL of the topic's path. It can be gone again afterwards. */
-export async function createMessages(session: Coordinator, path: string): Promise<void> {
+export async function createMessages(
+  session: Coordinator,
+  path: string,
+  reserving: readonly Op[] = [],
+): Promise<void> {
   const parent = parentOf(path)
   const found = await readAcl(session, parent)
   if (found === undefined)
@@ -116,8 +122,9 @@ export async function createMessages(session: Coordinator, path: string): Promis
   const { acl } = found
   const error = maskError(parent, acl)
   if (error !== undefined) throw error
+  const ops = [op.create(path, '', { ...retention, acl }), ...reserving]
   // Another process may create the znode first, or delete its parent.
-  await session.patient.create(path, '', { ...retention, acl }).catch((refusal: unknown) => {
+  await session.patient.multi(ops).catch((refusal: unknown) => {
     if (codeOf(refusal) !== 'NODE_EXISTS' && codeOf(refusal) !== 'NO_NODE') unlessLost(refusal)
   })
 }

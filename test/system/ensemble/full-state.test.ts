@@ -1,0 +1,114 @@
+// Locks, elections, jobs, consumers and deletions work in a full state, also at the first use of a name or a path.
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import { connect } from '../../../lib/client/index.js'
+import { serve } from '../../../lib/gateway/index.js'
+import { join, open } from '../../../lib/index.js'
+import type { Running, Shared } from '../../../lib/index.js'
+import * as recipes from '../../../lib/recipes/index.js'
+import { eventually, temporaryDirectory } from '../../support.js'
+
+const LIMIT_BYTES = 65_536
+const LONG_ERROR = new Error('long '.repeat(400))
+const nothing = (): void => undefined
+
+function runOnce(start: (job: () => void) => Running): Promise<void> {
+  return new Promise((resolve) => {
+    const running = start(() => resolve(running.stop()))
+  })
+}
+
+/** No two of these have the same child of the root, except for queues that have items. */
+const USES: Record<string, (shared: Shared) => Promise<unknown>> = {
+  lock: (shared) => Promise.all(['a', 'a', 'b', 'c'].map((name) => shared.lock(name, nothing))),
+  singleton: (shared) => runOnce((job) => shared.singleton('a', job)),
+  shards: (shared) => runOnce((job) => shared.shards('a', 2, job)),
+  schedule: (shared) => runOnce((job) => shared.schedule('a', '* * * * * *', job)),
+  settings: (shared) => shared.settings('a', { initial: 1 }),
+  subscribe: (shared) => shared.topic('a').subscribe(nothing).ready(),
+  work: (shared) => runOnce((job) => shared.queue('work').work(job)),
+  delayed: (shared) => runOnce((job) => shared.queue('delayed').work(job)),
+  cancel: (shared) => Promise.all(['cancel', 'new'].map((name) => shared.queue(name).cancel('id'))),
+  failing: async (shared) => {
+    const queue = shared.queue('failing')
+    await using _ = queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1 })
+    await eventually('it is buried', async () => (await queue.counts()).dead === 1)
+    await (await queue.deadLetters())[0]!.delete()
+  },
+  Lock: ({ zk }) => new recipes.Lock(zk, '/lock/a/b').with(nothing),
+  namespace: ({ zk }) => new recipes.Lock(zk.namespace('/app'), '/a/b').with(nothing),
+  SimpleLock: ({ zk }) => new recipes.SimpleLock(zk, '/simple/a').with(nothing),
+  ReadWriteLock: ({ zk }) => new recipes.ReadWriteLock(zk, '/rw/a').read.with(nothing),
+  Locks: ({ zk }) => new recipes.Locks(zk, '/web').request('a', nothing),
+  Semaphore: ({ zk }) => new recipes.Semaphore(zk, '/semaphore/a', 2).with(nothing),
+  'Semaphore at an empty znode': async ({ zk }) => {
+    await new recipes.Semaphore(zk, '/empty', 2).with(nothing)
+    if ((await zk.exists('/empty'))?.dataLength === 0) throw new Error('no permits are stored')
+  },
+  LeaderElection: ({ zk }) => new recipes.LeaderElection(zk, '/election/a').campaign(),
+  GroupMembership: ({ zk }) => new recipes.GroupMembership(zk, '/group/a').join({}),
+  PersistentEphemeral: ({ zk }) => new recipes.PersistentEphemeral(zk, '/here/a', '').ready(),
+  Barrier: ({ zk }) => new recipes.Barrier(zk, '/barrier/a').close({ ephemeral: true }),
+  DoubleBarrier: async ({ zk }) => {
+    const barrier = new recipes.DoubleBarrier(zk, '/double/a', 1)
+    await barrier.enter()
+    await barrier.leave()
+  },
+  Queue: async ({ zk }) => {
+    const queue = new recipes.Queue(zk, '/jobs')
+    await (await queue.takeLocked()).requeue({ delay: 1 })
+    await (await queue.takeLocked()).bury(LONG_ERROR)
+    await (await queue.deadLetters())[0]!.retry()
+    await queue.take()
+  },
+}
+
+/** The state is far above its limit, so no deletion makes room. */
+async function openFull(t: ExecutionContext, kind: string): Promise<Shared> {
+  const options = { dir: temporaryDirectory(t), size: 1, sessionTimeout: 60_000 }
+  const before = await open({ session: await join(options), timeout: 60_000 })
+  await before.zk.create('/filler', Buffer.alloc(2 * LIMIT_BYTES))
+  await before.zk.create('/empty')
+  await new recipes.Queue(before.zk, '/jobs').put('item')
+  for (const name of ['work', 'cancel', 'failing'])
+    await before.queue(name).put(1, { id: 'id', key: 'key' })
+  await before.queue('delayed').put(1, { delay: 1000 })
+  await before.close()
+
+  const zk = await join({ ...options, maxStateBytes: LIMIT_BYTES })
+  t.teardown(() => zk.close())
+  const gateway = await serve(zk.replica, { port: 0 })
+  t.teardown(() => gateway.close())
+  const session = kind === 'client' ? await connect(`127.0.0.1:${gateway.port}`) : zk
+  t.teardown(() => session.close())
+  return open({ session, timeout: 60_000 })
+}
+
+for (const kind of ['replica', 'client']) {
+  test(`the first use of each recipe works in a full state (${kind})`, async (t) => {
+    const { zk: session } = await openFull(t, kind)
+    const failures: string[] = []
+    for (const [name, use] of Object.entries(USES)) {
+      await new Promise((resolve, reject) => {
+        const onError = (error: unknown): void => (error === LONG_ERROR ? undefined : reject(error))
+        open({ session, timeout: 60_000, onError }).then(use).then(resolve, reject)
+      }).catch((error: unknown) => failures.push(`${name}: ${String(error)}`))
+    }
+    t.deepEqual(failures, [])
+  })
+
+  test(`locks and refused writes leave nothing in the reserve (${kind})`, async (t) => {
+    const shared = await openFull(t, kind)
+    const { zk } = shared
+    const count = async (): Promise<number> => (await zk.getChildren('/')).children.length
+    const before = await count()
+    const refused = { code: 'QUOTA_EXCEEDED' }
+    await shared.lock('a', nothing)
+    const topics = Array.from({ length: 30 }, (_, n) => shared.topic(`${n}`))
+    await Promise.all(topics.map((topic) => t.throwsAsync(topic.publish(1), refused)))
+    await t.throwsAsync((await shared.settings('a', { initial: 1 })).set(2), refused)
+    await t.throwsAsync(new recipes.Counter(zk, '/counters/a').add(1), refused)
+    await t.throwsAsync(new recipes.Queue(zk, '/new/a', { temporary: true }).put(''), refused)
+    await eventually('the parents are gone', async () => (await count()) === before, 45_000)
+  })
+}
