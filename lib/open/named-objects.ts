@@ -3,18 +3,10 @@ import { checkOptions, describe } from '../app/api/arguments.js'
 import { checkText } from '../app/api/short-name.js'
 import { warn } from '../app/api/warning.js'
 import { toJson } from '../recipes/common/requests.js'
+import { RememberedOptions } from './remembered-options.js'
+import type { Declaration } from './remembered-options.js'
 import { checkValidator, validated } from './validation.js'
 import type { ValidateOptions } from './validation.js'
-
-/** The options of this many names outlast their objects. The names that a program declares at its start come first. */
-const REMEMBERED_MAX = 1000
-
-/** The options of a name. `validate` can be replaced, because a program may pass a new function with each call. */
-interface Declaration<Options> {
-  /** Equal for options that differ only in their function or schema. */
-  readonly text: string
-  options: Options | undefined
-}
 
 interface Entry<Options, Value extends object> {
   readonly declaration: Declaration<Options>
@@ -40,7 +32,7 @@ export class NamedObjects<Options extends object, Value extends object> {
   readonly #names: readonly string[]
   readonly #make: Make<Options, Value>
   readonly #entries = new Map<string, Entry<Options, Value>>()
-  readonly #remembered = new Map<string, Declaration<Options>>()
+  readonly #remembered = new RememberedOptions<Options>()
   readonly #collected = new FinalizationRegistry<() => void>((forget) => forget())
   #hasWarned = false
 
@@ -56,15 +48,21 @@ export class NamedObjects<Options extends object, Value extends object> {
     const entry = this.#entries.get(name)
     const known = entry?.object.deref()
     const earlier = (known && entry?.declaration) ?? this.#remembered.get(name)
-    const declaration = this.#declare(earlier, options)
-    if (options === undefined && earlier?.options !== undefined) this.#checkRemembered(name)
-    if (known !== undefined && declaration === earlier) return known
+    checkOptions(options, this.#names)
+    const isGiven = options !== undefined && Object.keys(options).length > 0
+    const declaration = isGiven || earlier === undefined ? this.#declare(earlier, options) : earlier
+    if (!isGiven && (earlier === undefined || earlier.options !== undefined))
+      this.#checkRemembered(name)
+    const object = (declaration === earlier ? known : undefined) ?? this.#create(name, declaration)
+    if (isGiven) this.#remembered.set(name, declaration)
+    return object
+  }
+
+  #create(name: string, declaration: Declaration<Options>): Value {
     const { object, close } = this.#make(name, declaration.options, checkOf(declaration))
     const made = { declaration, object: new WeakRef(object) }
     this.#entries.set(name, made)
     this.#collected.register(object, this.#forgetting(name, made, close))
-    const hasRoom = this.#remembered.size < REMEMBERED_MAX || this.#remembered.has(name)
-    if (declaration.options !== undefined && hasRoom) this.#remembered.set(name, declaration)
     return object
   }
 
@@ -72,9 +70,6 @@ export class NamedObjects<Options extends object, Value extends object> {
     earlier: Declaration<Options> | undefined,
     options: Options | undefined,
   ): Declaration<Options> {
-    checkOptions(options, this.#names)
-    const isEmpty = options === undefined || Object.keys(options).length === 0
-    if (isEmpty && earlier !== undefined) return earlier
     const { validate, ...others }: Record<string, unknown> = { ...options }
     checkValidator(validate)
     const texts = this.#names.map((option) => {
@@ -84,26 +79,35 @@ export class NamedObjects<Options extends object, Value extends object> {
         : `${typeof value} ${String(value as string)}`
     })
     const text = toJson([validate !== undefined, ...texts])
-    const declaration = earlier?.text === text ? earlier : { text, options }
-    declaration.options = options && { ...options }
-    return declaration
+    if (earlier?.text === text) {
+      if (validate !== undefined) earlier.options = { ...earlier.options, validate } as Options
+      return earlier
+    }
+    return { text, options: options && copyOf(options) }
   }
 
+  /** Once a name was forgotten, a name that never had options cannot be told from it. */
   #checkRemembered(name: string): void {
-    if (this.#hasWarned || this.#remembered.has(name)) return
+    if (this.#hasWarned || !this.#remembered.hasForgotten || this.#remembered.has(name)) return
     this.#hasWarned = true
     warn(
-      `the options of ${describe(name)} last only as long as its object, because ${REMEMBERED_MAX} other names have options. Pass them in each call`,
+      `${describe(name)} is used without options. If it had any, they last only as long as its object, because too many other names have options. Pass them in each call`,
     )
   }
 
-  /** A closure of `get` could keep the object alive. */
+  /** A closure of `#create` could keep the object alive. */
   #forgetting(name: string, entry: Entry<Options, Value>, close: Made<Value>['close']): () => void {
     return () => {
       if (this.#entries.get(name) === entry) this.#entries.delete(name)
       close?.()
     }
   }
+}
+
+/** A program may change its `initial` afterwards, and pass it for the next name. */
+function copyOf<Options extends object>(options: Options): Options {
+  if (!('initial' in options) || typeof options.initial !== 'object') return { ...options }
+  return { ...options, initial: JSON.parse(toJson(options.initial)) as unknown }
 }
 
 function checkOf(declaration: Declaration<ValidateOptions<unknown>>): Check<unknown> {

@@ -109,6 +109,49 @@ test.serial('a name keeps its options after its object is collected', async (t) 
   t.deepEqual([entry?.value, entry!.ttl <= 1000], [{ to: 'ann' }, true])
 })
 
+test.serial('10,000 names keep their options, and none gets those of another', async (t) => {
+  const { one } = await services(t, 'replicas')
+  for (let n = 0; n < 10_000; n++) one.store(`s${n}`, { ttl: 1000, validate: mailSchema })
+  one.store('late', { ttl: 5000 })
+  const initial = { user: '' }
+  for (let n = 0; n < 40; n++) {
+    initial.user = `u${n}`
+    await one.settings(initial.user, { initial })
+  }
+  await collect()
+  one.store('s0', { ttl: 1000, validate: () => false })
+  await collect()
+  t.is(await codeOf(one.store('s0').set('k', { to: 'Ann' })), 'BAD_DATA')
+  for (const [name, to, seconds] of [
+    ['s9999', 'ann', 1],
+    ['late', 'Ann', 5],
+  ] as const) {
+    await one.store(name).set('k', { to: 'Ann' })
+    const entry = await one.store(name).entry('k')
+    t.deepEqual([entry?.value, Math.ceil(entry!.ttl / 1000)], [{ to }, seconds])
+  }
+  t.deepEqual((await one.settings('u0')).value, { user: 'u0' })
+})
+
+test.serial('a name whose options have found no room warns, also after a collection', async (t) => {
+  const { one } = await services(t, 'replicas')
+  const warned: string[] = []
+  const onWarning = ({ message }: Error): void => {
+    if (message.includes('as long as its object')) warned.push(message.split(' ')[0]!)
+  }
+  process.on('warning', onWarning)
+  t.teardown(() => process.off('warning', onWarning))
+  one.store('plain')
+  for (let n = 1; n <= 1001; n++) one.store(`s${n}`, { ttl: n })
+  for (let n = 0; n < 2500; n++) one.topic(`${n}`.padEnd(1000), { validate: mailSchema })
+  one.topic('last', { validate: mailSchema })
+  await collect()
+  for (const name of ['s1000', 's1001', 's1001']) one.store(name, {})
+  one.topic('last')
+  await setImmediate()
+  t.deepEqual(warned, ['"s1001"', '"last"'])
+})
+
 test.serial('names that are no longer used keep no watch and no znode', async (t) => {
   const { world, one, zk } = await services(t, 'replicas')
   const changes: unknown[] = []
