@@ -75,6 +75,11 @@ export class ProposedSize {
     this.#limit = limit
   }
 
+  /** True if the latest write that grows the state has not fitted below the limit. */
+  get isFull(): boolean {
+    return this.#fullBytes !== undefined
+  }
+
   /** Counts the growth by a write, unless it exceeds the limit. @returns That limit; `undefined` if the write fits. */
   add(zxid: Zxid, growth: Growth): number | undefined {
     if (this.#limit === undefined || growth === NO_GROWTH) return undefined

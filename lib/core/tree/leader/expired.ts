@@ -12,6 +12,13 @@ import type { Change } from '../change.js'
 import type { Tree } from '../tree.js'
 import type { Znode } from '../znode.js'
 
+/**
+ * While more than this many scaffolds have never had a child, each stays for `BURST_MS`. In a burst, a client's child waits
+ * behind all its other requests. If the parents were gone by then, the client would repeat the burst for ever.
+ */
+const UNUSED_MAX = 16
+const BURST_MS = 60_000
+
 /** Returns how the znode is kept now. A scaffold counts as a container until its data or its ACL is set. */
 export function retentionOf({ retention, version, aversion }: Znode): Retention {
   if (retention !== SCAFFOLD) return retention
@@ -51,6 +58,8 @@ export class ExpiredZnodes {
   /** The containers that were used since the last check, and in the interval before it. */
   #used = new Set<string>()
   #usedBefore = new Set<string>()
+  /** The scaffolds that have never had a child, each with its ctime. */
+  readonly #unused = new Map<string, number>()
   /** The znodes that the tree had at first. They are read in slices, so that a million of them do not block. */
   #unread: Iterator<string> | undefined
 
@@ -64,7 +73,7 @@ export class ExpiredZnodes {
 
   /** The number of paths that this object keeps. */
   get size(): number {
-    const used = this.#used.size + this.#usedBefore.size
+    const used = this.#used.size + this.#usedBefore.size + this.#unused.size
     return this.#timed.size + this.#empty.size + this.#due.length + used
   }
 
@@ -100,7 +109,11 @@ export class ExpiredZnodes {
     const retention = znode === undefined ? KEPT : retentionOf(znode)
     if (znode === undefined || retention === KEPT || znode.numChildren > 0) this.#forget(path)
     else if (retention !== CONTAINER) this.#timed.set(path, znode.mtime + retention)
-    else if (isExpired(znode, this.#checkedAt)) this.#empty.add(path)
+    else if (isExpired(znode, this.#checkedAt)) {
+      this.#empty.add(path)
+      if (znode.created === 0) this.#unused.set(path, znode.mtime)
+      else this.#unused.delete(path)
+    }
   }
 
   /** Makes the znodes due that have expired by now. Reads at most `looksMax` of the znodes that the tree had at first. */
@@ -119,10 +132,16 @@ export class ExpiredZnodes {
     this.#empty = new Set()
   }
 
-  /** Removes and returns the path of a znode that is due; `undefined` if there is none. */
-  take(): string | undefined {
+  /**
+   * Removes and returns the path of a znode that is due; `undefined` if there is none.
+   *
+   * @param isFull In a full state, the scaffolds of refused writes must leave the reserve soon.
+   */
+  take(isFull = false): string | undefined {
     for (let path = this.#due.shift(); path !== undefined; path = this.#due.shift()) {
-      if (!this.#used.has(path) && !this.#usedBefore.has(path)) return path
+      const ageMs = Math.abs(this.#checkedAt - (this.#unused.get(path) ?? Infinity))
+      const isAwaited = !isFull && this.#unused.size > UNUSED_MAX && ageMs < BURST_MS
+      if (!isAwaited && !this.#used.has(path) && !this.#usedBefore.has(path)) return path
       this.note(path)
     }
     return this.#timed.popBelow(this.#checkedAt)
@@ -130,6 +149,7 @@ export class ExpiredZnodes {
 
   #forget(path: string): void {
     this.#timed.delete(path)
+    this.#unused.delete(path)
     this.#empty.delete(path)
   }
 }
