@@ -18,6 +18,7 @@ const ALL = [
   'recipes-beside-redis',
   'web-requests',
   'large-store',
+  'names',
 ]
 const given = process.argv.slice(2)
 const firstOption = given.findIndex((word) => word.startsWith('--'))
