@@ -31,7 +31,7 @@ const MEANING: Record<TxnErrorCode, string> = {
   BAD_ARGUMENTS: 'the root and the system’s own znodes cannot be deleted',
   SESSION_EXPIRED: EXPIRED.message,
   QUOTA_EXCEEDED:
-    'over the hard limit of a quota, or over the size limit for the ephemerals of one session',
+    'over the hard limit of a quota, the limit on the state, or the size limit for the ephemerals of one session',
   RUNTIME_INCONSISTENCY: 'another operation of the multi failed',
 }
 

@@ -24,6 +24,7 @@ import type { SingletonRun, Turn } from './singleton.js'
 import { usingName } from './twins.js'
 import { dateOf } from '../common/date.js'
 import { sleep } from '../common/wait-for.js'
+import { withReserve } from '../common/reserve.js'
 
 /**
  * With the option `missed: 'skip'`, a run may begin this long after its scheduled time. If the process that runs the
@@ -145,6 +146,8 @@ async function createState(given: Coordinator, path: string, signal: AbortSignal
     if ((await patient.exists(path, { signal })) === null)
       await patient.createPath(path, '', { signal })
   }).catch((error: unknown) => {
+    // In a full state the election creates a scaffold, which stays once it has data.
+    if (codeOf(error) === 'QUOTA_EXCEEDED' && !given.origin.isZooKeeper()) return
     throw signal.aborted ? signal.reason : error
   })
 }
@@ -184,7 +187,10 @@ async function follow(plan: Plan, signal: AbortSignal, turn: Turn): Promise<neve
     }
     const { time, settledUntil } = step
     const next = settled.with(settledUntil, (ms) => cron.after(ms))
-    const token = (await replaceData(session, path, stateOf(cron, next), found.stat))?.mzxid
+    const written = await withReserve(path, (reserving) =>
+      replaceData(session, path, stateOf(cron, next), found.stat, undefined, reserving),
+    )
+    const token = written?.mzxid
     if (token === undefined || time === undefined) continue
     // True if the previous run was still in progress at `time`. A `busyUntil` later than `now` is ignored, because it
     // means that the clock was set back.

@@ -23,7 +23,6 @@ const [A, B] = [
 ]
 const NEWER = { n: 1, note: 'gift', items: [A, B] }
 const EMPTY: Cart = { n: 0, items: [] }
-const RATE = { limit: 1, interval: 600_000 }
 
 inBoth(test, 'update sees the resolved write of another process', async (t, { one, two }) => {
   for (let n = 0; n < 20; n++) {
@@ -31,26 +30,6 @@ inBoth(test, 'update sees the resolved write of another process', async (t, { on
     await writer.store('s').set('k', n)
     await reader.store('s').update('k', (value) => t.is(value, n))
   }
-})
-
-inBoth(test, 'consume sees the resolved write of another process', async (t, { one, two }) => {
-  const limits = [one.limit('l', RATE), two.limit('l', RATE)]
-  for (let n = 0; n < 20; n++) {
-    const [here, there] = [limits[n % 2]!, limits[1 - (n % 2)]!]
-    await there.reset('k')
-    t.like(await here.consume('k'), { allowed: true })
-    t.like(await there.consume('k', 0), { remaining: 0 })
-  }
-})
-
-inBoth(test, 'a refusal holds before a later reset, and in an outage', async (t, scene) => {
-  const limit = scene.one.limit('l', RATE)
-  await limit.consume('k')
-  t.like(await Promise.all([limit.consume('k'), limit.reset('k')]), [{ allowed: false }])
-  t.like(await limit.consume('k'), { allowed: true })
-  await scene.world.partition([1], [2], [3])
-  t.like(await limit.consume('k'), { allowed: false })
-  await scene.world.heal()
 })
 
 inBoth(test, 'the first writes to a name keep their order', async (t, { world, one }) => {

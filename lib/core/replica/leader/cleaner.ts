@@ -65,7 +65,7 @@ export class Cleaner {
     this.#created = 0
     let deletions: { retention: Retention; paths: Set<string> }[] | undefined
     for (let taken = 0; taken < count; taken++) {
-      const path = this.#expired.take()
+      const path = this.#expired.take(this.#overlay.proposedSize.isFull)
       if (path === undefined) break
       const znode = this.#overlay.get(path)
       const retention = znode === undefined ? KEPT : retentionOf(znode)
