@@ -7,7 +7,7 @@
  * - `shell/thread/replica-thread.bundle.cjs`: the replica's thread. It is in `dist/module`, also for `dist/commonjs`, and in `dist/lib`. Node
  *   starts a thread faster if its file is CommonJS.
  * - `cluster/worker.bundle.cjs`, in the same places: the file that `startWorkers` loads into its workers.
- * - `dist/module/cli/lock-guard.js`: the program that `vivarium lock` starts.
+ * - `cli/lock/lock-guard.bundle.cjs`, in the same places: the program that `vivarium lock` starts.
  */
 import { build } from 'esbuild'
 import { copyFileSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
@@ -34,7 +34,7 @@ const commonjs = {
 await writeModules()
 await writeBundle('shell/thread/replica-thread')
 await writeBundle('cluster/worker')
-await writeGuard()
+await writeBundle('cli/lock/lock-guard')
 await writeCommonjs(join(root, 'dist/commonjs'))
 
 async function writeBundle(name) {
@@ -50,12 +50,6 @@ async function writeBundle(name) {
   const copy = join(root, 'dist/module', file)
   mkdirSync(dirname(copy), { recursive: true })
   copyFileSync(join(from, file), copy)
-}
-
-function writeGuard() {
-  const file = 'cli/lock/lock-guard.js'
-  const outfile = join(root, 'dist/module', file)
-  return build({ ...common, format: 'esm', entryPoints: [join(from, file)], outfile })
 }
 
 async function writeCommonjs(to) {

@@ -16,12 +16,23 @@ const REPLICA = ['core/replica', 'core/zab']
 const PEERS = ['express-session', 'socket.io', 'socket.io-adapter']
 /** Recipes work with every kind of session, so they know none but `Coordinator`. */
 const REPLICA_SESSION = ['app/session/session.js']
+const OWN_FILE = 'shell/thread/own-file.js'
 const NODE = 'node:*'
 
 export const LAYERS = {
   cli: {
     packages: [NODE, 'debug'],
-    only: ['admin', 'client', 'gateway', 'recipes', 'app', 'shell/tls', 'shell/jute', ...COMMON],
+    only: [
+      'admin',
+      'client',
+      'gateway',
+      'recipes',
+      'app',
+      OWN_FILE,
+      'shell/tls',
+      'shell/jute',
+      ...COMMON,
+    ],
   },
   open: {
     packages: [NODE],
@@ -35,7 +46,7 @@ export const LAYERS = {
   },
   admin: {
     packages: [NODE],
-    only: ['recipes', 'app', 'shell/directory', 'shell/time', ...COMMON],
+    only: ['recipes', 'app', OWN_FILE, 'shell/directory', 'shell/time', ...COMMON],
     onlyTypes: ['shell/directory'],
   },
   cluster: {
@@ -123,7 +134,7 @@ function objectionTo(file, specifier, isType) {
   if (other === own) return undefined
   if (FOLDERS.indexOf(other) < FOLDERS.indexOf(own))
     return `lib/${own} may import only the folders below it in .build/layers.js.`
-  if (only !== undefined && !isIn(other, only))
+  if (only !== undefined && !isIn(imported, only))
     return `lib/${own} may import only from ${only.join(', ')}.`
   if (!isType && isIn(other, onlyTypes))
     return `lib/${own} may import only types from lib/${other}: use \`import type\`.`

@@ -17,16 +17,16 @@ export type Foreign = ReturnType<JSON['parse']>
  * @throws ZooKeeperError INSTALLATION if the peer is not installed.
  */
 export function loadPeer(name: string, dependency?: string): unknown {
-  const load = createRequire(import.meta.url)
   let path: string
   try {
-    path = load.resolve(name)
+    path = createRequire(import.meta.url).resolve(name)
   } catch (cause) {
-    if (codeOf(cause) !== 'MODULE_NOT_FOUND') throw cause
-    const message = `vivarium/adapters/${name} needs the package ${name}, which is not installed`
+    // A CommonJS bundle has no URL of its own.
+    if (import.meta.url !== undefined && codeOf(cause) !== 'MODULE_NOT_FOUND') throw cause
+    const message = `vivarium/adapters/${name} needs the package ${name}, which is not installed. A bundler must leave vivarium out (mark it as external)`
     throw new ZooKeeperError('INSTALLATION', message, { cause })
   }
-  return dependency === undefined ? load(path) : createRequire(path)(dependency)
+  return createRequire(path)(dependency ?? path)
 }
 
 /**

@@ -3,6 +3,7 @@
  * package. Their content security policy allows requests only to this server.
  */
 import { readFileSync } from 'node:fs'
+import { ownFile } from '../../shell/thread/own-file.js'
 import type { Answer } from '../answer.js'
 
 const SCRIPTS = [
@@ -60,6 +61,6 @@ export function pageFile(path: string): Answer | undefined {
   const [file, type] = FILES.get(path) ?? []
   if (file === undefined || type === undefined) return undefined
   // The path is relative to `dist/lib/admin`, where this code runs.
-  const place = new URL(`../../../../lib/admin/page/${file}`, import.meta.url)
+  const place = ownFile(`../../../../lib/admin/page/${file}`, import.meta.url)
   return { status: 200, type, body: readFileSync(place), headers: HEADERS }
 }

@@ -6,6 +6,7 @@ import { fork } from 'node:child_process'
 import type { ChildProcess } from 'node:child_process'
 import { promises as timers } from 'node:timers'
 import type { Moment } from '../../app/api/lease.js'
+import { ownFileFlags } from '../../shell/thread/own-file.js'
 import { Job } from './job.js'
 import { msUntil } from './lock-lease.js'
 import { realUser } from '../source/service-user.js'
@@ -51,12 +52,12 @@ export class GuardedCommand {
 
   constructor(order: RunOrder, onLingering: () => void) {
     this.#end = order.end
-    this.#guard = fork(new URL('lock-guard.js', import.meta.url), [], {
+    this.#guard = fork(new URL('lock-guard.bundle.cjs', import.meta.url), [], {
       // In a session of its own, the guard gets no signals from the terminal or for this process's group.
       detached: true,
-      execArgv: [],
+      execArgv: ownFileFlags(),
       ...realUser(),
-      env: { ...process.env, NODE_OPTIONS: undefined },
+      env: { ...process.env, NODE_OPTIONS: undefined, WATCH_REPORT_DEPENDENCIES: undefined },
     })
     this.#guard.on('message', (report: GuardReport) => {
       if (report.kind === 'started') this.#job = new Job(report.pid)

@@ -75,8 +75,9 @@ export const TCP: Network = {
   },
   dial({ address, port }, listener) {
     const buffer = (received ??= Buffer.allocUnsafeSlow(RECEIVED_BYTES))
-    const callback = (length: number): true => {
-      listener.onData(Buffer.from(buffer.subarray(0, length)))
+    // Bun 1.3 passes another buffer.
+    const callback = (length: number, bytes: Uint8Array): true => {
+      listener.onData(Buffer.from(bytes.subarray(0, length)))
       return true
     }
     const place = { host: address, port, noDelay: true, onread: { buffer, callback } }

@@ -9,6 +9,7 @@
  */
 import { createRequire } from 'node:module'
 import type * as Croner from 'croner'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { reasonOf } from '../../core/base/kind.js'
 import { badArguments, describe } from '../../app/api/arguments.js'
 import { translate, warningFor } from './cron-dialects.js'
@@ -42,8 +43,7 @@ export class Cron {
     }
     this.#zone = new TimeZone(timeZone)
     this.timeZone = this.#zone.name
-    // `require` is used because a dynamic import does not work in a CommonJS file under Jest.
-    const { Cron: Parsed, CronPattern } = createRequire(import.meta.url)('croner') as typeof Croner
+    const { Cron: Parsed, CronPattern } = loadCroner()
     const problem = `cron expression ${describe(expression)}`
     try {
       this.expression = translate(expression.trim())
@@ -108,5 +108,16 @@ export class Cron {
 
   #localAfter(local: number): number {
     return this.#local.nextRun(dateOf(local))?.getTime() ?? Infinity
+  }
+}
+
+/** `require` is used because a dynamic import does not work in a CommonJS file under Jest. */
+function loadCroner(): typeof Croner {
+  try {
+    return createRequire(import.meta.url)('croner') as typeof Croner
+  } catch (cause) {
+    const message =
+      'a schedule needs the package croner, which cannot be loaded. A bundler must leave vivarium out (mark it as external)'
+    throw new ZooKeeperError('INSTALLATION', message, { cause })
   }
 }

@@ -2,7 +2,7 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { lendPrebuilt } from './addon.js'
-import { base, project, row, said } from './commands.js'
+import { Command, base, project, row, said } from './commands.js'
 import { COMMONJS_PARTS, MODULE_PARTS } from './programs.js'
 import { takeOver, withoutCompiler, writePrograms } from './runtimes.js'
 import type { Runtime } from './runtimes.js'
@@ -75,6 +75,11 @@ async function checkManager(
     const run = (): Promise<string> => said(place, ...node, file, `data-${file}`)
     await row(`${title}: the console and workers (${file})`, run, /^200 true true$/)
   }
-  const inspect = (): Promise<string> => said(place, ...vivarium, 'inspect', '--dir', 'data')
-  await row(`${title}: the command`, inspect, /1\.db/)
+  const lock = async (): Promise<string> => {
+    const service = new Command(place, ...node, '0.mjs')
+    await service.until('the job runs', () => service.stdout !== '')
+    const args = ['lock', '/a', '--dir', 'data', '--', 'sh', '-c', 'echo held']
+    return said(place, ...vivarium, ...args).finally(() => void service.stop('SIGKILL'))
+  }
+  await row(`${title}: vivarium lock`, lock, /^held$/)
 }
