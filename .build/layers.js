@@ -73,6 +73,7 @@ export const LAYERS = {
   testing: { packages: [NODE] },
 
   'app/join': { packages: [NODE], onlyTypes: REPLICA },
+  'app/archive': { packages: [NODE] },
   'app/convert': { packages: [NODE] },
   'app/tools': { packages: [NODE] },
   'app/view': { packages: [NODE], onlyTypes: [...REPLICA, 'shell'] },

@@ -15,6 +15,7 @@ export type { PeerStatus, ReplicaRole, StalledVoter } from './core/replica/view-
 export { join } from './app/join/join.js'
 export type { ReplicaMessage } from './app/join/join.js'
 export type { AttachOptions, JoinOptions } from './app/join/join-options.js'
+export type { Archive } from './app/archive/archive.js'
 export { Session } from './app/session/session.js'
 export type { Coordinator, Data } from './app/session/coordinator.js'
 export type { CreateOptions, CreatePathOptions } from './app/api/request-body.js'

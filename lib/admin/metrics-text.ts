@@ -97,6 +97,9 @@ const METRICS: Readonly<Record<string, readonly [name: string, kind: Kind, help:
   ephemerals: ['ephemerals', 'gauge', 'Ephemeral znodes in the tree.'],
   treeBytesLimit: ['tree_limit_bytes', 'gauge', 'Limit on the memory of one copy of the state.'],
   treeBytes: ['tree_bytes', 'gauge', 'Memory of one copy of the state.'],
+  archiveAgeMs: ['archive_age_seconds', 'gauge', 'Age of the newest backup in the archive.'],
+  archiveLagMs: ['archive_lag_seconds', 'gauge', 'Time since the archive had every write.'],
+  archiveFailures: ['archive_failures_total', 'counter', 'Times that the archive has failed.'],
   answers: ['member_answers', 'gauge', '0 if the process of this member lives and is silent.'],
 }
 

@@ -131,10 +131,13 @@ export class Metrics {
   #writeNote(): void {
     if (this.#notes === undefined) return
     const { ownSessions: sessions, watches, ephemerals } = this.#replica.status()
+    const archive = Object.entries(this.#replica.metrics()).filter(([key]) =>
+      key.startsWith('archive'),
+    )
     this.#notes.write({
       endpoints: this.#endpoints.all,
       instance: process.env['NODE_APP_INSTANCE'],
-      metrics: { sessions, watches, ephemerals },
+      metrics: { sessions, watches, ephemerals, ...Object.fromEntries(archive) },
       histograms: this.#durations.histograms(),
     } satisfies Note)
   }

@@ -110,8 +110,9 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
     peers = variables.peers(),
     id = variables.id(),
     discover = variables.discover(),
+    archive = variables.archive(),
   } = options
-  const common = { ...options, dir, secret, tls }
+  const common = { ...options, dir, secret, tls, archive }
   if (discover !== undefined)
     return instanceOptionsOf({ ...common, discover, peers, id }, variables)
   const { listen = variables.listen(), size = variables.size() } = options

@@ -28,6 +28,10 @@ export class Variables {
     return this.#read('dir', (text) => text)
   }
 
+  archive(): string | undefined {
+    return this.#read('archive', (text) => text)
+  }
+
   connect(): string | undefined {
     return this.#read('connect', (text) => parseConnectString(text) && text)
   }

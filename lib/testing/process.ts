@@ -359,6 +359,7 @@ export class Process implements Endpoint {
       case 'dial':
       case 'warn':
       case 'left':
+      case 'askArchive':
       case 'revived':
     }
   }

@@ -16,6 +16,8 @@ import {
   checkSignal,
   describe,
 } from '../api/arguments.js'
+import { checkArchive } from '../archive/archive.js'
+import type { Archive } from '../archive/archive.js'
 import { SESSION_TIMEOUT_MS_DEFAULT } from '../api/lease.js'
 import { DISCOVER_OPTIONS, checkDiscover } from './discover-options.js'
 import type { CheckedDiscover, Discover } from './discover-options.js'
@@ -83,6 +85,8 @@ export interface JoinOptions {
    * Default: false; then that member warns.
    */
   readonly strictAddresses?: boolean | undefined
+  /** An existing directory, or another place for files. The leader saves backups there, and empty instances restore from it. */
+  readonly archive?: string | Archive | undefined
   /** @deprecated Has no effect. No process slows its writes for another. */
   readonly throttle?: boolean | undefined
   /**
@@ -116,6 +120,7 @@ export const JOIN_OPTIONS: readonly string[] = [
   'tls',
   'insecure',
   'strictAddresses',
+  'archive',
   'throttle',
   'maxStateBytes',
   'replace',
@@ -146,6 +151,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly tls: unknown
   readonly insecure: boolean
   readonly strictAddresses: boolean
+  readonly archive: string | Archive | undefined
   readonly maxStateBytes: number | undefined
   readonly replace: string | undefined
 }
@@ -172,6 +178,7 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
     tls: given.tls,
     insecure: given.insecure === true,
     strictAddresses: given.strictAddresses === true,
+    archive: checkArchive(given.archive),
     maxStateBytes: checkMaxStateBytes(given.maxStateBytes),
     replace: checkReplace(given.replace),
   }

@@ -141,6 +141,8 @@ function settingsOf(checked: CheckedJoin): Settings {
     insecure,
     maxStateBytes,
     strictAddresses,
+    // Such a module also has another object for `archive`.
+    archive: typeof checked.archive === 'object' || checked.archive,
   }
 }
 
@@ -199,7 +201,7 @@ async function start(
   const replica = await import('./start-replica.js')
     .then(({ startReplica }) =>
       startReplica(
-        { ...threadOptions, ensemble, signal: checked.signal },
+        { ...threadOptions, ensemble, archive: checked.archive, signal: checked.signal },
         { readOnly, superDigest },
         onEnd,
       ),

@@ -14,6 +14,7 @@ import { PulseWatch } from '../../shell/thread/pulse.js'
 import type { ViewChannel } from '../../shell/thread/view-channel.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
 import { decodeViewInputs, encodeViewOutputs } from '../../shell/wire/port.js'
+import type { ReplicaArchive } from '../archive/replica-archive.js'
 import { bindDirectory } from '../tools/backup.js'
 import type { Reconfiguration, ReplicaEvents, Status, Voter } from '../session/handle.js'
 import type { ReplicaHandle, Session } from '../session/session.js'
@@ -45,6 +46,7 @@ export class OpenReplica implements ReplicaHandle {
   readonly #options: ReplicaViewOptions
   readonly #onEnd: OnEnd
   readonly #thread: ViewChannel
+  readonly #archive: ReplicaArchive | undefined
   readonly #view: View
   readonly #pulse: PulseWatch
   readonly #published: ZxidReader
@@ -59,8 +61,15 @@ export class OpenReplica implements ReplicaHandle {
   readonly vacancy: AbortSignal
   #closing: Promise<void> | undefined
 
-  constructor(thread: ViewChannel, port: ThreadPort, options: ReplicaViewOptions, onEnd: OnEnd) {
+  constructor(
+    thread: ViewChannel,
+    port: ThreadPort,
+    options: ReplicaViewOptions,
+    onEnd: OnEnd,
+    archive?: ReplicaArchive,
+  ) {
     this.#options = options
+    this.#archive = archive
     this.#thread = thread
     this.#onEnd = onEnd
     this.vacancy = port.vacancy.signal
@@ -97,6 +106,7 @@ export class OpenReplica implements ReplicaHandle {
     port.onFailure = (error) => this.#view.fail(error)
     port.onClosing = (timeoutMs) => void this.closeWithin(timeoutMs)
     void thread.ended.then(onEnd)
+    archive?.follow(() => this.status())
   }
 
   /** Attaches a View to the replica that made the port. `close` then ends only this View. */
@@ -136,7 +146,7 @@ export class OpenReplica implements ReplicaHandle {
   }
 
   metrics(): Readonly<Record<string, number>> {
-    return metricsOf(this, this.#reports.last?.counters)
+    return metricsOf(this, { ...this.#reports.last?.counters, ...this.#archive?.metrics() })
   }
 
   openSession(options?: SessionOptions): Promise<Session> {
@@ -206,10 +216,12 @@ export class OpenReplica implements ReplicaHandle {
     const begun = systemClock.mono()
     void this.#thread.leave()
     await this.#view.closeSessions(timeoutMs)
+    this.#archive?.stop(this.status())
     this.#pulse.close()
     this.#view.close()
     this.#published.close()
     await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
+    await this.#archive?.saveLast()
     await this.#onEnd()
   }
 }

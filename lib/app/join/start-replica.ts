@@ -2,6 +2,7 @@
 import { heapRoomBytes } from '../../shell/memory/heap-room.js'
 import { ReplicaThread } from '../../shell/thread/thread.js'
 import type { ThreadOptions } from '../../shell/thread/thread-options.js'
+import type { Archive } from '../archive/archive.js'
 import { subscribedKinds } from '../view/replica-traces.js'
 import type { OpenReplica, ReplicaViewOptions } from './replica-handle.js'
 import { ThreadPort } from './thread-port.js'
@@ -9,6 +10,7 @@ import type { GivenEnsemble } from './join-options.js'
 
 type StartOptions = Omit<ThreadOptions, 'ensemble'> & {
   readonly ensemble: GivenEnsemble
+  readonly archive: string | Archive | undefined
   readonly signal: AbortSignal | undefined
 }
 
@@ -19,7 +21,7 @@ type StartOptions = Omit<ThreadOptions, 'ensemble'> & {
  * @throws ZooKeeperError when the replica cannot start. Its files and its thread are released then.
  */
 export async function startReplica(
-  { ensemble: given, signal, ...others }: StartOptions,
+  { ensemble: given, archive: place, signal, ...others }: StartOptions,
   viewOptions: ReplicaViewOptions,
   onEnd: () => void,
 ): Promise<OpenReplica> {
@@ -27,15 +29,24 @@ export async function startReplica(
     given.kind === 'discover'
       ? await (await import('./start-instance.js')).prepareInstance(given, others, signal)
       : { ensemble: given, lookUp: undefined }
-  const options = { ...others, ensemble }
-  const port = new ThreadPort(lookUp)
+  const service = ensemble.kind === 'instance' ? ensemble.service : ''
+  const archive =
+    place === undefined
+      ? undefined
+      : new (await import('../archive/replica-archive.js')).ReplicaArchive(
+          place,
+          others.dir,
+          service,
+        )
+  const options = { ...others, ensemble, hasArchive: archive !== undefined }
+  const port = new ThreadPort(lookUp, archive?.ask)
   // The first election may be over before the View exists.
   const traced = subscribedKinds()
   const starting = ReplicaThread.start({ ...options, traced, heapBytes: heapRoomBytes() }, port)
   const loading = import('./replica-handle.js')
   try {
     const [thread, { OpenReplica: Replica }] = await Promise.all([starting, loading])
-    return new Replica(thread, port, { ...viewOptions, traced }, onEnd)
+    return new Replica(thread, port, { ...viewOptions, traced }, onEnd, archive)
   } catch (error) {
     // If the code of the View could not be loaded, the replica's thread may still run.
     await starting.then((thread) => thread.close(0)).catch(() => undefined)

@@ -16,8 +16,10 @@ export class ThreadPort implements ThreadEvents {
   #isClosed = false
   readonly warn: ThreadEvents['warn'] = warn
   readonly lookUp: ThreadEvents['lookUp']
+  readonly askArchive: ThreadEvents['askArchive']
 
-  constructor(lookUp?: ThreadEvents['lookUp']) {
+  constructor(lookUp?: ThreadEvents['lookUp'], askArchive?: ThreadEvents['askArchive']) {
+    this.askArchive = askArchive
     this.lookUp = lookUp
   }
 

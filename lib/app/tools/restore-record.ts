@@ -40,7 +40,7 @@ export function recordedEpochNear(dir: string, clusterId: string): Epoch {
   return greatest
 }
 
-function familyOf(clusterId: string): string {
+export function familyOf(clusterId: string): string {
   // A backup that was converted from other files may have any text as its cluster id.
   const isOwn = clusterId.length === ID_DIGITS && /^[\da-f]+$/.test(clusterId)
   const digits = isOwn ? clusterId : createHash('sha256').update(clusterId).digest('hex')

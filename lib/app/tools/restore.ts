@@ -1,8 +1,6 @@
 /** Makes the databases of a new ensemble from a backup. */
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
-import { InvariantError } from '../../core/base/assert.js'
-import { isError, reasonOf } from '../../core/base/kind.js'
 import { SNAPSHOT_SLICE_BYTES } from '../../core/base/limits.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf, makeZxid } from '../../core/protocol/zxid.js'
@@ -10,13 +8,13 @@ import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
 import type { Write } from '../../core/replica/effect.js'
 import { firstEpoch } from '../../core/replica/first-epoch.js'
 import type { Recovered } from '../../core/replica/load.js'
-import { Restoration } from '../../core/replica/restoration.js'
-import { readBackup } from '../../shell/storage/backup-file.js'
-import type { BackupEnd, BackupOrigin } from '../../shell/storage/backup-format.js'
+import type { Restoration } from '../../core/replica/restoration.js'
+import { TURN_MS, Turns, loadBackup } from '../../shell/host/load-backup.js'
+import type { CheckedBackup } from '../../shell/host/load-backup.js'
 import { walPathOf } from '../../shell/storage/database-file.js'
 import { SlotLock } from '../../shell/storage/slot-lock.js'
 import { SqliteStorage } from '../../shell/storage/sqlite-storage.js'
-import { performance, setImmediate, wallMs } from '../../shell/time/real-time.js'
+import { wallMs } from '../../shell/time/real-time.js'
 import { coded } from './write-backup.js'
 import { claimDirectory } from '../../shell/directory/claim.js'
 import { makeDirectory } from '../../shell/directory/data-directory.js'
@@ -32,8 +30,6 @@ import type { Unchecked } from '../session/compatible-types.js'
 import { INSTANCE_ID_MIN } from '../../core/protocol/card.js'
 import { isInstance } from '../../shell/directory/instance-file.js'
 
-/** The event loop runs at least this often, unless a single step takes longer. */
-const TURN_MS = 20
 /** The number of snapshot slices in one transaction. */
 const SLICES_PER_WRITE = 16
 
@@ -47,18 +43,7 @@ export interface RestoreOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** The state in a backup. */
-export interface CheckedBackup {
-  readonly path: string
-  readonly bytes: number
-  /** The ensemble from which the backup was taken. */
-  readonly origin: BackupOrigin
-  readonly zxid: Zxid
-  readonly digest: number
-  readonly znodes: number
-  readonly ephemerals: number
-  readonly sessions: number
-}
+export type { CheckedBackup }
 
 export interface Restored extends CheckedBackup {
   readonly clusterId: string
@@ -78,8 +63,6 @@ interface Beginning {
   readonly clusterId: string
   readonly epoch: Epoch
 }
-
-type Loaded = CheckedBackup & { readonly restoration: Restoration }
 
 /**
  * Reads a whole backup and verifies the digest of its state.
@@ -159,49 +142,10 @@ function checkUnused(dir: string): void {
   )
 }
 
-async function load(file: string, { onProgress, signal }: RestoreOptions): Promise<Loaded> {
-  const restoration = new Restoration()
-  const turns = new Turns()
-  let origin: BackupOrigin | undefined
-  let end: BackupEnd | undefined
-  let bytes = 0
-  try {
-    for (const { part, read, size } of readBackup(file)) {
-      bytes = size
-      if (part.kind === 'about') origin = part.origin
-      else if (part.kind === 'znodes') restoration.znodes(part.nodes)
-      else if (part.kind === 'tail') restoration.tail(part.tail)
-      else if (part.kind === 'log') restoration.log(part.entries)
-      else end = part.end
-      onProgress?.(read, size)
-      signal?.throwIfAborted()
-      await turns.next()
-    }
-  } catch (error) {
-    if (error instanceof InvariantError || isDivergence(error)) {
-      throw damaged(file, reasonOf(error))
-    }
+function load(file: string, options: RestoreOptions): ReturnType<typeof loadBackup> {
+  return loadBackup(file, options).catch((error: unknown) => {
     throw coded(error)
-  }
-  const { tree } = restoration
-  if (origin === undefined || end === undefined)
-    throw damaged(file, 'the header or the end record of the backup is missing')
-  if (tree.isFuzzy || tree.lastZxid !== end.zxid || tree.digest !== end.digest) {
-    throw damaged(file, 'the restored state does not match the digest stored in the backup')
-  }
-  let ephemerals = 0
-  for (const session of tree.sessions.values()) ephemerals += session.ephemerals.size
-  const { zxid, digest } = end
-  const counts = { znodes: tree.size, ephemerals, sessions: tree.sessions.size }
-  return { path: file, bytes, origin, zxid, digest, ...counts, restoration }
-}
-
-function isDivergence(error: unknown): boolean {
-  return isError(error) && error.name === 'DivergenceError'
-}
-
-function damaged(file: string, reason: string): ZooKeeperError {
-  return new ZooKeeperError('DAMAGED', `${file} is damaged: ${reason}`)
+  })
 }
 
 interface NewDatabase {
@@ -328,15 +272,4 @@ async function writeState(
     storage.maintain(TURN_MS)
   }
   storage.write([{ kind: 'snapshotComplete', snapshot, tail: tree.tail(start) }])
-}
-
-/** Lets the event loop run between the steps of long work. */
-class Turns {
-  #since = performance.now()
-
-  async next(): Promise<void> {
-    if (performance.now() - this.#since < TURN_MS) return
-    await new Promise((resolve) => setImmediate(resolve))
-    this.#since = performance.now()
-  }
 }

@@ -26,6 +26,7 @@ import { quietTickMs } from '../zab/options.js'
 import { ZabMember } from '../zab/member.js'
 import { applyDecided, verifyUnappliedLog } from './apply-decided.js'
 import type { ReplicaCounter } from './counters.js'
+import type { RestoredState } from './instance/events.js'
 import { DiskBatches } from './disk-batches.js'
 import type { Effect, Write } from './effect.js'
 import { hasEnded } from './ended-session.js'
@@ -312,6 +313,11 @@ export class LoadedReplica {
    */
   get needsReload(): boolean {
     return this.#isTreeDropped && !this.#snapshots.isReceiving && this.#journal.isIdle
+  }
+
+  /** Writes a restored state to an empty disk. Only the next load shows it. */
+  store(restored: RestoredState): Ticket {
+    return this.#snapshots.store(restored)
   }
 
   /** Ends a batch of inputs and returns its effects. `carryOut` must have been called after each input. */

@@ -20,7 +20,7 @@ import type { Zxid } from '../protocol/zxid.js'
 import { voterIdsOf } from '../zab/registry-log.js'
 import { verifyUnappliedLog } from './apply-decided.js'
 import type { Effect } from './effect.js'
-import type { Input, Instant, LinkNumber } from './input.js'
+import type { Input, Instant, LinkNumber, Ticket } from './input.js'
 import { LoadedReplica } from './loaded-replica.js'
 import type { Recovered } from './load.js'
 import type { Message } from './message.js'
@@ -39,6 +39,7 @@ type Remedy = 'reload' | 'refill'
 
 const REMOVED =
   'this replica was removed from the voters. It may be started again as an observer, and added again'
+const RESTORED = 'it has restored a backup'
 const NO_EFFECTS: readonly Effect[] = Object.freeze([])
 
 export class Replica {
@@ -57,6 +58,8 @@ export class Replica {
   #refills = 0
   /** The last zxid at which this replica's state diverged, and the remedy that was tried. */
   #divergence: { readonly zxid: Zxid; readonly remedy: Remedy } | undefined
+  /** The transaction with a state from the archive. The disk is loaded again when it is durable. */
+  #restoring: Ticket | undefined
   #isOver = false
 
   /** @param sendToViewNow  Passes the state to Views while it is being loaded. If absent, Views wait for the load. */
@@ -143,9 +146,12 @@ export class Replica {
   #finish(now: Instant, loaded: LoadedReplica | undefined): readonly Effect[] {
     const instance = this.#instance
     if (instance === undefined) return loaded?.finish(now) ?? NO_EFFECTS
+    if (loaded !== undefined) instance.advance(now, loaded)
+    const restored = instance.gate?.takeRestored()
     if (loaded === undefined) return instance.take()
-    instance.advance(now, loaded)
-    return [...loaded.finish(now), ...instance.take()]
+    this.#restoring = restored && loaded.store(restored)
+    const effects = [...loaded.finish(now), ...instance.take()]
+    return restored === undefined ? effects : [...effects, ...this.#unload('loading', RESTORED)]
   }
 
   #onError(error: unknown): readonly Effect[] {
@@ -283,6 +289,8 @@ export class Replica {
    * link is closed. All other inputs are dropped.
    */
   #whileReloading(input: Input): Effect[] {
+    if (input.kind === 'persisted' && input.ticket === this.#restoring)
+      return [{ kind: 'reload', reason: RESTORED }]
     if (input.kind === 'viewAttached') this.#views.attach(input.view, input.creditBytes)
     if (input.kind === 'viewDetached') {
       this.#views.detach(input.view)
@@ -401,6 +409,7 @@ function isForInstance(input: Input): input is InstanceInput {
     kind === 'listed' ||
     kind === 'card' ||
     kind === 'probed' ||
+    kind === 'archive' ||
     kind === 'leave' ||
     kind === 'revive'
   )

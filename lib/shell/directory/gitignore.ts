@@ -8,6 +8,7 @@ const NAMES = [
   'ensemble.json',
   'restored.json',
   'vivarium-instance.json',
+  'archiving-*',
   'before-recovery-??????/',
   'recovering-??????/',
   ...['db.witness', 'db.damaged*', 'zxid', 'wanted', 'lent', 'stays'].map((end) => `[0-9]*.${end}`),

@@ -1,13 +1,17 @@
 /** Executes the effects that only an instance has, and turns their results into inputs. */
+import { rm } from 'node:fs/promises'
 import { reasonOf } from '../../core/base/kind.js'
 import type { InstanceEffect, InstanceInput } from '../../core/replica/instance/events.js'
+import { wallMs } from '../time/real-time.js'
 import type { Transport } from '../transport/transport.js'
 import type { HostOptions } from './host-options.js'
+import { loadBackup } from './load-backup.js'
 
 export class HostInstance {
-  readonly #options: Pick<HostOptions, 'lookUp' | 'warn'>
+  readonly #options: Pick<HostOptions, 'lookUp' | 'askArchive' | 'warn'>
   readonly #transport: Transport
   readonly #enqueue: (input: InstanceInput) => void
+  readonly #fail: HostOptions['failed']
   /** The calls of `revive` without an answer, oldest first. */
   readonly #revivals: ((refusal: string | undefined) => void)[] = []
   #left: Promise<void> | undefined
@@ -15,10 +19,12 @@ export class HostInstance {
   #isOver = false
 
   constructor(
-    options: Pick<HostOptions, 'lookUp' | 'warn'>,
+    options: Pick<HostOptions, 'lookUp' | 'askArchive' | 'warn'>,
     transport: Transport,
     enqueue: (input: InstanceInput) => void,
+    fail: HostOptions['failed'],
   ) {
+    this.#fail = fail
     this.#options = options
     this.#transport = transport
     this.#enqueue = enqueue
@@ -65,6 +71,8 @@ export class HostInstance {
             ...result,
           })
         })
+      case 'askArchive':
+        return void this.#askArchive(effect.isFirst)
       case 'dial':
         return this.#transport.setPeers(
           new Map(Array.from(effect.peers, ([id, address]) => [id, [address]])),
@@ -75,6 +83,22 @@ export class HostInstance {
         return this.#onLeft?.()
       case 'revived':
         return this.#revivals.shift()?.(effect.refusal)
+    }
+  }
+
+  /** Never rejects. */
+  async #askArchive(isFirst: boolean): Promise<void> {
+    const answer = await this.#options.askArchive?.(isFirst)
+    if (answer === undefined || this.#isOver) return
+    if (answer.kind === 'fail') return this.#fail(answer.code, answer.reason)
+    if (answer.kind !== 'restore') return this.#enqueue({ kind: 'archive', verdict: answer })
+    try {
+      const { restoration } = await loadBackup(answer.file).finally(() => rm(answer.file))
+      restoration.endSessions(wallMs(), answer.epoch)
+      const verdict = { ...answer, kind: 'restored', tree: restoration.tree } as const
+      this.#enqueue({ kind: 'archive', verdict })
+    } catch (error) {
+      this.#fail('DAMAGED', `the archive's newest backup cannot be restored: ${reasonOf(error)}`)
     }
   }
 }

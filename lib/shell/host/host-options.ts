@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../core/protocol/error-code.js'
 import type { Member } from '../../core/protocol/member.js'
 import type { ListedVoter } from '../../core/protocol/voter-list.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
+import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import type { Recovered } from '../../core/replica/load.js'
 import type { ReplicaOptions } from '../../core/replica/options.js'
 import type { ReplicaStatus, ViewInput } from '../../core/replica/view-message.js'
@@ -45,6 +46,8 @@ export interface HostOptions {
   readonly warn?: ((text: string) => void) | undefined
   /** Only for an instance: asks the option `discover` for its addresses. */
   readonly lookUp?: (() => Promise<readonly string[]>) | undefined
+  /** Only for an instance with the option `archive`: asks what a founding must do. Never rejects. */
+  readonly askArchive?: ((isFirst: boolean) => Promise<ArchiveAnswer>) | undefined
   /** The replica has stopped for good. Its database is released right after this call. */
   readonly failed: (code: ErrorCode, reason: string) => void
 }

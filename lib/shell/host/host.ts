@@ -110,7 +110,12 @@ export class Host {
     })
     this.instance =
       options.replica.instance &&
-      new HostInstance(options, this.#transport, (input) => this.#enqueue(input))
+      new HostInstance(
+        options,
+        this.#transport,
+        (input) => this.#enqueue(input),
+        (code, reason) => this.#fail(code, reason),
+      )
   }
 
   /** Rejects if the host cannot listen on its address. The caller must then close the storage. */
@@ -329,6 +334,7 @@ export class Host {
       case 'dial':
       case 'warn':
       case 'left':
+      case 'askArchive':
       case 'revived':
         return this.instance?.execute(effect)
       default:

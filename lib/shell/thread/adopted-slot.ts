@@ -60,6 +60,7 @@ export class AdoptedSlot {
           batch: () => undefined,
           warn: parent?.warn,
           lookUp: parent?.lookUp,
+          askArchive: parent?.askArchive,
           voters: (voterIds) => {
             found.voterIds = voterIds
           },

@@ -22,6 +22,7 @@ import { Host } from '../host/host.js'
 import { isLifeShown } from '../directory/life-sign.js'
 import { isAnswered } from '../directory/probe.js'
 import { MemoryLimit } from '../host/memory-limit.js'
+import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { ownProcess } from '../directory/process-identity.js'
 import { hasDied } from '../directory/slot-death.js'
 import { eraseHolder, recordHolder } from '../directory/slot-holder.js'
@@ -36,6 +37,7 @@ export interface HostEvents {
   readonly failed: (code: ErrorCode, reason: string) => void
   readonly warn?: (text: string) => void
   readonly lookUp?: () => Promise<readonly string[]>
+  readonly askArchive?: (isFirst: boolean) => Promise<ArchiveAnswer>
 }
 
 export interface OpenedSlot {
@@ -178,6 +180,7 @@ function replicaOptions(options: ThreadOptions, slot: Slot): ReplicaOptions {
             mainId,
             mainAddress: ensemble.address,
             dir: options.dir,
+            hasArchive: options.hasArchive,
             isResident: options.hosted !== undefined,
           }
         : undefined,

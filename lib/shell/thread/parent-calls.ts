@@ -1,4 +1,5 @@
 /** The calls of a replica's thread that the thread which has started it carries out. Adopted slots use them too. */
+import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import type { FromThread, ToThread } from './thread-options.js'
 
 type Listed = Extract<ToThread, { readonly kind: 'listed' }>
@@ -6,6 +7,7 @@ type Listed = Extract<ToThread, { readonly kind: 'listed' }>
 export class ParentCalls {
   readonly #post: (message: FromThread) => void
   readonly #waiting = new Map<number, (answer: Listed) => void>()
+  readonly #asking: ((answer: ArchiveAnswer) => void)[] = []
   #number = 0
 
   constructor(post: (message: FromThread) => void) {
@@ -22,6 +24,15 @@ export class ParentCalls {
     })
     if (failure !== undefined) throw new Error(failure)
     return addresses
+  }
+
+  readonly askArchive = (isFirst: boolean): Promise<ArchiveAnswer> => {
+    this.#post({ kind: 'askArchive', isFirst })
+    return new Promise((resolve) => this.#asking.push(resolve))
+  }
+
+  onArchive(answer: ArchiveAnswer): void {
+    this.#asking.shift()?.(answer)
   }
 
   onListed(answer: Listed): void {

@@ -2,6 +2,7 @@
 import type { MessagePort } from 'node:worker_threads'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import type { ListedServer } from '../../core/protocol/voter-list.js'
+import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import type { ReplicaBounds, ReplicaTiming } from '../../core/replica/options.js'
 import type { TraceKind } from '../../core/replica/view-message.js'
 import type { CheckedTls } from '../tls/credentials.js'
@@ -25,6 +26,7 @@ export interface ThreadOptions {
   /** Further forms of `secret` (lib/app/join/secret.ts). */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
   readonly insecure: boolean
+  readonly hasArchive?: boolean | undefined
   readonly tls: CheckedTls | undefined
   /** True if the application reads nothing before the replica first has a leader. */
   readonly areViewsWaiting?: boolean | undefined
@@ -104,6 +106,8 @@ export type ToThread =
   | { readonly kind: 'exit' }
   /** An instance begins to hand over its vote. `left` answers. */
   | { readonly kind: 'leave' }
+  /** Answers the oldest open `askArchive`. */
+  | { readonly kind: 'archive'; readonly answer: ArchiveAnswer }
   /** Answers the `lookUp` with that number. */
   | {
       readonly kind: 'listed'
@@ -127,4 +131,5 @@ export type FromThread =
   | { readonly kind: 'warn'; readonly text: string }
   /** An instance asks for the addresses of the option `discover`, whose function runs in the application's thread. */
   | { readonly kind: 'lookUp'; readonly number: number }
+  | { readonly kind: 'askArchive'; readonly isFirst: boolean }
   | { readonly kind: 'left' }

@@ -64,6 +64,7 @@ export class ThreadSide {
       failed: (code, reason) => this.failed(code, reason),
       warn: this.#parent.warn,
       lookUp: this.#parent.lookUp,
+      askArchive: this.#parent.askArchive,
     })
   }
 
@@ -107,6 +108,7 @@ export class ThreadSide {
     } else if (message.kind === 'attach') this.#attached.onMessage(MAIN_VIEW, message)
     else if (message.kind === 'close') void this.#end(message.timeoutMs)
     else if (message.kind === 'listed') this.#parent.onListed(message)
+    else if (message.kind === 'archive') this.#parent.onArchive(message.answer)
     else if (message.kind === 'leave') void this.#leave()
     else this.#exit()
   }

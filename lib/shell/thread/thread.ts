@@ -13,6 +13,7 @@ import { heapFlagsEnv } from '../memory/heap-room.js'
 import type { ErrorCode } from '../../core/protocol/error-code.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { performance } from '../time/real-time.js'
+import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { showLife } from '../directory/life-sign.js'
 import { PERMISSIONS_ADVICE } from '../storage/file-access.js'
 import { openingFailureOf } from './opening-failure.js'
@@ -45,6 +46,8 @@ export interface ThreadEvents {
   readonly warn?: ((text: string) => void) | undefined
   /** Only for an instance: asks the option `discover` for its addresses. */
   readonly lookUp?: (() => Promise<readonly string[]>) | undefined
+  /** Only for an instance with the option `archive`: asks what a founding must do. Never rejects. */
+  readonly askArchive?: ((isFirst: boolean) => Promise<ArchiveAnswer>) | undefined
 }
 
 export class ReplicaThread extends ViewChannel {
@@ -155,6 +158,10 @@ export class ReplicaThread extends ViewChannel {
     if (message.kind === 'voters') return this.#events.voters?.(message.voterIds)
     if (message.kind === 'warn') return this.#events.warn?.(message.text)
     if (message.kind === 'lookUp') return this.#lookUp(message.number)
+    if (message.kind === 'askArchive') {
+      const asking = this.#events.askArchive?.(message.isFirst)
+      return void asking?.then((answer) => this.#post({ kind: 'archive', answer }))
+    }
     if (message.kind === 'left') return this.#onLeft?.()
     // Node and its tools may post messages of their own.
     if (message.code !== undefined) this.#fail(message.code, message.reason)

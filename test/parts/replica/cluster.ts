@@ -283,6 +283,7 @@ export class Cluster {
       case 'dial':
       case 'warn':
       case 'left':
+      case 'askArchive':
       case 'revived':
       case 'status':
       case 'watchProcess':

@@ -133,6 +133,7 @@ export class StepRunner {
       case 'dial':
       case 'warn':
       case 'left':
+      case 'askArchive':
       case 'revived':
       case 'status':
       case 'watchProcess':

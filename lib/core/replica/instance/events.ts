@@ -1,5 +1,8 @@
 /** The options, inputs and effects that only the replica of an instance has. */
 import type { Card } from '../../protocol/card.js'
+import type { ErrorCode } from '../../protocol/error-code.js'
+import type { Epoch } from '../../protocol/zxid.js'
+import type { Tree } from '../../tree/tree.js'
 
 export interface InstanceOptions {
   readonly service: string
@@ -19,7 +22,36 @@ export interface InstanceOptions {
   readonly isResident?: boolean | undefined
   /** The directory, for the command that a warning names. */
   readonly dir?: string | undefined
+  /** True with the option `archive`. */
+  readonly hasArchive?: boolean | undefined
 }
+
+/** How a restored ensemble begins. */
+interface Beginning {
+  readonly clusterId: string
+  readonly epoch: Epoch
+  /** Set if writes may be lost. */
+  readonly warning: string | undefined
+}
+
+export interface RestoredState extends Beginning {
+  readonly kind: 'restored'
+  /** It has no sessions. */
+  readonly tree: Tree
+}
+
+/** `empty` permits an empty ensemble. */
+type WithoutBackup =
+  | { readonly kind: 'empty' }
+  | { readonly kind: 'wait'; readonly waitingFor: string }
+
+/** What the application's thread tells the host. The host fails, or makes a verdict of it. */
+export type ArchiveAnswer =
+  | WithoutBackup
+  | (Beginning & { readonly kind: 'restore'; readonly file: string })
+  | { readonly kind: 'fail'; readonly code: ErrorCode; readonly reason: string }
+
+export type ArchiveVerdict = WithoutBackup | RestoredState
 
 export type InstanceInput =
   /** Answers `lookUp`. With a `failure`, `addresses` is empty. */
@@ -37,6 +69,8 @@ export type InstanceInput =
     }
   /** That incarnation has probed this replica, and has got `Replica.card`. */
   | { readonly kind: 'probed'; readonly address: string; readonly incarnationKey: number }
+  /** Answers `askArchive`. */
+  | { readonly kind: 'archive'; readonly verdict: ArchiveVerdict }
   /** The instance is about to end. `left` follows. */
   | { readonly kind: 'leave' }
   /** An operator says that the majority is gone for good. `revived` follows. */
@@ -47,6 +81,8 @@ export type InstanceEffect =
   | { readonly kind: 'lookUp' }
   /** Ask an address for its card. The host must answer with one `card`. */
   | { readonly kind: 'probe'; readonly address: string }
+  /** This instance could found now. The host must answer with one `archive`, or fail. */
+  | { readonly kind: 'askArchive'; readonly isFirst: boolean }
   /** The members to dial from now on, with their addresses. Links to others stay. */
   | { readonly kind: 'dial'; readonly peers: ReadonlyMap<number, string> }
   | { readonly kind: 'warn'; readonly text: string }

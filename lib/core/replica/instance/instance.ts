@@ -19,6 +19,7 @@ import type { LoadedReplica } from '../loaded-replica.js'
 import type { Standing, StandingMessage, Verdict, VerdictMessage } from '../message.js'
 import { leaderOf } from '../status.js'
 import type { ReplicaStatus } from '../view-message.js'
+import { ArchiveGate } from './archive-gate.js'
 import type { InstanceInput, InstanceOptions } from './events.js'
 import { Founding, STEADY_MS, leadersIn } from './founding.js'
 import type { Proposal } from './founding.js'
@@ -48,6 +49,7 @@ const KEEPER_MS = 100
 const WARN_AGAIN_MS = 600_000
 
 export class Instance {
+  readonly gate: ArchiveGate | undefined
   readonly #id: number
   readonly #options: InstanceOptions
   readonly #roster: Roster
@@ -82,6 +84,7 @@ export class Instance {
     this.#options = options
     this.#roster = new Roster(options.service, this.#emit)
     this.#founding = new Founding(id, options)
+    this.gate = options.hasArchive === true ? new ArchiveGate(id, this.#emit) : undefined
   }
 
   get deadline(): number {
@@ -144,6 +147,8 @@ export class Instance {
         return
       case 'probed':
         return this.#roster.onProbed(input.address, input.incarnationKey)
+      case 'archive':
+        return this.gate?.onVerdict(now.mono, input.verdict)
       case 'leave':
         if (this.#state === 'staying') this.#state = 'leaving'
         this.#toldIn = undefined
@@ -306,7 +311,8 @@ export class Instance {
   }
 
   #found(now: Instant, zab: ZabMember<Txn>, own: Card, cards: readonly Card[]): void {
-    const proposal = this.#founding.propose(now.mono, this.#roster, cards)
+    const wanted = this.#founding.propose(now.mono, this.#roster, cards)
+    const proposal = (own.founders && this.gate?.pass(now.mono, wanted)) ?? wanted
     const founders = proposal.isAgreed && own.founders !== undefined ? proposal.founders : []
     this.#proposal = proposal
     if (founders.join() === zab.founders.join()) return

@@ -9,7 +9,7 @@ import type { Zxid } from '../../protocol/zxid.js'
 import type { Tree } from '../../tree/tree.js'
 import type { Txn } from '../../tree/txn.js'
 import { Following } from '../../zab/following.js'
-import type { Journal } from '../../zab/journal.js'
+import type { Journal, Ticket } from '../../zab/journal.js'
 import { Leading } from '../../zab/leading.js'
 import type { LinkNumber } from '../../zab/links.js'
 import type { ZabMember } from '../../zab/member.js'
@@ -17,6 +17,8 @@ import type { Write } from '../effect.js'
 import type { Instant } from '../input.js'
 import type { Preload, Recovered } from '../load.js'
 import type { Message, SnapEndMessage, SnapNodesMessage } from '../message.js'
+import { writesOf } from '../instance/archive-gate.js'
+import type { RestoredState } from '../instance/events.js'
 import type { ReplicaBounds } from '../options.js'
 import { SnapshotReceiver } from './snapshot-receiver.js'
 import { SnapshotSender } from './snapshot-sender.js'
@@ -84,6 +86,12 @@ export class Snapshots {
     assert(this.#takingSince !== undefined, 'a finished snapshot must have a start time')
     this.#report(this.#takingSince, now, 'taken', undefined, tree)
     this.#takingSince = undefined
+  }
+
+  store(restored: RestoredState): Ticket {
+    assert(this.#zab.history.lastZxid === 0, 'only an empty database may restore a backup')
+    const writes = writesOf(restored, this.#zab, this.#taker.reserve())
+    return Array.from(writes, (write) => this.#journal.write(write))[0]!
   }
 
   /** Begins to send a snapshot to a learner. */

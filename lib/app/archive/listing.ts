@@ -1,0 +1,140 @@
+/** The names and claims of an archive, and what one listing tells. They are a stored format (docs/internals/archive.md). */
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { epochOf } from '../../core/protocol/zxid.js'
+import type { Epoch, Zxid } from '../../core/protocol/zxid.js'
+
+/** The calls of an archive that move no backup. */
+export interface ArchiveFiles {
+  list(): Promise<readonly string[]>
+  read(name: string): Promise<string>
+  /** Resolves with false if the name exists. */
+  create(name: string, text: string): Promise<boolean>
+  delete(name: string): Promise<unknown>
+}
+
+/** Says which ensemble writes a generation. */
+export interface Claim {
+  /** The option `name`; empty for members that are no instances. */
+  readonly service: string
+  readonly clusterId: string
+  /** That ensemble may have used this epoch. It never falls from one claim to the next. */
+  readonly epoch: Epoch
+}
+
+export interface ArchivedFile {
+  readonly name: string
+  readonly kind: 'claim' | 'backup' | 'alive' | 'ended'
+  readonly generation: number
+  /** Zxid and time are 0 for a claim. */
+  readonly zxid: Zxid
+  readonly time: number
+  /** Only for `ended`: the id of the voter, and the number of voters in its log. */
+  readonly voter: number
+  readonly voters: number
+}
+
+const FORMAT = 1
+const NAME = /^(\d{8})(?:\.claim|-(\d{16})-(\d{13})\.(?:(backup|alive)|ended-(\d+)-of-(\d+)))$/
+
+export class Listing {
+  /** The oldest first. Files of other programs are left out. */
+  readonly files: readonly ArchivedFile[]
+
+  constructor(names: readonly string[]) {
+    this.files = names.toSorted().flatMap((name) => parseName(name) ?? [])
+  }
+
+  /** The newest generation; 0 in an empty archive. */
+  get generation(): number {
+    return this.files.at(-1)?.generation ?? 0
+  }
+
+  get newestBackup(): ArchivedFile | undefined {
+    return this.files.findLast(({ kind }) => kind === 'backup')
+  }
+
+  /** The newest file that only a running ensemble can have written. */
+  get newestSign(): ArchivedFile | undefined {
+    return this.files.findLast(({ kind }) => kind !== 'claim')
+  }
+
+  get lastEpoch(): Epoch {
+    return this.files.reduce((last, { zxid }) => Math.max(last, epochOf(zxid)), 0)
+  }
+
+  /** True if a majority of the voters has stopped, and the newest backup has their logs. It then has every write. */
+  get hasEndedInOrder(): boolean {
+    const { newestBackup: backup, generation } = this
+    if (backup?.generation !== generation || backup.zxid !== this.newestSign?.zxid) return false
+    const own = this.files.filter((each) => each.generation === generation)
+    // A voter that stopped in an earlier epoch may have started again.
+    const epoch = epochOf(own.findLast(({ kind }) => kind === 'alive')?.zxid ?? 0)
+    const ended = own.filter(({ kind, zxid }) => kind === 'ended' && epochOf(zxid) >= epoch)
+    return 2 * new Set(ended.map(({ voter }) => voter)).size > (ended.at(-1)?.voters ?? Infinity)
+  }
+}
+
+/** The numbers have fixed lengths, so that the order of the names is that of the files. */
+export function nameOf(
+  generation: number,
+  zxid: Zxid,
+  time: number,
+  ending: 'backup' | 'alive' | `ended-${number}-of-${number}`,
+): string {
+  return `${padded(generation, 8)}-${padded(zxid, 16)}-${padded(time, 13)}.${ending}`
+}
+
+/** Resolves with false if another ensemble was faster. */
+export function createClaim(
+  files: ArchiveFiles,
+  generation: number,
+  { service, clusterId, epoch }: Claim,
+): Promise<boolean> {
+  const text = JSON.stringify({ format: FORMAT, service, clusterId, epoch })
+  return files.create(claimNameOf(generation), `${text}\n`)
+}
+
+/** @throws ZooKeeperError DAMAGED or NEWER_FORMAT if the claim cannot be used. */
+export async function readClaim(files: ArchiveFiles, generation: number): Promise<Claim> {
+  const name = claimNameOf(generation)
+  const { format, service, clusterId, epoch } = fieldsIn(await files.read(name))
+  if (typeof format === 'number' && format > FORMAT) {
+    const message = `${name} has format ${format}, but this version reads only format ${FORMAT}: upgrade Vivarium`
+    throw new ZooKeeperError('NEWER_FORMAT', message)
+  }
+  if (typeof service === 'string' && typeof clusterId === 'string' && Number.isInteger(epoch))
+    return { service, clusterId, epoch: Number(epoch) }
+  const message = `${name} is damaged: expected JSON with a service, a cluster id and an epoch`
+  throw new ZooKeeperError('DAMAGED', message)
+}
+
+function claimNameOf(generation: number): string {
+  return `${padded(generation, 8)}.claim`
+}
+
+function padded(number: number, digits: number): string {
+  return String(Math.floor(number)).padStart(digits, '0')
+}
+
+function parseName(name: string): ArchivedFile | undefined {
+  const [, generation, zxid = 0, time = 0, ending, voter = 0, voters = 0] = NAME.exec(name) ?? []
+  if (generation === undefined) return undefined
+  const kind = (ending ?? (name.endsWith('.claim') ? 'claim' : 'ended')) as ArchivedFile['kind']
+  return {
+    name,
+    kind,
+    generation: +generation,
+    zxid: +zxid,
+    time: +time,
+    voter: +voter,
+    voters: +voters,
+  }
+}
+
+function fieldsIn(text: string): Record<string, unknown> {
+  try {
+    return { ...(JSON.parse(text.trim()) as object) }
+  } catch {
+    return {}
+  }
+}

@@ -1,0 +1,29 @@
+/** Chooses the files that an archive no longer needs. */
+import type { ArchivedFile, Listing } from './listing.js'
+
+const HOUR_MS = 3_600_000
+
+/**
+ * Each rule divides the backups into groups, and keeps the newest backup of that many groups. Groups are counted and not
+ * measured by age, so a wrong clock or a long pause deletes nothing more.
+ */
+const KEPT: readonly (readonly [count: number, groupOf: (file: ArchivedFile) => unknown])[] = [
+  [5, ({ name }) => name],
+  [6, ({ time }) => Math.floor(time / HOUR_MS)],
+  [7, ({ time }) => Math.floor(time / (24 * HOUR_MS))],
+  [3, ({ generation }) => generation],
+]
+
+/** Call it only after a backup of the own generation was read back. Each claim comes after the files of its generation. */
+export function needlessFiles(listing: Listing, own: number): ArchivedFile[] {
+  const files = listing.files.filter(({ generation }) => generation <= own)
+  const backups = files.filter(({ kind }) => kind === 'backup')
+  const kept = KEPT.flatMap(([count, groupOf]) =>
+    [...new Map(backups.map((file) => [groupOf(file), file])).values()].slice(-count),
+  )
+  return files.filter((file) => {
+    if (file.kind === 'backup') return !kept.includes(file)
+    if (file.generation === own) return false
+    return file.kind !== 'claim' || !kept.some(({ generation }) => generation === file.generation)
+  })
+}

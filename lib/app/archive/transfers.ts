@@ -1,0 +1,117 @@
+/** Calls the methods of an archive with time limits, checks their results, and moves backups between it and local files. */
+import { createHash } from 'node:crypto'
+import { openAsBlob } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { explain } from '../../core/base/explanation.js'
+import { isBytes } from '../../core/base/kind.js'
+import { clearTimeout, setTimeout } from '../../shell/time/real-time.js'
+import { onAbort } from '../api/abort.js'
+import { describe } from '../api/arguments.js'
+import type { Archive } from './archive.js'
+import type { ArchiveFiles } from './listing.js'
+
+const CALL_MS = 10_000
+const TRANSFER_MS = 600_000
+
+export class Transfers implements ArchiveFiles {
+  readonly #archive: Archive
+  readonly #stop: AbortSignal
+
+  /** @param stop Ends all calls. */
+  constructor(archive: Archive, stop: AbortSignal) {
+    this.#archive = archive
+    this.#stop = stop
+  }
+
+  list(): Promise<readonly string[]> {
+    return this.#call('list', CALL_MS, async (signal) => {
+      const names: unknown = await this.#archive.list(signal)
+      if (!Array.isArray(names)) throw new Error(`expected an array, not ${describe(names)}`)
+      // A listing with the prefix of a bucket would otherwise look like an empty archive.
+      const wrong = names.findIndex(
+        (name) => typeof name !== 'string' || /\D\d{8}\.claim$/.test(name),
+      )
+      if (wrong < 0) return names as string[]
+      throw new Error(`expected names as they were given to create, not ${describe(names[wrong])}`)
+    })
+  }
+
+  read(name: string): Promise<string> {
+    return this.#call(`get ${name}`, CALL_MS, async (signal) => {
+      const chunks: Uint8Array[] = []
+      for await (const chunk of this.#chunksOf(name, signal)) chunks.push(chunk)
+      return Buffer.concat(chunks).toString()
+    })
+  }
+
+  create(name: string, text: string): Promise<boolean> {
+    return this.#create(name, new Blob([text]), CALL_MS)
+  }
+
+  delete(name: string): Promise<unknown> {
+    return this.#call(`delete ${name}`, CALL_MS, (signal) => this.#archive.delete(name, signal))
+  }
+
+  /** Stores the file, and reads it back. Deletes a copy that differs, because it would stop the next founding. */
+  async upload(name: string, file: string): Promise<void> {
+    const data = await openAsBlob(file)
+    // Another voter has saved the same state at the same time.
+    if (!(await this.#create(name, data, TRANSFER_MS))) return
+    const stored = await this.#call(`get ${name}`, TRANSFER_MS, (signal) =>
+      hashOf(this.#chunksOf(name, signal)),
+    )
+    if (stored === (await hashOf(data.stream()))) return
+    await this.delete(name)
+    throw new Error(`${name} came back with other bytes`)
+  }
+
+  download(name: string, file: string): Promise<void> {
+    return this.#call(`get ${name}`, TRANSFER_MS, (signal) =>
+      writeFile(file, this.#chunksOf(name, signal), { signal }),
+    )
+  }
+
+  #create(name: string, data: Blob, timeoutMs: number): Promise<boolean> {
+    return this.#call(`create ${name}`, timeoutMs, async (signal) => {
+      const isNew: unknown = await this.#archive.create(name, data, signal)
+      if (typeof isNew === 'boolean') return isNew
+      throw new Error(`expected true or false, not ${describe(isNew)}`)
+    })
+  }
+
+  async *#chunksOf(name: string, signal: AbortSignal): AsyncGenerator<Uint8Array> {
+    const data = await this.#archive.get(name, signal)
+    yield* isBytes(data) ? [data] : data
+  }
+
+  /** The call ends in time also if the archive ignores its signal. */
+  async #call<T>(
+    what: string,
+    timeoutMs: number,
+    run: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    this.#stop.throwIfAborted()
+    const ending = new AbortController()
+    const { signal } = ending
+    const late = (): void => ending.abort(new Error(`no answer within ${timeoutMs / 1000} s`))
+    const timer = setTimeout(late, timeoutMs)
+    const off = onAbort(this.#stop, () => ending.abort(this.#stop.reason))
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        onAbort(signal, () => reject(signal.reason))
+        run(signal).then(resolve, reject)
+      })
+    } catch (cause) {
+      throw new Error(`${what}: ${explain(cause)}`, { cause })
+    } finally {
+      clearTimeout(timer)
+      off()
+    }
+  }
+}
+
+async function hashOf(chunks: AsyncIterable<Uint8Array>): Promise<string> {
+  const hash = createHash('sha256')
+  for await (const chunk of chunks) hash.update(chunk)
+  return hash.digest('hex')
+}

@@ -1,0 +1,115 @@
+/** The option `archive`, with real sockets and files. test/simulation/platform/ checks its rules under faults. */
+import { mkdirSync, readdirSync, rmSync, truncateSync } from 'node:fs'
+import { join as pathOf } from 'node:path'
+import test from 'ava'
+import { restore } from '../../../lib/admin/index.js'
+import { DirectoryArchive } from '../../../lib/app/archive/directory-archive.js'
+import { join } from '../../../lib/index.js'
+import type { Archive } from '../../../lib/index.js'
+import { start } from '../../../lib/open/start.js'
+import { eventually, temporaryDirectory, warningsLike } from '../../support.js'
+import type { Scope } from '../../support.js'
+import { Remote } from '../remote.js'
+import { Service } from './service.js'
+
+function backupsIn(archive: string): string[] {
+  const names = readdirSync(archive).filter((name) => name.endsWith('.backup'))
+  return names.sort().map((name) => pathOf(archive, name))
+}
+
+/** Returns an archive whose only instance has created `/kept`, and has ended. */
+async function filledArchive(scope: Scope): Promise<string> {
+  const archive = temporaryDirectory(scope)
+  const zk = await new Service(scope).start('a', { archive, founders: 1 })
+  await zk.create('/kept')
+  await zk.drain()
+  return archive
+}
+
+test.serial('an orderly end of all instances loses no write, and tokens grow', async (t) => {
+  const archive = temporaryDirectory(t)
+  const warnings = warningsLike(t, /without a last save|cannot save|new, empty|only copy/)
+  const written = new Map<string, number>()
+  for (let round = 0; round < 3; round++) {
+    const all = await new Service(t).startAll('a b c', { archive })
+    const { stat } = await all[0]!.create('/here', '', { ephemeral: true, stat: true })
+    t.true([...written].every(([path, zxid]) => all[0]!.existsSync(path) && zxid < stat.czxid))
+    const writing = all.map(async (zk) => {
+      for (;;) {
+        const made = await zk.create('/n-', '', { sequential: true, stat: true })
+        written.set(made.path, made.stat.czxid)
+      }
+    })
+    const [ended, before] = [Promise.allSettled(writing), written.size]
+    await eventually('they write', () => written.size > before + 20)
+    await Promise.all([...all.map((zk) => zk.close({ timeout: 10_000 })), ended])
+  }
+  t.deepEqual(
+    (await warnings()).map((text) => text.includes('new, empty')),
+    [true, true, true],
+  )
+})
+
+test.serial('after a crash of all, a warning gives the age of the restored state', async (t) => {
+  const archive = await filledArchive(t)
+  const service = new Service(t)
+  const options = await service.options('a', { archive, founders: 1 })
+  await (await Remote.join(t, { ...options, discover: service.listed })).kill()
+  const warnings = warningsLike(t, /restored from the archive is \d+ s old/)
+  const zk = await new Service(t).start('b', { archive, founders: 1 })
+  t.truthy(zk.existsSync('/kept'))
+  t.is((await warnings()).length, 1)
+})
+
+test('an archive that is missing, damaged or of another service stops a founding', async (t) => {
+  const archive = await filledArchive(t)
+  const found = (more: object): Promise<unknown> =>
+    new Service(t).start('a', { archive, founders: 1, ...more })
+  await t.throwsAsync(found({ name: 'blog' }), { code: 'FOREIGN_CLUSTER', message: /"blog"/ })
+  const prefixed: Archive = new DirectoryArchive(archive)
+  prefixed.list = async () => readdirSync(archive).map((name) => `shop/${name}`)
+  await Promise.all([
+    t.throwsAsync(found({ archive: `${archive}/no` }), { code: 'STORAGE', message: /not exist/ }),
+    t.throwsAsync(found({ archive: prefixed }), { code: 'STORAGE', message: /expected names/ }),
+  ])
+  truncateSync(backupsIn(archive).at(-1)!, 200)
+  const before = readdirSync(archive)
+  await t.throwsAsync(found({}), { code: 'DAMAGED', message: /\d\.backup/ })
+  t.deepEqual(readdirSync(archive), before)
+})
+
+test.serial('one machine saves, and an empty directory does not replace that', async (t) => {
+  const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const shared = await start({ dir: pathOf(root, 'first') }, { VIVARIUM_ARCHIVE: archive })
+  await eventually('it has saved', () => backupsIn(archive).length > 0)
+  await shared.zk.create('/last')
+  await shared.close()
+  const before = readdirSync(archive)
+  const warnings = warningsLike(t, /cannot save to its archive: it has the data of the ensemble/)
+  const empty = await join({ dir: pathOf(root, 'empty'), archive })
+  await eventually('it warns', async () => (await warnings()).length > 0)
+  await empty.close()
+  t.deepEqual(readdirSync(archive), before)
+  await restore(backupsIn(archive).at(-1)!, pathOf(root, 'restored'))
+  await using restored = await join({ dir: pathOf(root, 'restored') })
+  t.truthy(restored.existsSync('/last'))
+})
+
+test('a service goes on without its archive, and saves when that is back', async (t) => {
+  const archive = pathOf(temporaryDirectory(t), 'late')
+  await using zk = await join({ dir: temporaryDirectory(t), archive })
+  await eventually('it has failed', () => zk.replica.metrics()['archiveFailures']! > 0)
+  await zk.create('/meanwhile')
+  mkdirSync(archive)
+  await eventually('it has saved', () => 'archiveAgeMs' in zk.replica.metrics(), 60_000)
+  t.is(backupsIn(archive).length, 1)
+  rmSync(archive, { recursive: true })
+})
+
+test('a wrong value of the option is refused, and a URL is not shown', async (t) => {
+  for (const archive of ['', 7, {}, 's3://ann:hidden@bucket'])
+    await t.throwsAsync(join({ dir: temporaryDirectory(t), archive: archive as never }), {
+      code: 'BAD_ARGUMENTS',
+      message: /^option 'archive' must be a directory(?!.*hidden)/,
+    })
+})
