@@ -35,6 +35,9 @@ const DECODED_SHARE_MAX = 1 / 6
 const COMPACTING_SHARE = 1 / 16
 /** An eviction ends at this fullness, so that not every batch needs one. */
 const EVICTED_FULLNESS = 0.99
+/** In an overflowing heap, a set stays readable up to this share of the heap, or up to these bytes. */
+const SPARED_SHARE = 1 / 64
+const SPARED_BYTES_MIN = 256 * 1024
 const MAP_ENTRY_BYTES = 28
 const WARNING_FULLNESS = 0.8
 /** Below this fullness, the warnings can come again. */
@@ -62,6 +65,8 @@ export class KeyRoom {
   evicts = false
   /** True for the counts of a rate limit. Without room for them, it would limit nothing. */
   isLimit: boolean
+  /** True if this set had more of the heap than all others together when it overflowed. */
+  hasFilledHeap = false
   /** The warnings that this set has emitted. */
   warned = { ofLimit: false, ofRefusal: false }
   readonly #place: KeysPlace
@@ -132,10 +137,10 @@ export class KeyRoom {
   #checkHeap(moreBytes: number): void {
     const { session, path } = this.#place
     const { heapBytes } = this.#counted
-    // Tiny sets go on, because giving them up would free too little.
-    if (heapBytes < TINY_BYTES || !heapBudget.isOverflowing(session, moreBytes)) return
-    // The others must go on, so only the largest set gives up.
-    if ([...thread.rooms].some((room) => room.#counted.heapBytes > heapBytes)) return
+    // Small sets go on, because giving them up would free too little.
+    const smallBytes = Math.max(SPARED_BYTES_MIN, SPARED_SHARE * session.scope.state.heapBytes)
+    if (heapBytes < smallBytes || !heapBudget.isOverflowing(session, moreBytes)) return
+    this.hasFilledHeap = 2 * heapBytes > heapBudget.usedBytes
     const message = `the keys of ${path} do not fit into this process's heap, which is full at ${sizeText(heapBytes)} of them: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
   }

@@ -239,7 +239,11 @@ export class KeyWrites {
   /** Lets a `clear` or a write that evicts succeed, although the keys do not fit into the heap. */
   async #deleteOverflow(calls: readonly Call[]): Promise<void> {
     const begin = (): boolean => {
-      const open = calls.filter((call) => mayDeleteAll(call) && call.answer.isOpen)
+      // A cache must not lose its keys because other sets have filled the heap.
+      const { hasFilledHeap } = this.#copy.room
+      const open = calls.filter(
+        (call) => mayDeleteAll(call) && call.answer.isOpen && (hasFilledHeap || !call.evicts),
+      )
       // From here on, a timeout or an abort gives OUTCOME_UNKNOWN.
       for (const { answer } of open) answer.request = new SharedRequest([])
       if (open.some(({ evicts }) => evicts))
