@@ -20,7 +20,7 @@ import {
   checkPath,
   checkRequestOptions,
 } from '../../app/api/arguments.js'
-import { handled } from '../../app/api/deferred.js'
+import { Deferred, handled } from '../../app/api/deferred.js'
 import { checkSameZnode, checkUnchanged, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
@@ -36,6 +36,7 @@ import { ConfigCopy, namesOf } from './config-copy.js'
 import type { ConfigValues, Layout } from './config-copy.js'
 import { leave } from '../common/entry.js'
 import { Latest } from '../common/latest.js'
+import { inTurn } from '../common/per-path.js'
 import { mirrored, notReady } from '../common/reads.js'
 import { checkPlace, quiet, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
@@ -50,6 +51,8 @@ const READY = 'ready'
  * the process dies, the ensemble deletes it.
  */
 const WRITING = 'writing'
+/** The kind of turn that each `change` holds until its answer. */
+const ANSWER = 'answer'
 const IN_FLIGHT_MAX = 500
 const EXTENT = 'atomicSubtree'
 /** The operations of a `change` besides those for its values: its own checks, and a client's receipt. */
@@ -196,11 +199,22 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     // The sync is needed because another process may have written values that this change removes or replaces, and this
     // process may not know them yet.
     const syncing = handled(this.#session.patient.sync(this.path, options))
-    // A `replace` writes all names.
-    const paths = this.#hasReady ? [this.path] : changes.map(([path]) => path)
-    await inTurns(this.#session, paths, options?.signal, async (endTurn) => {
-      await syncing
-      await this.#commit(mirror, changes, options?.signal, endTurn)
+    const [session, signal] = [this.#session, options?.signal]
+    await inTurns(session, [this.path], signal, async (endTurn) => {
+      // An earlier change that adds or removes one of these names would spoil the plan.
+      const paths = changes.map(([path]) => path)
+      await inTurns(session, paths, signal, () => syncing)
+      const answer = new Deferred<void>()
+      const hold = (path: string, kind?: string): void =>
+        void inTurn(session, path, undefined, () => answer.promise, kind)
+      hold(this.path, ANSWER)
+      const onSend = (): void => {
+        for (const [path, data] of changes)
+          if (data === undefined || !this.#isThere(path)) hold(path)
+        // All later plans depend on the change that creates the set.
+        if (this.#isThere(this.#layout.ready ?? this.path)) endTurn()
+      }
+      await this.#commit(mirror, changes, signal, onSend).finally(() => answer.resolve())
     })
   }
 
@@ -208,13 +222,12 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     mirror: Mirror,
     changes: readonly Change[],
     signal: AbortSignal | undefined,
-    endTurn: () => void,
+    onSend: () => void,
   ): Promise<void> {
     let unchecked: readonly string[] = []
     const attempt = (mayCheck: boolean): Promise<readonly OperationResult<Coordinator['id']>[]> =>
       this.#attempt(this.#session, mirror, signal, () => {
-        // A change that adds and removes no name cannot spoil the plan of the next one.
-        if (changes.every(([path, data]) => data !== undefined && this.#isThere(path))) endTurn()
+        onSend()
         const absent = changes.flatMap(([path, data]) =>
           data === undefined && !this.#isThere(path) ? path : [],
         )
@@ -266,13 +279,14 @@ export class ConfigSet<S extends AnySession<S> = DefaultSession> extends LiveObj
     const encoded = this.#encode(values)
     const signal = options?.signal
     // The znode `writing` ends with its session. So after an expiry the writes must not go on, but begin again.
-    await inTurns(this.#session, [this.path], signal, () =>
-      inSessions(this.#session, { signal }, (session) =>
+    await inTurns(this.#session, [this.path], signal, async () => {
+      await inTurn(this.#session, this.path, signal, async () => undefined, ANSWER)
+      await inSessions(this.#session, { signal }, (session) =>
         mirrored(session, this.path, EXTENT, (mirror) =>
           this.#replaceIn(session, mirror, new Map(encoded), signal),
         ),
-      ),
-    )
+      )
+    })
     // A client's write can resolve at an expiry, before its copy shows it.
     if (this.#session.resumes && !this.#session.alive) await this.#session.patient.sync()
   }
