@@ -27,6 +27,17 @@ interface Place extends PreserveOptions {
 
 type Fields = Record<string, unknown>
 
+/** An object or an array within a value. */
+interface Part {
+  /** The object that the function of the update has got or returned. */
+  readonly object: unknown
+  readonly plain: object
+  readonly text: string
+  /** The names that lead to it. All items of an array have the character 0 as their name. */
+  readonly at: string
+  readonly hasHidden: boolean
+}
+
 const warned = new WeakMap<Coordinator, Set<string>>()
 
 /** @throws ZooKeeperError `BAD_DATA` with the option `preserve`. */
@@ -50,7 +61,10 @@ export function preserving(
   const seen = stored === undefined || stored === shown ? undefined : tryCopy(shown)
   const { preserve, validate } = place
   const isHidden = preserve === true ? !isSame(stored, seen) : lacksParts(stored, seen)
+  const parts = preserve === true && isHidden ? partsOf(shown, seen, stored) : []
   return (next) => {
+    if (preserve === true && seen === undefined && lacksParts(stored, shown))
+      throw refusal(place, "'validate' leaves out stored data, and its result is not JSON")
     const plain = seen !== undefined && isHidden ? tryCopy(next) : undefined
     if (plain === undefined) return next
     const whole = merge(stored, seen, plain)
@@ -62,7 +76,8 @@ export function preserving(
     // A kept field must not change what readers get. It could if `validate` renames it.
     const read = (value: unknown): unknown => tryCopy(validate(tryCopy(value)))
     const wanted = read(plain)
-    if (whole !== undefined && isSame(read(whole), wanted)) return whole
+    const isClear = whole !== undefined && !movesHidden(parts, partsOf(next, plain))
+    if (isClear && isSame(read(whole), wanted)) return whole
     throw refusal(place, "its result has no clear place for stored data that 'validate' leaves out")
   }
 }
@@ -81,7 +96,7 @@ function merge(stored: unknown, seen: unknown, next: unknown): unknown {
   if (!Array.isArray(stored) || !Array.isArray(seen) || !Array.isArray(next))
     return isSame(seen, next) ? stored : next
   if (stored.length === seen.length) return mergeItems(stored, seen, next)
-  if (!lacksParts(stored, seen)) return next
+  if (!hides(stored, seen)) return next
   return isSame(seen, next) ? stored : undefined
 }
 
@@ -96,10 +111,64 @@ function mergeItems(stored: unknown[], seen: unknown[], next: unknown[]): unknow
     const text = toJson(item)
     // An item that is gone may have become a new one. Of equal items, any one may be gone.
     const isInDoubt = unused.get(text)!.length > 0 && (hasNew || remaining.has(text))
-    if (isInDoubt && lacksParts(stored[at], item)) return undefined
+    if (isInDoubt && hides(stored[at], item)) return undefined
   }
   return sources.map((from, at) =>
     from === undefined ? next[at] : merge(stored[from], seen[from], next[at]),
+  )
+}
+
+function partsOf(object: unknown, plain: unknown, stored?: unknown, at = ''): Part[] {
+  if (typeof plain !== 'object' || plain === null) return []
+  const inner = Object.entries(plain).flatMap(([name, value]) => {
+    const step = Array.isArray(plain) ? '\0' : toJson(name)
+    return partsOf(
+      (object as Fields | null)?.[name],
+      value,
+      (stored as Fields | null)?.[name],
+      at + step,
+    )
+  })
+  const hasHidden = stored !== undefined && hides(stored, plain)
+  return [{ object, plain, text: toJson(plain), at, hasHidden }, ...inner]
+}
+
+/** `merge` goes by names. So it cannot follow a part that gets another name, or enters another array. */
+function movesHidden(before: Part[], after: Part[]): boolean {
+  const [left, come] = [without(before, after, stateOf), without(after, before, stateOf)]
+  const byObject = new Map(before.map((part) => [part.object, part]))
+  const byText = new Map(left.map((part) => [part.text, part]))
+  const byName = new Map(before.map((part) => [nameOf(part), part]))
+  const isMove = (from: Part | undefined, to: Part): boolean => {
+    const replaced = byName.get(nameOf(to))
+    if (from === undefined || from.at === to.at || replaced?.object === to.object) return false
+    return from.hasHidden || (isFields(to.plain) && replaced?.hasHidden === true)
+  }
+  if (after.some((part) => isMove(byObject.get(part.object), part))) return true
+  if (come.some((part) => isMove(byText.get(part.text), part))) return true
+  // A new part that shares a field with a removed one may be its changed copy.
+  const removed = without(left, after, nameOf).filter(({ hasHidden }) => hasHidden)
+  const fields = new Set(removed.flatMap(fieldsOf))
+  return without(come, before, nameOf)
+    .flatMap(fieldsOf)
+    .some((field) => fields.has(field))
+}
+
+const stateOf = ({ at, text }: Part): string => at + text
+/** Within an array, only its content identifies a part. */
+const nameOf = (part: Part): string => (part.at.includes('\0') ? stateOf(part) : part.at)
+const fieldsOf = ({ plain }: Part): string[] => Object.entries(plain).map(toJson)
+
+function without(parts: Part[], others: Part[], keyOf: (part: Part) => string): Part[] {
+  const keys = new Set(others.map(keyOf))
+  return parts.filter((part) => !keys.has(keyOf(part)))
+}
+
+/** True if `seen` lacks or replaces anything of `stored`. A default that it adds does not count. */
+function hides(stored: unknown, seen: unknown): boolean {
+  if (!areAlike(stored, seen)) return stored !== seen
+  return Object.entries(stored as Fields).some(([name, value]) =>
+    hides(value, (seen as Fields)[name]),
   )
 }
 
