@@ -9,12 +9,16 @@ import type { OpenReplica } from './replica-handle.js'
 
 /** The sessions that have failed since the last `join`. A program that joins again has handled the earlier failures. */
 let failed: Session[] = []
+/** The sessions whose failure went to a listener of `once`. Only programs add such listeners. */
+const heardOnce = new WeakSet<Session>()
 
 export function watchForFailure(session: Session): void {
   failed = []
   const onState = (): void => {
     if (session.state !== 'failed') return
     session.off('state', onState)
+    // This listener is the first, so the others are still registered.
+    if (session.scope.target.listeners.hasOnce('state')) heardOnce.add(session)
     failed.push(session)
     process.off('beforeExit', onIdle).once('beforeExit', onIdle)
   }
@@ -29,7 +33,8 @@ function onIdle(): void {
 }
 
 /** Recipes remove their listeners when a session ends. So a remaining listener belongs to the program. */
-function isHandled({ replica, scope: { target } }: Session): boolean {
+function isHandled(session: Session): boolean {
+  const [{ replica }, { target }] = [session, session.scope]
   const isClosed = target.closing !== undefined || (replica as OpenReplica).isClosed
-  return isClosed || target.listeners.has('state')
+  return isClosed || heardOnce.has(session) || target.listeners.has('state')
 }

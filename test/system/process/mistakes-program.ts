@@ -23,6 +23,7 @@ await shared?.queue('mails').put('later', { delay: 60_000 })
 new Cache(zk, '/app').on('change', idle)
 void schedule(zk, 'report', '* * * * *', idle)
 if (way === 'listener') zk.on('state', idle)
+if (way === 'once') zk.once('state', idle)
 await zk.sync()
 
 const [thread] = (await started) as [Worker]

@@ -18,7 +18,16 @@ for (const way of ['open', 'join']) {
   )
 }
 
-for (const way of ['onError', 'listener', 'close', 'closeReplica', 'drain', 'again', 'exitCode']) {
+for (const way of [
+  'onError',
+  'listener',
+  'once',
+  'close',
+  'closeReplica',
+  'drain',
+  'again',
+  'exitCode',
+]) {
   test.serial(`a worker that handles the failure keeps its exit code (${way})`, async (t) => {
     const { code, stderr } = await Child.start(t, PROGRAM, [temporaryDirectory(t), way]).end()
     t.is(code, 0, stderr)
