@@ -132,23 +132,22 @@ function isSchema(value: unknown): value is StandardSchema<unknown> {
   return typeof standard?.validate === 'function'
 }
 
-/** @throws ZooKeeperError `BAD_DATA` if a refinement or a conversion of the schema throws. */
+/** @throws ZooKeeperError `BAD_DATA` if a refinement or a conversion of a zod schema throws. */
 function outcomeOf<T>(
   schema: StandardSchema<T> & ZodSchema<T>,
   value: unknown,
 ): Outcome<T> | Promise<Outcome<T>> {
-  let outcome: Outcome<T> | Promise<Outcome<T>> | undefined
+  const outcome = schema['~standard'].validate(value)
+  if (!isPromise(outcome) || schema.safeParse === undefined) return outcome
+  // After any exception, zod tries again asynchronously. Only its own method shows that exception at once.
+  void handled(outcome)
   try {
-    outcome = schema['~standard'].validate(value)
-    if (!isPromise(outcome) || schema.safeParse === undefined) return outcome
-    // After any exception, zod tries again asynchronously. Only its own method shows that exception at once.
-    void handled(outcome)
     const { data, error } = schema.safeParse(value)
     return error === undefined ? { value: data } : { issues: error.issues }
   } catch (cause) {
     const message = reasonOf(cause)
     // These words are in zod's errors for a schema that really is asynchronous.
-    if (outcome !== undefined && /synchronous parse/i.test(message)) return outcome
+    if (/synchronous parse/i.test(message)) return outcome
     throw Object.assign(refusedBySchema([{ message }]), { cause })
   }
 }
