@@ -2,6 +2,7 @@
 import test from 'ava'
 import { RateLimitStore } from '../../../../lib/adapters/express-rate-limit.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { open } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { compact } from '../../../../lib/recipes/sharing/key-compaction.js'
 import { SharedKeys } from '../../../../lib/recipes/sharing/shared-keys.js'
@@ -71,6 +72,17 @@ test('the time of a slow reading does not count towards a timeout', async (t) =>
   await reader.sync()
   reader.clock.afterTurn = (run) => void reader.clock.setTimer(30, run)
   t.is(await new Store(reader, '/s').add('new', 1, { timeout: 100 }), 1)
+})
+
+test('a slow reading does not count towards the timeout of an update either', async (t) => {
+  const { sessions } = await scene(t)
+  const [zk, reader] = sessions
+  const store = (await open({ session: reader, timeout: 150 })).store('s')
+  const writer = new Store(zk, store.path)
+  await Promise.all(Array.from({ length: KEYS }, (_, n) => writer.set(`key ${n}`, n)))
+  await reader.sync()
+  reader.clock.afterTurn = (run) => void reader.clock.setTimer(30, run)
+  t.is(await store.update('new', () => 1), 1)
 })
 
 test('a hit during the reading keeps its place, and a drain waits for it', async (t) => {
