@@ -91,6 +91,7 @@ const SERVE: OptionTable = {
   'tls-client-auth': { value: 'need|none', help: 'whether clients must show certificates (need)' },
   'tls-allow-plain': { help: 'also accept members and clients without TLS' },
   'secret-file': { value: 'FILE', help: 'file with the secret that members prove to each other' },
+  'accept-secret-file': { value: 'FILE', help: 'file with a second secret, while it changes' },
   timeout: { value: 'MS', help: 'longest wait for the other members at the start (no limit)' },
   'strict-addresses': { help: 'refuse to give a running member another address than its own' },
   observer: { help: 'follow without a vote; --peers then names the voters only' },

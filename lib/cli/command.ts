@@ -45,6 +45,7 @@ export const JSON_OPTION: OptionTable = {
 
 export const SECRET_OPTION: OptionTable = {
   'secret-file': { value: 'FILE', help: 'with --dir: the secret of the members, if they have one' },
+  'accept-secret-file': { value: 'FILE', help: 'their second secret, while they change it' },
 }
 
 const HELP_OPTION: OptionTable = { help: { short: 'h', help: 'this help' } }

@@ -5,6 +5,7 @@
 import type { ListedVoter } from '../core/protocol/voter-list.js'
 import type { JoinOptions } from '../app/join/join-options.js'
 import type { LiveStatus } from '../app/tools/live-state.js'
+import { Variables } from '../open/variables.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { readSecret } from './serve/config-files.js'
@@ -26,11 +27,10 @@ export function visitOf(
 ): Omit<JoinOptions, 'dir'> {
   const { ensemble, access } = statuses.find((status) => status.ensemble !== undefined) ?? {}
   // A container has its secret in a variable, and in no file.
-  const variable =
-    ensemble?.kind === 'instance' && access?.hasSecret === true
-      ? process.env['VIVARIUM_SECRET'] || undefined
-      : undefined
-  const { secret = variable } = readSecret(textOf(given, 'secret-file'))
+  const env = ensemble?.kind === 'instance' && access?.hasSecret === true ? process.env : {}
+  const { secret = env['VIVARIUM_SECRET'] || undefined } = readSecret(textOf(given, 'secret-file'))
+  const acceptSecret =
+    readSecret(textOf(given, 'accept-secret-file')).secret ?? new Variables(env).acceptSecret(true)
   if (access?.hasSecret === true && secret === undefined) {
     throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
   }
@@ -38,7 +38,9 @@ export function visitOf(
     const message = `the members in ${dir} have no secret: leave out --secret-file`
     throw new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
   }
-  if (size !== undefined) return { size, observer: true, secret }
+  if (secret === undefined && acceptSecret !== undefined)
+    throw usageFailure('--accept-secret-file needs --secret-file')
+  if (size !== undefined) return { size, observer: true, secret, acceptSecret }
   if (ensemble === undefined || ensemble.kind === 'shared' || access === undefined) {
     const message = `${dir} belongs to a listed member of an earlier release: use --connect, at a gateway`
     throw new Failure(EXIT.refused, 'UNIMPLEMENTED', message)
@@ -68,6 +70,7 @@ export function visitOf(
       name,
       founders: 0,
       secret,
+      acceptSecret,
       tls,
       insecure: access.isInsecure,
     }
@@ -77,5 +80,5 @@ export function visitOf(
   // The option wins, because it is how a user corrects a wrong address in the stored list.
   for (const voter of voters) if (voter.address !== '') peers[voter.id] ??= voter.address
   const member = { id, listen, peers, observer: !(id in peers) }
-  return { ...member, secret, tls, insecure: access.isInsecure }
+  return { ...member, secret, acceptSecret, tls, insecure: access.isInsecure }
 }

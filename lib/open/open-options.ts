@@ -106,12 +106,13 @@ function replicaOptionsOf(options: Partial<JoinOptions>, variables: Variables): 
   const {
     dir = variables.dir() ?? DIR,
     secret = variables.secret(),
+    acceptSecret = variables.acceptSecret(secret !== undefined),
     tls = variables.memberTls(),
     peers = variables.peers(),
     id = variables.id(),
     discover = variables.discover(),
   } = options
-  const common = { ...options, dir, secret, tls }
+  const common = { ...options, dir, secret, acceptSecret, tls }
   if (discover !== undefined)
     return instanceOptionsOf({ ...common, discover, peers, id }, variables)
   const { listen = variables.listen(), size = variables.size() } = options

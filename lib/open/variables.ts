@@ -73,6 +73,14 @@ export class Variables {
     throw badArguments('VIVARIUM_SECRET is empty. It must have the secret of all members')
   }
 
+  /** It keeps its quotes like `VIVARIUM_SECRET`, so that a value can move from one variable to the other. */
+  acceptSecret(hasSecret: boolean): string | undefined {
+    const name = 'VIVARIUM_ACCEPT_SECRET'
+    if (this.#text(name) === '') return undefined
+    if (hasSecret) return this.#values[name]
+    throw badArguments(`${name} is a second secret, but VIVARIUM_SECRET is not set`)
+  }
+
   auth(): string | undefined {
     return this.#read('auth', (text) => {
       if (text.includes(':')) return text

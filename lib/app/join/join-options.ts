@@ -74,6 +74,8 @@ export interface JoinOptions {
    * order mark, empty lines and the blanks around a line do not count.
    */
   readonly secret?: string | Uint8Array | undefined
+  /** A second secret, while `secret` is being changed. This member also links with members that know only this one. */
+  readonly acceptSecret?: string | Uint8Array | undefined
   /** Encrypts links over TCP. Both sides must show certificates for their hosts. */
   readonly tls?: MemberTlsOptions | undefined
   /** Accept TCP connections without any authentication. */
@@ -113,6 +115,7 @@ export const JOIN_OPTIONS: readonly string[] = [
   'readOnly',
   'superDigest',
   'secret',
+  'acceptSecret',
   'tls',
   'insecure',
   'strictAddresses',
@@ -142,6 +145,7 @@ export interface CheckedJoin extends CheckedSession {
   readonly dir: string
   readonly ensemble: GivenEnsemble
   readonly secret: Uint8Array | undefined
+  readonly acceptSecret: Uint8Array | undefined
   /** Not checked yet. `checkMemberTls` in join.ts does that, because the check reads files and loads `node:tls`. */
   readonly tls: unknown
   readonly insecure: boolean
@@ -164,11 +168,14 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
   checkBoolean('observer', given.observer)
   checkBoolean('strictAddresses', given.strictAddresses)
   checkBoolean('throttle', given.throttle)
+  if (given.acceptSecret !== undefined && given.secret === undefined)
+    throw badArguments("option 'acceptSecret' is a second secret, but option 'secret' is missing")
   return {
     ...checkSessionOptions(given),
     dir: given.dir,
     ensemble: checkEnsemble(given),
-    secret: checkSecret(given.secret),
+    secret: checkSecret('secret', given.secret),
+    acceptSecret: checkSecret('acceptSecret', given.acceptSecret),
     tls: given.tls,
     insecure: given.insecure === true,
     strictAddresses: given.strictAddresses === true,
@@ -264,13 +271,13 @@ function checkSuperDigest(digest: unknown): string | undefined {
   )
 }
 
-function checkSecret(secret: unknown): Uint8Array | undefined {
+function checkSecret(name: string, secret: unknown): Uint8Array | undefined {
   if (secret === undefined) return undefined
   const bytes = typeof secret === 'string' ? Buffer.from(secret) : secret
   if (isBytes(bytes) && bytes.length > 0) return new Uint8Array(bytes)
   // An empty value often comes from an environment variable that is not set. Such a mistake must not silently turn off
   // authentication.
-  throw badArguments("option 'secret' must be a non-empty string or Uint8Array")
+  throw badArguments(`option '${name}' must be a non-empty string or Uint8Array`)
 }
 
 /** The options of `join` in a thread that attaches to the replica of its process. */

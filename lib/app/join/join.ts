@@ -54,7 +54,7 @@ export interface ReplicaMessage {
 export type JoinInternals = Partial<
   Pick<ThreadOptions, 'bounds' | 'timing' | 'isVisitor' | 'servers'>
 > & {
-  /** The option `secret` has the bytes of `--secret-file` (secret.ts). */
+  /** The options `secret` and `acceptSecret` have the bytes of the command's files (secret.ts). */
   readonly isSecretFromFile?: boolean
   /** Called when the replica runs, before it has a session. */
   readonly onStart?: (replica: Pick<OpenReplica, 'reported'>) => void
@@ -137,6 +137,7 @@ function settingsOf(checked: CheckedJoin): Settings {
     size: shared?.size,
     observer: shared?.observer,
     secret,
+    acceptSecret: checked.acceptSecret,
     tls,
     insecure,
     maxStateBytes,
@@ -185,7 +186,7 @@ async function start(
   const threadOptions = {
     ...others,
     dir,
-    ...formsOfSecret(secret, isSecretFromFile),
+    ...formsOfSecret(secret, isSecretFromFile, checked.acceptSecret),
     insecure,
     tls,
     maxStateBytes: checked.maxStateBytes,

@@ -13,16 +13,20 @@ export interface Secrets {
  *
  * @param isFromFile The command has read the bytes. It reads every file as text, as its earlier releases do. `join`
  *   does not, because bytes that are not text would lose many of their bits.
+ * @param accepted The option `acceptSecret`. Its forms come last.
  */
-export function formsOfSecret(bytes: Uint8Array | undefined, isFromFile: boolean): Secrets {
-  if (bytes === undefined) return { secret: undefined, otherSecrets: [] }
-  const encode = (text: string): Uint8Array => new TextEncoder().encode(text)
-  const tidy = encode(tidyText(bytes))
-  const ofOption = decodeTypedText(bytes) === undefined ? [bytes] : [bytes, tidy]
-  const forms = isFromFile ? [tidy, encode(withoutLastBreak(bytes)), bytes] : ofOption
+export function formsOfSecret(bytes: Uint8Array | undefined, isFromFile: boolean, accepted?: Uint8Array): Secrets {
+  const forms = [bytes, accepted].flatMap((each) => (each ? formsOf(each, isFromFile) : []))
   const [secret, ...otherSecrets] = forms.filter((form, index) => {
     const first = forms.findIndex((each) => Buffer.compare(each, form) === 0)
     return form.length > 0 && first === index
   })
   return { secret, otherSecrets }
+}
+
+function formsOf(bytes: Uint8Array, isFromFile: boolean): Uint8Array[] {
+  const encode = (text: string): Uint8Array => new TextEncoder().encode(text)
+  const tidy = encode(tidyText(bytes))
+  if (isFromFile) return [tidy, encode(withoutLastBreak(bytes)), bytes]
+  return decodeTypedText(bytes) === undefined ? [bytes] : [bytes, tidy]
 }

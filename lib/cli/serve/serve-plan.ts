@@ -61,6 +61,7 @@ export interface ServeFlags extends TlsFlags {
   readonly 'client-address'?: string | undefined
   readonly 'max-client-connections'?: string | undefined
   readonly 'secret-file'?: string | undefined
+  readonly 'accept-secret-file'?: string | undefined
   readonly 'admin-port'?: string | undefined
   readonly 'admin-address'?: string | undefined
   readonly 'admin-token-file'?: string | undefined
@@ -83,7 +84,7 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
   if (flags.dir === undefined) {
     throw usageFailure('serve needs --dir DIRECTORY, or the path of a zoo.cfg')
   }
-  const { secret, notes } = readSecret(flags['secret-file'])
+  const { notes, ...secrets } = secretsOf(flags)
   const { servers, ...members } = membersFromFlags(flags)
   const logins = readLogins(flags['login-file'], 'Server')
   const tls = clientTls(flags)
@@ -92,7 +93,7 @@ export function planFromFlags(flags: ServeFlags): ServePlan {
     join: {
       dir: flags.dir,
       ...members,
-      secret,
+      ...secrets,
       tls: flags.peers === undefined ? undefined : memberTls(flags),
       insecure: flags.insecure,
       ...leaderRulesOf(flags),
@@ -137,7 +138,7 @@ export function planFromZooCfg(path: string, flags: ServeFlags): ServePlan {
 function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   checkExclusions(config, flags)
   const own = config.servers.length <= 1 ? config.servers[0] : ownServer(config, flags.id)
-  const { secret, notes } = readSecret(flags['secret-file'] ?? config.secretFile)
+  const { notes, ...secrets } = secretsOf(flags, config.secretFile)
   const { dataDir: dir } = config
   const { insecure } = flags
   const { servers, ...members } =
@@ -159,7 +160,7 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const size = members.peers === undefined ? { size: members.size ?? 1 } : {}
   const isOnOneAddress = config.listensEverywhere && own?.role === 'observer'
   return {
-    join: { dir, ...size, ...members, secret, tls: membersTls, insecure, ...leaderRulesOf(flags) },
+    join: { dir, ...size, ...members, ...secrets, tls: membersTls, insecure, ...leaderRulesOf(flags) },
     gateway,
     secureGateway,
     internals: {
@@ -177,6 +178,14 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
       ...(isOnOneAddress ? ['quorumListenOnAllIPs: an observer listens where voters dial it'] : []),
     ],
   }
+}
+
+function secretsOf(flags: ServeFlags, secretFile?: string): Pick<ServePlan['join'], 'secret' | 'acceptSecret'> & Pick<ServePlan, 'notes'> {
+  const { secret, notes } = readSecret(flags['secret-file'] ?? secretFile)
+  const second = readSecret(flags['accept-secret-file'])
+  if (second.secret === undefined) return { secret, notes }
+  if (secret === undefined) throw usageFailure('--accept-secret-file needs --secret-file')
+  return { secret, acceptSecret: second.secret, notes: [...notes, ...second.notes] }
 }
 
 /** Options may supply the directory and the members only if the file lacks them. Another value is probably a mistake. */

@@ -72,7 +72,7 @@ function noLeader(dir: string, { timeout }: Wait): Failure {
 function wrongSecret(dir: string, given: Given): Failure {
   const path = textOf(given, 'secret-file')
   const found = path === undefined ? 'a process without a secret' : `the secret in ${path}`
-  const message = `the members in ${dir} refuse ${found}: give theirs with --secret-file`
+  const message = `the members in ${dir} refuse ${found}: give theirs with --secret-file. While they change it, give the other one with --accept-secret-file`
   return new Failure(EXIT.unreachable, 'CONNECTION_LOSS', message)
 }
 

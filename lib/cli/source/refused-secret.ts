@@ -6,7 +6,7 @@ import { promises as timers } from 'node:timers'
 import type { LiveState } from '../../app/tools/live-state.js'
 
 const CHECK_MS = 100
-/** A right secret causes at most two refusals at each member, because it has at most three forms. */
+/** A right secret causes few refusals at each member, because each of two secrets has at most three forms. */
 const REFUSALS_MIN = 10
 /** Another process may cause the refusals. So this one gets the time of these checks to make a link. */
 const CHECKS_MIN = 10

@@ -90,7 +90,8 @@ interface Route extends ConnectString, Pick<ServerSessionOptions, 'network' | 'c
 async function routeOf(given: Given): Promise<Route> {
   const dir = textOf(given, 'dir')
   if (dir === undefined) {
-    if (given['secret-file'] !== undefined) throw usageFailure('--secret-file is for --dir only')
+    for (const name of ['secret-file', 'accept-secret-file'])
+      if (given[name] !== undefined) throw usageFailure(`--${name} is for --dir only`)
     const { tls, ...targets } = targetsOf(given)
     const network = tls === undefined ? TCP : secureNetwork({ context: tls })
     return { ...targets, network, credentials: textsOf(given, 'auth').map(credentialOf) }

@@ -30,6 +30,9 @@ import type { Refusal } from './transport.js'
 /** The greatest size of a frame in bytes before the link is up. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 4096
 export const NONCE_BYTES = 16
+/** Follows each message about another secret. */
+export const SECRET_ADVICE =
+  'A change of the secret needs `acceptSecret`, VIVARIUM_ACCEPT_SECRET or --accept-secret-file'
 
 const MAGIC = Buffer.from('vivarium', 'latin1')
 const KIND_AT: number = MAGIC.length

@@ -42,7 +42,7 @@ export interface PairingContext {
   readonly accept: (peer: Member) => string | undefined
   /** The shared secret of the members; empty if none is configured. */
   readonly secret: Uint8Array
-  /** Further forms of `secret`, which other members may have. */
+  /** Further forms of `secret`, and those of a second secret. */
   readonly otherSecrets: readonly Uint8Array[]
   /** The certificate for links over TCP; `undefined` without TLS. */
   readonly credentials: Credentials | undefined
@@ -93,15 +93,17 @@ export class Pairing {
   #goneSinceMs: number = performance.now()
   /** True if TLS is optional and the last attempt broke off in the TLS handshake. The next one is without TLS. */
   #isPlainNext = false
-  /** The form of the secret for the next dial, unless a HELLO of the peer shows which one it has. */
-  #secret: Uint8Array
+  /**
+   * The secret for the next dial of each address, unless a HELLO of the peer shows which one it has. With one turn for
+   * all addresses, the right address could get the wrong secret each time.
+   */
+  readonly #secrets = new Map<string, Uint8Array>()
   #isClosed = false
 
   constructor(id: number, address: Address, context: PairingContext, guest?: GuestEvents) {
     this.#id = id
     this.#addresses = [address]
     this.#context = context
-    this.#secret = context.secret
     this.#guest = guest
   }
 
@@ -273,7 +275,7 @@ export class Pairing {
         address,
         member,
         answers: this.#link === undefined ? undefined : candidate?.hello?.nonce,
-        secret: candidate?.secret ?? this.#secret,
+        secret: candidate?.secret ?? this.#secrets.get(formatAddress(address)) ?? context.secret,
         credentials,
         queueBytesMax: context.queueBytesMax,
       },
@@ -356,11 +358,11 @@ export class Pairing {
 
   #failAttempt(reason: string): void {
     if (this.#attempt === undefined) return
-    const { outbound } = this.#attempt
+    const { address, outbound } = this.#attempt
     const { secret, otherSecrets } = this.#context
     // The peer may have refused the HELLO because it knows only another form of the secret.
-    if (outbound.wasOpened)
-      this.#secret = otherSecrets[otherSecrets.indexOf(outbound.secret) + 1] ?? secret
+    const next = otherSecrets[otherSecrets.indexOf(outbound.secret) + 1] ?? secret
+    if (outbound.wasOpened) this.#secrets.set(formatAddress(address), next)
     log('no link to peer %d: %s', this.#id, reason)
     this.#endAttempt()
     if (this.#link !== undefined && outbound.wasOpened) this.#refuseTwins(this.#link)

@@ -20,7 +20,7 @@ import { decodeAsker, decodeCard } from '../wire/card.js'
 import type { Asker } from '../wire/card.js'
 import { FRAME_HEADER_BYTES, FrameReader, writeFrameHeader } from '../wire/frame.js'
 import { addressIn } from './address.js'
-import { HandshakeError, NONCE_BYTES, isSame } from './handshake.js'
+import { HandshakeError, NONCE_BYTES, SECRET_ADVICE, isSame } from './handshake.js'
 
 const QUESTION = Buffer.from('vivariumP', 'latin1')
 const SEAL_BYTES = 32
@@ -55,7 +55,7 @@ export function readQuestion(
   const nonce = Buffer.from(frame.subarray(QUESTION.length, QUESTION.length + NONCE_BYTES))
   const secret = secrets.find((form) => isSealed(frame, form, 'question'))
   if (secret === undefined)
-    throw new HandshakeError('BAD_PROOF', 'a probe came with another secret')
+    throw new HandshakeError('BAD_PROOF', `a probe came with another secret. ${SECRET_ADVICE}`)
   try {
     const asker = decodeAsker(frame.subarray(QUESTION.length + NONCE_BYTES, -SEAL_BYTES))
     const purpose = `card ${nonce.toString('hex')}`
@@ -112,7 +112,7 @@ export function probe(
       })
     }
     const failure =
-      'it hung up: it has another `secret` or `tls`, is still starting, or is no instance'
+      `it hung up: it has another \`secret\` or \`tls\`, is still starting, or is no instance. ${SECRET_ADVICE}`
     socket.on('error', (error) => end({ failure: error.message }))
     socket.once('close', () => end({ failure, isUnanswered: true }))
     socket.once('connect', () => {

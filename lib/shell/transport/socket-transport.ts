@@ -11,7 +11,7 @@ import { Acceptor } from '../tls/acceptor.js'
 import { Credentials, type CheckedTls } from '../tls/credentials.js'
 import { addressIn, isLoopback, parseAddress, type Address } from './address.js'
 import { Guests } from './guests.js'
-import { HandshakeError, decodeHandshake, isSealed, readAddress, type Hello } from './handshake.js'
+import { HandshakeError, SECRET_ADVICE, decodeHandshake, isSealed, readAddress, type Hello } from './handshake.js'
 import { Inbound, type InboundEvents } from './inbound.js'
 import { listen, type Listener } from './ipc.js'
 import { Pairing, type PairingContext } from './pairing.js'
@@ -39,7 +39,7 @@ export interface SocketTransportOptions {
   readonly peers: ReadonlyMap<number, string>
   /** A password that both sides of every link must prove to know. None if it is absent or empty. */
   readonly secret?: Uint8Array | undefined
-  /** Further forms of `secret`, which other members may have. A link may use any of them. */
+  /** Further forms of `secret`, and those of a second secret. A link may use any of them. */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
   /** Encrypts all links over TCP, and both sides must show certificates for their hosts. Needs `ca`. */
   readonly tls?: CheckedTls | undefined
@@ -81,6 +81,8 @@ export class SocketTransport implements Transport {
   /** The accepted sockets that are still in their handshake, oldest first. A socket is removed when its link is up. */
   readonly #unproven = new Set<Inbound>()
   readonly #probes = new Set<Socket>()
+  /** The secret of the last answer to a probe, by address. Only `otherSecrets` are recorded. */
+  readonly #answeredSecrets = new Map<string, Uint8Array>()
   /** All sockets that are not closed yet. */
   readonly #sockets = new Set<Socket>()
   #events: TransportEvents | undefined
@@ -154,8 +156,12 @@ export class SocketTransport implements Transport {
     }
     const own = this.#credentials
     let last: ProbeResult = { failure: 'this replica closes' }
+    // The last secret comes first, so that the other side does not count a refusal for each probe.
+    const answered = this.#answeredSecrets.get(text)
+    const secrets = answered ? new Set([answered, ...this.#secrets]) : this.#secrets
+    this.#answeredSecrets.delete(text)
     for (const credentials of own?.allowPlain === true ? [own, undefined] : [own]) {
-      for (const secret of this.#secrets) {
+      for (const secret of secrets) {
         if (this.#closing !== undefined) return last
         const result = await probe(text, {
           asker: { address, incarnationKey },
@@ -163,6 +169,8 @@ export class SocketTransport implements Transport {
           credentials,
           onSocket,
         })
+        if ('card' in result && this.#options.otherSecrets?.includes(secret))
+          this.#answeredSecrets.set(text, secret)
         if (result.isUnanswered !== true) return result
         last = result
       }
@@ -361,7 +369,7 @@ export class SocketTransport implements Transport {
     if (!isSecured || isSealed(hello, this.#secret)) return this.#secret
     const other = this.#options.otherSecrets?.find((form) => isSealed(hello, form))
     if (other !== undefined) return other
-    const detail = `peer ${hello.member.replicaId} does not know the secret`
+    const detail = `peer ${hello.member.replicaId} does not know the secret. ${SECRET_ADVICE}`
     throw new HandshakeError('BAD_PROOF', detail)
   }
 
