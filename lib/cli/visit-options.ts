@@ -4,8 +4,8 @@
  */
 import type { ListedVoter } from '../core/protocol/voter-list.js'
 import type { JoinOptions } from '../app/join/join-options.js'
+import { acceptSecretIn } from '../app/join/secret.js'
 import type { LiveStatus } from '../app/tools/live-state.js'
-import { Variables } from '../open/variables.js'
 import { textOf } from './command.js'
 import type { Given } from './command.js'
 import { readSecret } from './serve/config-files.js'
@@ -29,8 +29,7 @@ export function visitOf(
   // A container has its secret in a variable, and in no file.
   const env = ensemble?.kind === 'instance' && access?.hasSecret === true ? process.env : {}
   const { secret = env['VIVARIUM_SECRET'] || undefined } = readSecret(textOf(given, 'secret-file'))
-  const acceptSecret =
-    readSecret(textOf(given, 'accept-secret-file')).secret ?? new Variables(env).acceptSecret(true)
+  const acceptSecret = readSecret(textOf(given, 'accept-secret-file')).secret ?? acceptSecretIn(env)
   if (access?.hasSecret === true && secret === undefined) {
     throw usageFailure(`the members in ${dir} have a secret: give it with --secret-file`)
   }

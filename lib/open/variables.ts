@@ -11,6 +11,7 @@ import { parseConnectString } from '../client/link/connect-string.js'
 import type { ClientTlsOptions } from '../client/link/network.js'
 import { parseAddress } from '../shell/transport/address.js'
 import { placesIn } from '../app/join/discover-options.js'
+import { acceptSecretIn } from '../app/join/secret.js'
 
 const PEERS_EXAMPLE = '{"1":"tcp://10.0.0.1:2888","2":"tcp://10.0.0.2:2888"}'
 const TLS_FILES = { ca: 'ca.crt', cert: 'tls.crt', key: 'tls.key' } as const
@@ -73,12 +74,10 @@ export class Variables {
     throw badArguments('VIVARIUM_SECRET is empty. It must have the secret of all members')
   }
 
-  /** It keeps its quotes like `VIVARIUM_SECRET`, so that a value can move from one variable to the other. */
   acceptSecret(hasSecret: boolean): string | undefined {
-    const name = 'VIVARIUM_ACCEPT_SECRET'
-    if (this.#text(name) === '') return undefined
-    if (hasSecret) return this.#values[name]
-    throw badArguments(`${name} is a second secret, but VIVARIUM_SECRET is not set`)
+    const accepted = acceptSecretIn(this.#values)
+    if (hasSecret || accepted === undefined) return accepted
+    throw badArguments('VIVARIUM_ACCEPT_SECRET is a second secret, but VIVARIUM_SECRET is not set')
   }
 
   auth(): string | undefined {

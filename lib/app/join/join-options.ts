@@ -168,14 +168,12 @@ export function checkJoinOptions(options: unknown): CheckedJoin {
   checkBoolean('observer', given.observer)
   checkBoolean('strictAddresses', given.strictAddresses)
   checkBoolean('throttle', given.throttle)
-  if (given.acceptSecret !== undefined && given.secret === undefined)
-    throw badArguments("option 'acceptSecret' is a second secret, but option 'secret' is missing")
   return {
     ...checkSessionOptions(given),
     dir: given.dir,
     ensemble: checkEnsemble(given),
     secret: checkSecret('secret', given.secret),
-    acceptSecret: checkSecret('acceptSecret', given.acceptSecret),
+    acceptSecret: checkAcceptSecret(given),
     tls: given.tls,
     insecure: given.insecure === true,
     strictAddresses: given.strictAddresses === true,
@@ -269,6 +267,16 @@ function checkSuperDigest(digest: unknown): string | undefined {
   throw badArguments(
     "option 'superDigest' must be 'user:hash', where the hash is a SHA-1 in base64",
   )
+}
+
+function checkAcceptSecret({ secret, acceptSecret }: Given): Uint8Array | undefined {
+  const bytes = checkSecret('acceptSecret', acceptSecret)
+  if (bytes === undefined) return undefined
+  if (secret === undefined)
+    throw badArguments("option 'acceptSecret' is a second secret, but option 'secret' is missing")
+  // An emptied file often keeps a line break, which a stranger could guess.
+  if (Buffer.from(bytes).toString().trim() !== '') return bytes
+  throw badArguments("option 'acceptSecret' must be a secret, but has only blanks")
 }
 
 function checkSecret(name: string, secret: unknown): Uint8Array | undefined {

@@ -15,13 +15,25 @@ export interface Secrets {
  *   does not, because bytes that are not text would lose many of their bits.
  * @param accepted The option `acceptSecret`. Its forms come last.
  */
-export function formsOfSecret(bytes: Uint8Array | undefined, isFromFile: boolean, accepted?: Uint8Array): Secrets {
+export function formsOfSecret(
+  bytes: Uint8Array | undefined,
+  isFromFile: boolean,
+  accepted?: Uint8Array,
+): Secrets {
   const forms = [bytes, accepted].flatMap((each) => (each ? formsOf(each, isFromFile) : []))
   const [secret, ...otherSecrets] = forms.filter((form, index) => {
     const first = forms.findIndex((each) => Buffer.compare(each, form) === 0)
     return form.length > 0 && first === index
   })
   return { secret, otherSecrets }
+}
+
+/** The value keeps its quotes, like that of `VIVARIUM_SECRET`. Only blanks and quotes count as no value. */
+export function acceptSecretIn(
+  env: Readonly<Record<string, string | undefined>>,
+): string | undefined {
+  const value = env['VIVARIUM_ACCEPT_SECRET'] ?? ''
+  return /[^\s'"]/.test(value) ? value : undefined
 }
 
 function formsOf(bytes: Uint8Array, isFromFile: boolean): Uint8Array[] {

@@ -160,7 +160,15 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   const size = members.peers === undefined ? { size: members.size ?? 1 } : {}
   const isOnOneAddress = config.listensEverywhere && own?.role === 'observer'
   return {
-    join: { dir, ...size, ...members, ...secrets, tls: membersTls, insecure, ...leaderRulesOf(flags) },
+    join: {
+      dir,
+      ...size,
+      ...members,
+      ...secrets,
+      tls: membersTls,
+      insecure,
+      ...leaderRulesOf(flags),
+    },
     gateway,
     secureGateway,
     internals: {
@@ -180,7 +188,10 @@ function planOf(config: ZooCfg, flags: ServeFlags): ServePlan {
   }
 }
 
-function secretsOf(flags: ServeFlags, secretFile?: string): Pick<ServePlan['join'], 'secret' | 'acceptSecret'> & Pick<ServePlan, 'notes'> {
+function secretsOf(
+  flags: ServeFlags,
+  secretFile?: string,
+): Pick<ServePlan['join'], 'secret' | 'acceptSecret'> & Pick<ServePlan, 'notes'> {
   const { secret, notes } = readSecret(flags['secret-file'] ?? secretFile)
   const second = readSecret(flags['accept-secret-file'])
   if (second.secret === undefined) return { secret, notes }

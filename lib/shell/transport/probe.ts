@@ -111,8 +111,7 @@ export function probe(
         }
       })
     }
-    const failure =
-      `it hung up: it has another \`secret\` or \`tls\`, is still starting, or is no instance. ${SECRET_ADVICE}`
+    const failure = `it hung up: it has another \`secret\` or \`tls\`, is still starting, or is no instance. ${SECRET_ADVICE}`
     socket.on('error', (error) => end({ failure: error.message }))
     socket.once('close', () => end({ failure, isUnanswered: true }))
     socket.once('connect', () => {

@@ -11,7 +11,14 @@ import { Acceptor } from '../tls/acceptor.js'
 import { Credentials, type CheckedTls } from '../tls/credentials.js'
 import { addressIn, isLoopback, parseAddress, type Address } from './address.js'
 import { Guests } from './guests.js'
-import { HandshakeError, SECRET_ADVICE, decodeHandshake, isSealed, readAddress, type Hello } from './handshake.js'
+import {
+  HandshakeError,
+  SECRET_ADVICE,
+  decodeHandshake,
+  isSealed,
+  readAddress,
+  type Hello,
+} from './handshake.js'
 import { Inbound, type InboundEvents } from './inbound.js'
 import { listen, type Listener } from './ipc.js'
 import { Pairing, type PairingContext } from './pairing.js'

@@ -19,7 +19,7 @@ test('a command with both secrets writes while the leader has only the old one',
   const files = ['--secret-file', at('new'), '--accept-secret-file', at('old')]
   t.like(await vivarium(['create', '/files', '--dir', at('b'), ...files]), { code: 0 })
   const env = { ...process.env, VIVARIUM_SECRET: 'new', VIVARIUM_ACCEPT_SECRET: 'old' }
-  const words = [rootPath('dist/lib/cli/index.js'), 'create', '/variables', '--dir', at('b')]
+  const words = [rootPath('dist/module/cli.js'), 'create', '/variables', '--dir', at('b')]
   await promisify(execFile)(process.execPath, words, { env })
   await leader.sync()
   t.truthy(await leader.exists('/variables'))
@@ -33,7 +33,6 @@ test('an instance with only the new secret is told the way, and joins by it', as
   const warnings = warningsLike(t, /VIVARIUM_ACCEPT_SECRET/)
   void service.start('b', { ...ONE, secret: 'new' }).catch(() => undefined)
   await eventually('a warning names the variable', async () => (await warnings()).length > 0)
-  t.log(await warnings())
   const next = await service.start('c', { ...ONE, secret: 'new', acceptSecret: 'old' })
   t.truthy(await next.exists('/kept'))
 })

@@ -23,7 +23,9 @@ const PLACES: Record<string, (n: number, root: string, port: number) => JoinOpti
   },
   'listed members with further workers': (n, root, port) => {
     const id = (n % 3) + 1
-    const peers = Object.fromEntries([1, 2, 3].map((each) => [each, `tcp://127.0.0.1:${port + each}`]))
+    const peers = Object.fromEntries(
+      [1, 2, 3].map((each) => [each, `tcp://127.0.0.1:${port + each}`]),
+    )
     return { dir: join(root, `${id}`), id, listen: peers[id], peers }
   },
   'the workers of a directory': (_, root) => ({ dir: join(root, 'data'), size: 3 }),
@@ -70,7 +72,10 @@ for (const [kind, placeOf] of Object.entries(PLACES)) {
     await rollOut(OLD)
     for (const member of members) member.send('rest')
     const agree = (): boolean =>
-      members.every(({ report }) => report?.counters && report.status.digest === members[0]!.report?.status.digest)
+      members.every(
+        ({ report }) =>
+          report?.counters && report.status.digest === members[0]!.report?.status.digest,
+      )
     await eventually('all rest with the same state', agree, HANG_MS)
     const tally = compare(readFileSync(notes, 'utf8'), members[0]!.report!.counters!)
     t.log(tally)
