@@ -8,11 +8,13 @@ import type { Machine } from '../../../lib/testing/machine.js'
 import { Process } from '../../../lib/testing/process.js'
 import type { Platform } from './platform.js'
 
-const PROBE_TIMEOUT_MS = 1000
+const PROBE_TIMEOUT_MS = 2000
 const REDIAL_MS = 200
+/** A dial of a silent address blocks further dials of that address for this long. */
+const HANDSHAKE_TIMEOUT_MS = 5000
 /** A link across a partition ends after this long. */
 const DEAD_LINK_MS = 5000
-const LEAVE_TIMEOUT_MS = 10_000
+const LEAVE_TIMEOUT_MS = 7000
 const CLOSE_TIMEOUT_MS = 1000
 
 export class InstanceHost {
@@ -29,6 +31,7 @@ export class InstanceHost {
   readonly #random: Random
   readonly #admission = new Admission([])
   #peers: ReadonlyMap<number, string> = new Map()
+  readonly #hangingDials = new Map<number, { readonly address: string; readonly until: number }>()
 
   constructor(platform: Platform, machine: Machine, options: InstanceOptions) {
     this.#platform = platform
@@ -93,6 +96,8 @@ export class InstanceHost {
     }
     if (effect.kind === 'dial') {
       this.#peers = effect.peers
+      for (const [id, { address }] of this.#hangingDials)
+        if (effect.peers.get(id) !== address) this.#hangingDials.delete(id)
       this.#soon(() => this.#dial())
     }
   }
@@ -125,8 +130,7 @@ export class InstanceHost {
         target?.process.input({ kind: 'probed', address: this.options.address, incarnationKey })
       const failure = card === undefined ? 'no answer' : undefined
       const answer = (): void => this.process.input({ kind: 'card', address, card, failure })
-      // An address without an instance refuses at once, or is silent.
-      if (card === undefined && this.#random.chance(0.5)) this.#after(PROBE_TIMEOUT_MS, answer)
+      if (this.#isSilent(address)) this.#after(PROBE_TIMEOUT_MS, answer)
       else this.#soon(answer)
     })
   }
@@ -136,14 +140,34 @@ export class InstanceHost {
     return target && !this.#platform.isCut(this.id, target.id) ? target : undefined
   }
 
+  /** An address without an instance is silent, unless its machine still runs and refuses. */
+  #isSilent(address: string): boolean {
+    return this.#reach(address) === undefined && !this.#platform.refuses(address)
+  }
+
+  #hangsAt(id: number, address: string): boolean {
+    const dial = this.#hangingDials.get(id)
+    return dial?.address === address && this.#platform.now < dial.until
+  }
+
+  /** A link needs a socket from each side. A peer is dialled only at its known address, and a guest at the one that it tells. */
+  #accepts({ id, options: { address }, process }: InstanceHost): boolean {
+    if ((this.#peers.get(id) ?? address) !== address || this.#hangsAt(id, address)) return false
+    const linked = this.process.replica.loaded?.zab.links.all().map(({ member }) => member)
+    if (linked === undefined) return false
+    const objection = this.#admission.objectionTo(this.process.member(), process.member())
+    return (objection ?? this.#admission.rivalOf(process.member(), linked)) === undefined
+  }
+
   #dial(): void {
     const { network } = this.#platform.world
     for (const [id, address] of this.#peers) {
       if (this.process.replica.loaded?.zab.links.of(id) !== undefined) continue
-      const peer = this.#reach(address)?.process
-      if (peer?.id !== id || network.isLinked(this.process, peer)) continue
-      if (this.#admission.objectionTo(this.process.member(), peer.member()) === undefined)
-        network.link(this.process, peer)
+      if (this.#isSilent(address) && !this.#hangsAt(id, address))
+        this.#hangingDials.set(id, { address, until: this.#platform.now + HANDSHAKE_TIMEOUT_MS })
+      const peer = this.#reach(address)
+      if (peer?.id !== id || network.isLinked(this.process, peer.process)) continue
+      if (this.#accepts(peer) && peer.#accepts(this)) network.link(this.process, peer.process)
     }
   }
 

@@ -170,3 +170,13 @@ test('one of two survivors revives the ensemble, and the other joins it', async 
   await revive(platform)
   t.is((await becomesHealthy(platform)).voterIds.length, 1)
 })
+
+test('a voter returns with its disk at a new address while the others have a leader', async (t) => {
+  const platform = await platformWith(3)
+  for (const each of platform.instances) {
+    platform.kill(each, 5000)
+    await platform.pass(8000)
+    const moved = platform.start({ machine: each.machine, address: `tcp://moved-${each.id}:2888` })
+    t.true(await platform.until(8000, () => moved.isSettled))
+  }
+})

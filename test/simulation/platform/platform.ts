@@ -35,6 +35,8 @@ export const SERVICE = 'shop'
 /** There are so few addresses that they are soon reused. */
 const ADDRESSES = Array.from({ length: 20 }, (_, index) => `tcp://10.0.0.${index + 1}:2888`)
 const POLL_MS = 50
+/** The network of a container outlasts its process by this long. */
+const TEARDOWN_MS = 500
 
 export class Platform {
   readonly options: PlatformOptions
@@ -47,6 +49,7 @@ export class Platform {
   wall: number = Date.UTC(2026, 11, 28)
   readonly #foundings = new FoundingCheck()
   readonly #byAddress = new Map<string, InstanceHost>()
+  readonly #refusesUntil = new Map<string, number>()
   readonly #ids = new Set<number>()
   /** During a partition, the side of each id. The sides -1 and 1 are cut off from each other, and 0 reaches both. */
   #sides = new Map<number, number>()
@@ -76,6 +79,11 @@ export class Platform {
     return this.#byAddress.get(address)
   }
 
+  /** True if the address has a machine, but no process that listens. */
+  refuses(address: string): boolean {
+    return !this.#byAddress.has(address) && this.now < (this.#refusesUntil.get(address) ?? 0)
+  }
+
   start(start: Start = {}): InstanceHost {
     const { random } = this
     const { size, founders, zones } = this.options
@@ -101,6 +109,7 @@ export class Platform {
     host.process.kill()
     this.world.network.remove(host.process, silentMs)
     this.#byAddress.delete(host.options.address)
+    this.#refusesUntil.set(host.options.address, silentMs === 0 ? this.now + TEARDOWN_MS : 0)
     this.names.remove(host.options.address)
   }
 

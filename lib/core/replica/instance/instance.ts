@@ -73,6 +73,8 @@ export class Instance {
   #isSettled = false
   #state: 'staying' | 'leaving' | 'left' = 'staying'
   #decidedAt = 0
+  /** The time at which the stored addresses have last changed. */
+  #storedAt = 0
   #isDue = true
   #advancedAt = -Infinity
   #deadline = Infinity
@@ -143,7 +145,7 @@ export class Instance {
           this.#warn(now, warningOf(this.cardOf(loaded), input.card))
         return
       case 'probed':
-        return this.#roster.onProbed(input.address, input.incarnationKey)
+        return this.#roster.onProbed(now.mono, input.address, input.incarnationKey)
       case 'leave':
         if (this.#state === 'staying') this.#state = 'leaving'
         this.#toldIn = undefined
@@ -180,6 +182,7 @@ export class Instance {
     // Each decided change of the voters may bring a new address to dial.
     const decidedAt = Math.min(registry.changedAt, committed)
     if (isCalm && !this.#isDue && now.mono < this.#deadline && decidedAt === this.#decidedAt) return
+    if (decidedAt !== this.#decidedAt) this.#storedAt = now.mono
     this.#decidedAt = decidedAt
     this.#isDue = false
     this.#advancedAt = now.mono
@@ -193,8 +196,9 @@ export class Instance {
     else this.#search(now, loaded, cards)
     const stored = votersIn(loaded.tree.get(CONFIG_PATH))
     const pace = this.#paceAt(now)
-    // A leader keeps the stored addresses right, and cards grow old meanwhile.
-    const places = pace === SERVED ? [...cards, ...stored] : [...stored, ...cards]
+    // A leader stores only the addresses of linked voters. A voter that has moved gets its link by a newer card.
+    const unlinked = this.#roster.cardsSince(this.#storedAt).filter(({ id }) => !zab.links.of(id))
+    const places = pace === SERVED ? [...cards, ...stored, ...unlinked] : [...stored, ...cards]
     if (this.#hiddenUntil === undefined)
       this.#dial(peersOf(this.cardOf(loaded), cards, zab.voterIds, places))
     const { mainId, mainAddress = '' } = this.#options

@@ -16,7 +16,7 @@ interface Entry {
   failure: string | undefined
   /** The time at which the last probe began; -Infinity if one is wanted at once. */
   probedAt: number
-  /** The time of the last card of this service; -Infinity before the first. */
+  /** The time of the last card of this service, or of a later probe by its instance; -Infinity before the first. */
   answeredAt: number
   isPending: boolean
 }
@@ -54,6 +54,12 @@ export class Roster {
     const byId = new Map<number, Card>()
     for (const { card } of byAge) if (card?.service === this.#service) byId.set(card.id, card)
     return (this.#cards = [...byId.values()])
+  }
+
+  /** The cards of the instances that have answered or asked since that time. */
+  cardsSince(time: number): Card[] {
+    const fresh = [...this.#entries.values()].filter(({ answeredAt }) => answeredAt >= time)
+    return this.cards.filter((card) => fresh.some((entry) => entry.card === card))
   }
 
   /** The addresses for this instance's card. Leaders and voters come first, because a newcomer needs them. */
@@ -113,9 +119,11 @@ export class Roster {
   }
 
   /** An incarnation that is not known at its address is probed at once. */
-  onProbed(address: string, incarnationKey: number): void {
+  onProbed(now: number, address: string, incarnationKey: number): void {
     const entry = this.#add(address)
-    if (entry && entry.card?.incarnationKey !== incarnationKey) entry.probedAt = -Infinity
+    if (entry === undefined) return
+    if (entry.card?.incarnationKey !== incarnationKey) entry.probedAt = -Infinity
+    else if (entry.card.service === this.#service) entry.answeredAt = now
   }
 
   /**
