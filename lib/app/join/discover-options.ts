@@ -17,6 +17,8 @@ export interface Place {
 /** An instance whose own address may still be unknown. */
 export interface CheckedDiscover extends Omit<InstanceEnsemble, 'listen' | 'address' | 'kind'> {
   readonly kind: 'discover'
+  /** True if `service` is the option `name`. */
+  readonly isNamed: boolean
   readonly source: readonly Place[] | (() => unknown)
   /** The host is empty for all addresses of the machine. */
   readonly listen: Place
@@ -68,6 +70,7 @@ export function checkDiscover(given: Given): CheckedDiscover {
     source,
     ...ownPlacesOf(given, otherPorts.length === 0 ? port : undefined),
     service: textOf('name', given.name ?? commonHost?.replace(/\.$/, '') ?? '', NAME_UNITS_MAX),
+    isNamed: given.name !== undefined,
     zone: textOf('zone', given.zone ?? '', ZONE_UNITS_MAX),
     size,
     founders: given.founders === 0 ? 0 : checkInteger('founders', given.founders ?? size, size),

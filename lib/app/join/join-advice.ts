@@ -7,11 +7,16 @@ import type { ReplicaStatus } from '../../core/replica/view-message.js'
 const DATABASE = /^\d+\.db(\.damaged)?$/
 /** A replica's status has these words only if it is empty, and every linked voter has reported the same. */
 const MAY_BE_NEW = 'if the ensemble is new'
+/** The status of an instance begins with these words only if it is empty, and has seen no data. */
+const SILENT = 'an answer from'
+const FIRST_ROLLOUT =
+  '. A first start needs every listed address, so a rollout that adds Vivarium cannot end. Only if no instance of this service has ever had Vivarium running, ' +
+  'end the old ones first: scale to 0, or deploy once with the strategy Recreate. Otherwise keep them, because they may have the data'
 
 /** Returns sentences that continue the warning; '' if there is no advice. */
 export function adviceFor(reported: ReplicaStatus, ensemble: GivenEnsemble, dir: string): string {
   const { id, connected, voters, established, waitingFor = '' } = reported
-  if (ensemble.kind === 'discover') return ''
+  if (ensemble.kind === 'discover') return waitingFor.startsWith(SILENT) ? FIRST_ROLLOUT : ''
   if (ensemble.kind === 'listed') {
     if (id === ensemble.id) return ''
     return (

@@ -13,6 +13,8 @@ export const CARD_ADDRESSES_MAX = 16
 export interface Card {
   /** The option `name`. Instances of different services never link. */
   readonly service: string
+  /** True if `name` was given. Otherwise `service` comes from the host name in `discover`. 0.3.0 does not tell. */
+  readonly isNamed?: boolean | undefined
   readonly id: number
   /** Tells apart two processes that use one id. */
   readonly incarnationKey: number

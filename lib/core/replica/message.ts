@@ -101,7 +101,7 @@ export interface Standing {
   readonly zone: string
   /** The id of the main slot of its directory. */
   readonly mainId: number
-  /** Wall clock, ms since 1970. It only decides which of several instances gets a vote. */
+  /** Wall clock, ms since 1970. It only decides which of several instances gets a vote. 0 for an instance that has just restarted with its data. */
   readonly startedAt: number
   readonly isLeaving: boolean
 }
@@ -118,7 +118,7 @@ export interface Verdict {
   readonly isReleased: boolean
 }
 
-/** Leader → learner, among instances: the verdict has changed. */
+/** Leader → learner, among instances: the verdict has changed. A settled learner also sends one before its standing, which 0.3.0 ignores. */
 export interface VerdictMessage extends Verdict {
   readonly kind: 'verdict'
 }

@@ -27,6 +27,7 @@ export function decodeCard(bytes: Uint8Array): Card {
   return {
     ...askerOf(raw),
     service: textOf(raw['service']),
+    ...(raw['isNamed'] === true && { isNamed: true }),
     id: uint32Of(raw['id']),
     clusterId: nameOf(raw['clusterId']),
     hasData: booleanOf(raw['hasData']),

@@ -21,8 +21,11 @@ export const BEARABLE: readonly Episode[] = [killMinority, rollByKilling, restar
 /** The ensemble may need its operator. */
 export const DISASTERS: readonly Episode[] = [loseMajority, loseAll, storm]
 
-async function scale(platform: Platform): Promise<void> {
-  const count = platform.random.range(1, INSTANCES_MAX)
+function scale(platform: Platform): Promise<void> {
+  return scaleTo(platform, platform.random.range(1, INSTANCES_MAX))
+}
+
+export async function scaleTo(platform: Platform, count: number): Promise<void> {
   while (platform.instances.length < count) platform.start()
   await stop(platform, shuffled(platform).slice(count))
 }
@@ -47,7 +50,10 @@ function drainAllButOne(platform: Platform): Promise<void> {
   return stop(platform, shuffled(platform).slice(1))
 }
 
-async function becomeReady(platform: Platform, hosts: readonly InstanceHost[]): Promise<void> {
+export async function becomeReady(
+  platform: Platform,
+  hosts: readonly InstanceHost[],
+): Promise<void> {
   await platform.until(READY_MS, () => hosts.every(({ isSettled }) => isSettled))
   const late = hosts.find(({ isSettled }) => !isSettled)
   demand(late === undefined, 'readiness', () => `${late?.id} is not ready in time`)
@@ -187,7 +193,7 @@ function replace(platform: Platform, former: InstanceHost | undefined): void {
   platform.start({ machine })
 }
 
-function shuffled({ instances, random }: Platform): InstanceHost[] {
+export function shuffled({ instances, random }: Platform): InstanceHost[] {
   const ranked = instances.map((host) => ({ host, rank: random.next() }))
   return ranked.sort((a, b) => a.rank - b.rank).map(({ host }) => host)
 }

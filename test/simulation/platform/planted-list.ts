@@ -18,13 +18,13 @@ export const PLANTED: readonly Mutant[] = [
     name: 'keeps-dead-voter',
     bug: 'a dead voter keeps its place beside a spare',
     file: 'core/replica/instance/vote-plan.js',
-    edits: [['missingMs >= GONE_MS || ', '']],
+    edits: [['hasEnded || missingMs >= GONE_MS || ', '']],
   },
   {
     name: 'ignores-zones',
     bug: 'the votes stay in one zone',
     file: 'core/replica/instance/vote-plan.js',
-    edits: [['isWhole && isUneven === true', 'false']],
+    edits: [['isUneven || ', '']],
   },
   {
     name: 'released-at-once',
@@ -36,7 +36,7 @@ export const PLANTED: readonly Mutant[] = [
     name: 'ready-too-early',
     bug: 'an instance is ready while a dead voter still has its place',
     file: 'core/replica/instance/vote-keeper.js',
-    edits: [['(isFull || (main.isListed && !isImproving))', 'true']],
+    edits: [['isSafe &&', '']],
   },
   {
     name: 'any-survivor-revives',

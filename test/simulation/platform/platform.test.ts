@@ -2,6 +2,7 @@
 import test from 'ava'
 import { sample } from '../../sample.js'
 import { IS_THOROUGH } from '../../thorough.js'
+import { CARELESS } from './careless-episodes.js'
 import { begin, stop } from './episodes.js'
 import { becomesHealthy, leaderOf } from './health.js'
 import type { InstanceHost } from './instance-host.js'
@@ -179,4 +180,54 @@ test('a voter returns with its disk at a new address while the others have a lea
     const moved = platform.start({ machine: each.machine, address: `tcp://moved-${each.id}:2888` })
     t.true(await platform.until(8000, () => moved.isSettled))
   }
+})
+
+for (const episode of CARELESS) {
+  test(`the ensemble needs no operator after the episode ${episode.name}`, async (t) => {
+    for (const seed of [1, 2, 3, 4]) {
+      const platform = new Platform({ seed, size: 3, founders: 1, zones: 1 })
+      platform.start()
+      const { clusterId } = await becomesHealthy(platform)
+      await episode(platform)
+      t.is((await becomesHealthy(platform)).clusterId, clusterId)
+    }
+  })
+}
+
+test('only the last instance warns of the only copy, and it waits for none that has left', async (t) => {
+  const platform = await platformWith(3)
+  const { instances, now } = platform
+  for (const each of instances) {
+    await stop(platform, [each])
+    platform.hold(each.options.address)
+  }
+  const warned = instances.map(({ warnings }) => /only copy/.test(warnings.join()))
+  t.deepEqual(warned, [false, false, true])
+  t.true(platform.now - now < 4000)
+})
+
+test('the last instance gives up a successor that never starts, and warns unless it has an archive', async (t) => {
+  for (const hasArchive of [false, true]) {
+    const platform = emptyPlatform(1)
+    const last = platform.start({ hasArchive })
+    await becomesHealthy(platform)
+    platform.hold('tcp://never:2888')
+    await stop(platform, [last])
+    t.is(/only copy/.test(last.warnings.join()), !hasArchive)
+  }
+})
+
+test('another spelling of the host name founds nothing, and a new name founds with a warning', async (t) => {
+  const platform = emptyPlatform(1)
+  const old = platform.start({ isNamed: false })
+  await becomesHealthy(platform)
+  for (const name of ['shop.internal', 'blog']) platform.names.add(name, old.options.address)
+  const respelled = platform.start({ service: 'shop.internal', isNamed: false })
+  const named = platform.start({ service: 'blog' })
+  await platform.pass(5000)
+  t.deepEqual([respelled.hasData, named.hasData], [false, true])
+  for (const { warnings } of [respelled, named]) t.regex(warnings.join(), /under the name "shop"/)
+  platform.kill(respelled)
+  platform.start({ machine: respelled.machine, service: SERVICE })
+  t.is((await becomesHealthy(platform)).voterIds.length, 2)
 })

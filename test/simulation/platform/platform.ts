@@ -27,6 +27,9 @@ export interface Start {
   /** The id and the disk of an instance that has ended. Default: new ones. */
   readonly machine?: Machine
   readonly service?: string
+  /** False if `service` stands for a host name. Default: true. */
+  readonly isNamed?: boolean
+  readonly hasArchive?: boolean
   readonly zone?: string
   readonly address?: string
 }
@@ -50,6 +53,7 @@ export class Platform {
   readonly #foundings = new FoundingCheck()
   readonly #byAddress = new Map<string, InstanceHost>()
   readonly #refusesUntil = new Map<string, number>()
+  readonly #held = new Set<string>()
   readonly #ids = new Set<number>()
   /** During a partition, the side of each id. The sides -1 and 1 are cut off from each other, and 0 reaches both. */
   #sides = new Map<number, number>()
@@ -81,6 +85,7 @@ export class Platform {
 
   /** True if the address has a machine, but no process that listens. */
   refuses(address: string): boolean {
+    if (this.#held.has(address)) return true
     return !this.#byAddress.has(address) && this.now < (this.#refusesUntil.get(address) ?? 0)
   }
 
@@ -91,10 +96,23 @@ export class Platform {
       machine = this.#newMachine(),
       service = machine.instance?.service ?? SERVICE,
       zone = machine.instance?.zone ?? `zone ${random.integer(zones)}`,
-      address = random.pick(ADDRESSES.filter((each) => !this.#byAddress.has(each))),
+      address = random.pick(
+        ADDRESSES.filter((each) => !this.#byAddress.has(each) && !this.#held.has(each)),
+      ),
+      isNamed = true,
+      hasArchive,
     } = start
     this.note(`${machine.id} of ${service} starts at ${address} in ${zone}`)
-    const options = { service, address, zone, size, founders, mainId: machine.id }
+    const options = {
+      service,
+      isNamed,
+      hasArchive,
+      address,
+      zone,
+      size,
+      founders,
+      mainId: machine.id,
+    }
     const host = new InstanceHost(this, machine, options)
     this.#byAddress.set(address, host)
     this.names.add(service, address)
@@ -111,6 +129,17 @@ export class Platform {
     this.#byAddress.delete(host.options.address)
     this.#refusesUntil.set(host.options.address, silentMs === 0 ? this.now + TEARDOWN_MS : 0)
     this.names.remove(host.options.address)
+  }
+
+  /** Keeps the address of a crashed instance listed and unused, as while its container waits for a restart. */
+  hold(address: string): void {
+    this.#held.add(address)
+    this.names.add(SERVICE, address)
+  }
+
+  release(address: string): void {
+    this.#held.delete(address)
+    this.names.remove(address)
   }
 
   partition(sideOf: (host: InstanceHost) => number): void {

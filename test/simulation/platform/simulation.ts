@@ -2,6 +2,7 @@
 import { Random } from '../../../lib/core/base/random.js'
 import { Trace } from '../../../lib/testing/trace.js'
 import { demand, Violation } from '../sim/observation.js'
+import { CARELESS } from './careless-episodes.js'
 import { BEARABLE, begin, DISASTERS, ORDERLY, storm } from './episodes.js'
 import type { Episode } from './episodes.js'
 import { becomesHealthy, becomesTidy } from './health.js'
@@ -57,14 +58,14 @@ async function play(platform: Platform, report: Report): Promise<void> {
     if (random.chance(0.4)) await storm(platform)
   })
   for (let count = 0; count < EPISODES; count += 1) {
-    const group = random.pick([ORDERLY, ORDERLY, BEARABLE, DISASTERS])
+    const group = random.pick([ORDERLY, ORDERLY, BEARABLE, CARELESS, DISASTERS])
     const episode = random.pick(group)
     const { name } = episode
     platform.note(`episode ${name}`)
     report.counts.set(name, (report.counts.get(name) ?? 0) + 1)
     if (hasNeighbor) moveNeighbor(platform)
     if (group === DISASTERS) await disaster(platform, episode)
-    else if (group === BEARABLE) await bearable(platform, episode)
+    else if (group !== ORDERLY) await bearable(platform, episode)
     else report.longestWaitMs = Math.max(report.longestWaitMs, await orderly(platform, episode))
   }
   await becomesTidy(platform)

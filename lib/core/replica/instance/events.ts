@@ -3,6 +3,8 @@ import type { Card } from '../../protocol/card.js'
 
 export interface InstanceOptions {
   readonly service: string
+  /** True if `service` is the option `name`, and does not come from a host name. */
+  readonly isNamed?: boolean | undefined
   /** The address at which others dial and probe this replica. */
   readonly address: string
   /** Empty if there is none. */
@@ -19,6 +21,8 @@ export interface InstanceOptions {
   readonly isResident?: boolean | undefined
   /** The directory, for the command that a warning names. */
   readonly dir?: string | undefined
+  /** True if a voter that ends saves its data outside of its directory. */
+  readonly hasArchive?: boolean | undefined
 }
 
 export type InstanceInput =

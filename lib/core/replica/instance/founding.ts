@@ -36,6 +36,11 @@ export class Founding {
     if (holders.some(({ hasData }) => hasData)) this.#dataSeenAt = now
     if (holders.length > 0 || now - this.#dataSeenAt < MEMORY_MS)
       return waiting(ensembleIn(holders))
+    const alias = roster.strangers.find(({ isNamed }) => isNamed !== true)
+    if (alias !== undefined && this.#options.isNamed !== true)
+      return waiting(
+        `an ensemble with its own name: the listed instance at ${alias.address} has another`,
+      )
     if (least === 0) return waiting('an ensemble to join: it has found none, and `founders` is 0')
     const doubt = roster.doubt(now, STEADY_MS)
     if (doubt !== undefined) return waiting(doubt)

@@ -19,11 +19,13 @@ import type { LoadedReplica } from '../loaded-replica.js'
 import type { Standing, StandingMessage, Verdict, VerdictMessage } from '../message.js'
 import { leaderOf } from '../status.js'
 import type { ReplicaStatus } from '../view-message.js'
+import { RESTARTED, TRIAL_MS } from './arrivals.js'
 import type { InstanceInput, InstanceOptions } from './events.js'
 import { Founding, STEADY_MS, leadersIn } from './founding.js'
 import type { Proposal } from './founding.js'
+import { Leave } from './leave.js'
 import { continues, revivalOf } from './lineage.js'
-import { peersOf, warningOf } from './neighbors.js'
+import { peersOf, strangerWarningOf, warningOf } from './neighbors.js'
 import { Revival, revive } from './revival.js'
 import { Roster } from './roster.js'
 import type { Pace } from './roster.js'
@@ -52,6 +54,7 @@ export class Instance {
   readonly #options: InstanceOptions
   readonly #roster: Roster
   readonly #founding: Founding
+  readonly #leave: Leave
   readonly #revival = new Revival()
   readonly #warnedAt = new Map<string, number>()
   readonly #emit = (effect: Effect): void => void this.#effects.push(effect)
@@ -61,7 +64,9 @@ export class Instance {
   #startedAt: number | undefined
   /** `undefined` while a leader serves this replica. */
   #leaderlessSince: number | undefined
-  #hasServed = false
+  #firstServedAt: number | undefined
+  /** True if this process has found data in its directory, until its trial is over. */
+  #hasRestarted = false
   /** Set while this instance shows no card and dials nobody. It stays hidden beyond that time while it sees a twin. */
   #hiddenUntil: number | undefined
   /** The role in which the present standing was sent to the leader. */
@@ -71,7 +76,6 @@ export class Instance {
   #advice: string | undefined
   #reviving: { readonly zab: ZabMember<Txn>; readonly ticket: Ticket } | undefined
   #isSettled = false
-  #state: 'staying' | 'leaving' | 'left' = 'staying'
   #decidedAt = 0
   /** The time at which the stored addresses have last changed. */
   #storedAt = 0
@@ -84,6 +88,7 @@ export class Instance {
     this.#options = options
     this.#roster = new Roster(options.service, this.#emit)
     this.#founding = new Founding(id, options)
+    this.#leave = new Leave(options, this.#roster, this.#emit)
   }
 
   get deadline(): number {
@@ -94,6 +99,7 @@ export class Instance {
   onLoad(now: Instant, { zab }: LoadedReplica): void {
     const isNew = this.#startedAt === undefined && this.#options.isResident !== true
     if (isNew && zab.history.lastZxid > 0) this.#hiddenUntil = now.mono + SURVEY_MS
+    if (isNew) this.#hasRestarted = zab.history.lastZxid > 0
     zab.isHeldBack = this.#hiddenUntil !== undefined
   }
 
@@ -105,9 +111,10 @@ export class Instance {
   cardOf({ zab }: LoadedReplica): Card {
     const { history } = zab
     const hasData = history.lastZxid > 0 || history.isDamaged
-    const mayFound = this.#founding.isAllowed && this.#state === 'staying'
+    const mayFound = this.#founding.isAllowed && !this.#leave.hasBegun
     return {
       service: this.#options.service,
+      isNamed: this.#options.isNamed,
       id: this.#id,
       incarnationKey: zab.incarnation().incarnationKey,
       address: this.#options.address,
@@ -147,7 +154,7 @@ export class Instance {
       case 'probed':
         return this.#roster.onProbed(now.mono, input.address, input.incarnationKey)
       case 'leave':
-        if (this.#state === 'staying') this.#state = 'leaving'
+        this.#leave.begin(now.mono)
         this.#toldIn = undefined
         return
       case 'revive':
@@ -165,15 +172,17 @@ export class Instance {
   ): void {
     const { role } = loaded.zab
     this.#isDue = true
-    if (message.kind === 'standing') this.#keeperOf(loaded)?.onStanding(now.mono, link, message)
+    if (message.kind === 'standing')
+      this.#keeperOf(now, loaded)?.onStanding(now.mono, link, message)
     else if (role instanceof Following && role.link.link === link) this.#onVerdict(loaded, message)
+    else this.#keeperOf(now, loaded)?.onSettled(link)
   }
 
   /** Call it at the end of each turn, before the replica proposes its txns. */
   advance(now: Instant, loaded: LoadedReplica): void {
     const { zab } = loaded
     const isServed = leaderOf(zab) !== undefined
-    const keeper = this.#keeperOf(loaded)
+    const keeper = this.#keeperOf(now, loaded)
     const isTold = !(zab.role instanceof Following) || this.#toldIn === zab.role
     const isKept =
       keeper === undefined || (!keeper.isBusy && now.mono < this.#advancedAt + KEEPER_MS)
@@ -204,7 +213,7 @@ export class Instance {
     const { mainId, mainAddress = '' } = this.#options
     const known = [...stored.map(({ address }) => address), this.#id === mainId ? '' : mainAddress]
     const addresses = isServed ? [] : known.filter(Boolean)
-    const next = this.#roster.advance(now.mono, pace, addresses)
+    const next = this.#roster.advance(now.mono, this.#leave.hasBegun ? SEARCHING : pace, addresses)
     this.#deadline = isServed ? next : Math.min(next, now.mono + SEARCHING.roundMs)
   }
 
@@ -234,22 +243,26 @@ export class Instance {
 
   #paceAt({ mono }: Instant): Pace {
     const leaderlessMs = mono - (this.#leaderlessSince ?? mono)
-    if (this.#hasServed && leaderlessMs < ELECTION_MS) return SERVED
+    if (this.#firstServedAt !== undefined && leaderlessMs < ELECTION_MS) return SERVED
     return leaderlessMs < OUTAGE_MS ? SEARCHING : WAITING
   }
 
-  #keeperOf({ zab, proposer }: LoadedReplica): VoteKeeper | undefined {
+  #keeperOf(now: Instant, { zab, proposer }: LoadedReplica): VoteKeeper | undefined {
     if (proposer === undefined || !(zab.role instanceof Leading)) this.#keeper = undefined
     else if (this.#keeper?.proposer !== proposer) {
       const parts = { options: this.#options, zab, leading: zab.role, proposer, emit: this.#emit }
-      this.#keeper = { proposer, votes: new VoteKeeper(parts) }
+      this.#keeper = {
+        proposer,
+        votes: new VoteKeeper(now, { ...parts, roster: this.#roster, leave: this.#leave }),
+      }
     }
     return this.#keeper?.votes
   }
 
   get #standing(): Standing {
     const { zone, mainId } = this.#options
-    return { zone, mainId, startedAt: this.#startedAt ?? 0, isLeaving: this.#state !== 'staying' }
+    const startedAt = this.#hasRestarted ? RESTARTED : (this.#startedAt ?? 0)
+    return { zone, mainId, startedAt, isLeaving: this.#leave.hasBegun }
   }
 
   #serve(now: Instant, loaded: LoadedReplica, keeper: VoteKeeper | undefined): void {
@@ -261,14 +274,20 @@ export class Instance {
       if (founders.join() === history.registry.voterIds?.join()) this.#emit({ kind: 'warn', text })
       loaded.zab.founders = []
     }
-    this.#hasServed = true
+    this.#firstServedAt ??= now.mono
+    if (now.mono - this.#firstServedAt >= TRIAL_MS) this.#hasRestarted = false
     this.#leaderlessSince = undefined
     this.#advice = undefined
     this.#proposal = undefined
     if (keeper !== undefined)
-      return this.#onVerdict(loaded, keeper.advance(now.mono, loaded.tree, this.#standing))
+      return this.#onVerdict(
+        loaded,
+        keeper.advance(now.mono, loaded.tree, this.#standing, this.#isSettled),
+      )
     if (!(role instanceof Following) || this.#toldIn === role) return
     this.#toldIn = role
+    const settled = { kind: 'verdict', isSettled: true, isReleased: false } as const
+    if (this.#isSettled) this.#emit({ kind: 'send', link: role.link.link, message: settled })
     const message = { kind: 'standing', ...this.#standing } as const
     this.#emit({ kind: 'send', link: role.link.link, message })
   }
@@ -276,13 +295,8 @@ export class Instance {
   #onVerdict(loaded: LoadedReplica, { isSettled, isReleased }: Verdict): void {
     if (isSettled && !this.#isSettled) loaded.reportStatus()
     this.#isSettled ||= isSettled
-    if (isReleased) this.#end()
-  }
-
-  #end(): void {
-    if (this.#state !== 'leaving') return
-    this.#state = 'left'
-    this.#emit({ kind: 'left' })
+    // A leader is released only if no instance stays.
+    if (isReleased) this.#leave.end(loaded.zab.role instanceof Leading)
   }
 
   #search(now: Instant, loaded: LoadedReplica, cards: readonly Card[]): void {
@@ -291,7 +305,9 @@ export class Instance {
     const leaderlessMs = now.mono - (this.#leaderlessSince ??= now.mono)
     const linked = zab.voterIds.filter((id) => id === this.#id || zab.links.of(id) !== undefined)
     const isAlone = linked.length < majorityOf(zab.voterIds.length) && leaderlessMs >= ALONE_MS
-    if (!own.hasData || !zab.isBound || isAlone) this.#end()
+    if (!own.hasData || !zab.isBound || isAlone)
+      this.#leave.end(own.hasData && own.voter && !cards.some(({ hasData }) => hasData))
+    this.#warn(now, strangerWarningOf(own, this.#roster.strangers))
     if (this.#hiddenUntil !== undefined) return
     if (own.hasData) this.#revival.see(now.mono, own, cards, zab.voterIds)
     if (!(zab.role instanceof Looking)) return

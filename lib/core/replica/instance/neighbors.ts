@@ -55,6 +55,19 @@ export function warningOf(own: Card, card: Card): { topic: string; text: string 
   }
 }
 
+/** Warns an empty instance of listed data under another name, unless both names were chosen. */
+export function strangerWarningOf(
+  own: Card,
+  strangers: readonly Card[],
+): { topic: string; text: string } | undefined {
+  const card = strangers.find(({ isNamed }) => isNamed !== true || own.isNamed !== true)
+  if (card === undefined || own.hasData) return undefined
+  return {
+    topic: `name ${card.service}`,
+    text: `the listed instance at ${card.address} has data under the name ${JSON.stringify(card.service)}, and this one has the name ${JSON.stringify(own.service)}, so they share nothing. The default of \`name\` (VIVARIUM_NAME) is the host name in \`discover\`. If both are one service, keep that instance running, and give this one the same name. Otherwise give this one a \`name\` of its own`,
+  }
+}
+
 function mayJoin(member: Card, revived: Card): boolean {
   return member.leader === undefined && continues(revived.clusterId, member)
 }

@@ -18,16 +18,24 @@ interface Entry {
   probedAt: number
   /** The time of the last card of this service, or of a later probe by its instance; -Infinity before the first. */
   answeredAt: number
+  /** The time at which the last probe began that has ended. */
+  checkedAt: number
+  /** True if an earlier list lacked the address, and nothing has answered there yet. */
+  isAnnounced: boolean
   isPending: boolean
 }
 
 /** Limits the memory for a list or for cards that name ever more addresses. */
 const ADDRESSES_MAX = 1024
 const PENDING_MAX = 32
+/** A running instance answers a probe within this time. The address of a deleted container is silent. */
+const PROMPT_MS = 300
 /** An unlisted address of the service is probed this long after its last answer. Its instance may be cut off, or restart. */
 export const MEMORY_MS = 30_000
 
 export class Roster {
+  /** The time at which the last lookup began that has ended. */
+  listedAt: number = -Infinity
   readonly #service: string
   readonly #emit: (effect: InstanceEffect) => void
   readonly #entries = new Map<string, Entry>()
@@ -36,10 +44,10 @@ export class Roster {
   #listed: ReadonlySet<string> = new Set()
   /** Why the last lookup gave no list. */
   #failure: string | undefined = 'it has not answered yet'
-  #hasListed = false
   #changedAt = 0
   #lookedUpAt = -Infinity
   #isLookingUp = false
+  #isListWanted = false
   #roundAt = -Infinity
 
   constructor(service: string, emit: (effect: InstanceEffect) => void) {
@@ -69,10 +77,43 @@ export class Roster {
     return cards.slice(0, CARD_ADDRESSES_MAX).map(({ address }) => address)
   }
 
+  /** The cards of the listed instances that have data under another name. */
+  get strangers(): Card[] {
+    const cards = [...this.#listed].flatMap((address) => this.#entries.get(address)?.card ?? [])
+    return cards.filter(({ service, hasData }) => hasData && service !== this.#service)
+  }
+
+  /** True if an empty instance runs, or the list has announced one. A fixed list announces none. */
+  get hasNewcomer(): boolean {
+    const isAnnounced = [...this.#listed].some(
+      (each) => this.#entries.get(each)?.isAnnounced === true,
+    )
+    return isAnnounced || this.cards.some(({ hasData }) => !hasData)
+  }
+
+  /** True if a probe since that time has not promptly found the instance at the address. Asks for such a probe if there was none. */
+  misses(id: number, address: string, since: number, now: number): boolean {
+    const entry = this.#add(address)
+    if (entry === undefined) return false
+    if (entry.checkedAt >= since) return entry.card?.id !== id
+    if (!entry.isPending) entry.probedAt = -Infinity
+    return now - since >= PROMPT_MS
+  }
+
+  /** Asks at once for a new list, and for new cards of the instances that were empty. */
+  refresh(): void {
+    this.#isListWanted = true
+    for (const entry of this.#entries.values())
+      if (entry.card?.hasData === false) entry.probedAt = -Infinity
+  }
+
   /** True once a lookup has ended, and a probe of each known address. */
   get isSurveyed(): boolean {
     const entries = [...this.#entries.values()]
-    return this.#hasListed && entries.every(({ card, failure }) => (card ?? failure) !== undefined)
+    return (
+      this.listedAt > -Infinity &&
+      entries.every(({ card, failure }) => (card ?? failure) !== undefined)
+    )
   }
 
   /** Says why an instance with data may be among the listed ones, unseen; `undefined` if all of them are known. */
@@ -98,10 +139,14 @@ export class Roster {
       listed.size === this.#listed.size && [...listed].every((each) => this.#listed.has(each))
     if (!isSame || this.#failure !== undefined) this.#changedAt = now
     this.#isLookingUp = false
-    this.#hasListed = true
+    this.listedAt = this.#lookedUpAt
     this.#failure = failure
+    for (const address of listed) {
+      const entry = this.#add(address)
+      const isNew = this.#listed.size > 0 && !this.#listed.has(address)
+      if (isNew && entry !== undefined) entry.isAnnounced = entry.answeredAt === -Infinity
+    }
     this.#listed = listed
-    for (const address of listed) this.#add(address)
   }
 
   onCard(now: number, address: string, card: Card | undefined, failure: string | undefined): void {
@@ -111,6 +156,8 @@ export class Roster {
     Object.assign(entry, {
       card,
       failure: card ? undefined : (failure ?? 'no answer'),
+      checkedAt: entry.probedAt,
+      isAnnounced: entry.isAnnounced && card === undefined,
       isPending: false,
     })
     if (card?.service !== this.#service) return
@@ -133,7 +180,8 @@ export class Roster {
    * @returns The time of the next call.
    */
   advance(now: number, pace: Pace, stored: readonly string[]): number {
-    if (!this.#isLookingUp && now >= this.#lookedUpAt + pace.lookUpMs) {
+    if (!this.#isLookingUp && (this.#isListWanted || now >= this.#lookedUpAt + pace.lookUpMs)) {
+      this.#isListWanted = false
       this.#isLookingUp = true
       this.#lookedUpAt = now
       this.#emit({ kind: 'lookUp' })
@@ -172,10 +220,11 @@ export class Roster {
 
   #add(address: string): Entry | undefined {
     if (!this.#entries.has(address) && this.#entries.size < ADDRESSES_MAX) {
-      const times = { probedAt: -Infinity, answeredAt: -Infinity }
+      const times = { probedAt: -Infinity, answeredAt: -Infinity, checkedAt: -Infinity }
       this.#entries.set(address, {
         card: undefined,
         failure: undefined,
+        isAnnounced: false,
         isPending: false,
         ...times,
       })

@@ -12,11 +12,15 @@ import type { Learner } from '../../zab/learners.js'
 import type { LinkNumber } from '../../zab/links.js'
 import type { ZabMember } from '../../zab/member.js'
 import type { Effect } from '../effect.js'
+import type { Instant } from '../input.js'
 import type { Proposer } from '../leader/proposer.js'
 import { isNear } from '../leader/voter-change.js'
 import type { Standing, Verdict } from '../message.js'
+import { Arrivals } from './arrivals.js'
 import type { InstanceOptions } from './events.js'
-import { GONE_MS, MISSING_MS, planChange } from './vote-plan.js'
+import type { Leave } from './leave.js'
+import type { Roster } from './roster.js'
+import { GONE_MS, MISSING_MS, isShaky, planChange } from './vote-plan.js'
 import type { PlannedChange, Seat } from './vote-plan.js'
 
 export interface KeeperParts {
@@ -24,46 +28,67 @@ export interface KeeperParts {
   readonly zab: ZabMember<Txn>
   readonly leading: Leading<Txn>
   readonly proposer: Proposer
+  readonly roster: Roster
+  readonly leave: Leave
   readonly emit: (effect: Effect) => void
 }
 
 export class VoteKeeper {
-  /** True while the next step may be possible at any turn. Otherwise a call at each ping is enough. */
-  isBusy = true
   readonly #parts: KeeperParts
   readonly #standings = new WeakMap<Learner, Standing>()
   readonly #verdicts = new WeakMap<Learner, Verdict>()
-  /** The time of each learner's first standing. */
-  readonly #arrivals = new WeakMap<Learner, number>()
+  /** By learner. The key of the leader itself is its role. */
+  readonly #arrivals: Arrivals
+  /** The members that have been settled, with the same keys. */
+  readonly #settled = new WeakSet<object>()
+  #isBusy = true
+  #linkCount = 0
   /** The members whose last standing said that they leave. Nobody waits for their return. */
   #leavers = new Set<number>()
   /** The time since which each voter, and each recorded member, has not been present. */
   #missingSince = new Map<number, number>()
 
-  constructor(parts: KeeperParts) {
+  constructor(now: Instant, parts: KeeperParts) {
     this.#parts = parts
+    this.#arrivals = new Arrivals(now)
+  }
+
+  /** True while the next step may be possible at any turn. Otherwise a call at each ping is enough. */
+  get isBusy(): boolean {
+    return this.#isBusy || this.#parts.zab.links.count !== this.#linkCount
   }
 
   onStanding(now: number, link: LinkNumber, standing: Standing): void {
     const learner = this.#parts.leading.learners.find((each) => each.link.link === link)
     if (learner?.phase !== 'serving') return
     this.#standings.set(learner, standing)
-    if (!this.#arrivals.has(learner)) this.#arrivals.set(learner, now)
+    const hasTurn = this.#settled.has(learner) || this.#parts.zab.voterIds.includes(learner.id)
+    this.#arrivals.add(now, learner, standing, hasTurn)
+  }
+
+  /** The learner says that it has been settled before. */
+  onSettled(link: LinkNumber): void {
+    const learner = this.#parts.leading.learners.find((each) => each.link.link === link)
+    if (learner !== undefined) this.#settled.add(learner)
   }
 
   /** Takes the next step. Returns the verdict for the leader itself. */
-  advance(now: number, tree: Tree, own: Standing): Verdict {
+  advance(now: number, tree: Tree, own: Standing, isSettled: boolean): Verdict {
     const { zab, leading, proposer, options, emit } = this.#parts
+    this.#arrivals.add(now, leading, own, true)
+    if (isSettled) this.#settled.add(leading)
+    this.#linkCount = zab.links.count
     const seats = this.#seats(now, tree, own)
     const isDecided =
       !proposer.isChanging && !zab.history.registry.isChangedAfter(zab.history.committed)
     const planned = isDecided ? planChange(seats, zab.options.id, options.size) : undefined
     const isFinal = planned === undefined && zab.voterIds.length <= options.size
-    const verdictOf = this.#judge(seats, isDecided, isFinal)
+    const verdictOf = this.#judge(now, seats, isDecided, isFinal)
     for (const learner of leading.learners) {
       const standing = this.#standings.get(learner)
       if (standing === undefined) continue
       const verdict = verdictOf(learner.id, standing)
+      if (verdict.isSettled) this.#settled.add(learner)
       const last = this.#verdicts.get(learner) ?? { isSettled: false, isReleased: false }
       if (last.isSettled === verdict.isSettled && last.isReleased === verdict.isReleased) continue
       this.#verdicts.set(learner, verdict)
@@ -76,7 +101,7 @@ export class VoteKeeper {
         this.#standings.has(each) && this.#verdicts.get(each) === undefined && !isNear(zab, each)
       )
     })
-    this.isBusy = !isDecided || change !== undefined || isCatchingUp
+    this.#isBusy = !isDecided || change !== undefined || isCatchingUp
     return verdictOf(zab.options.id, own)
   }
 
@@ -102,15 +127,29 @@ export class VoteKeeper {
       const isExpected = learner !== undefined || mayReturn
       const wantsVote = standing ? !standing.isLeaving && standing.mainId === id : isExpected
       const { zone = '', startedAt = 0 } = standing ?? {}
-      return { id, isListed, hasVote, isPresent, missingMs, wantsVote, zone, startedAt }
+      const hasEnded = isListed && this.#hasEnded(now, id, tree, missingSince.get(id))
+      const member = id === self ? leading : learner
+      const isSettled = member !== undefined && this.#settled.has(member)
+      const { hasRestarted = false, trialEndsAt = now } = this.#arrivals.of(member) ?? {}
+      const life = { startedAt, hasRestarted, isOnTrial: now < trialEndsAt, isSettled, hasEnded }
+      return { id, isListed, hasVote, isPresent, missingMs, wantsVote, zone, ...life }
     })
     this.#missingSince = missingSince
     this.#leavers = leavers
     return seats
   }
 
+  /** True if the voter has no link, gives no card, and has no worker that will adopt its slot. A wrong answer only moves a vote. */
+  #hasEnded(now: number, id: number, tree: Tree, missingSince: number | undefined): boolean {
+    const { zab, leading, roster } = this.#parts
+    if (missingSince === undefined || zab.links.of(id) !== undefined) return false
+    if (leading.learners.some((each) => this.#standings.get(each)?.mainId === id)) return false
+    return roster.misses(id, this.#addressOf(id, tree), missingSince, now)
+  }
+
   /** @param isFinal  True if no further change of the voters is due. */
   #judge(
+    now: number,
     seats: readonly Seat[],
     isDecided: boolean,
     isFinal: boolean,
@@ -120,19 +159,30 @@ export class VoteKeeper {
     const isFull = staying.length >= this.#parts.options.size
     // Without a spare, waiting for a voter that is gone would gain nothing.
     const isImproving = seats.some(
-      ({ isListed, isPresent, wantsVote }) => wantsVote && isListed !== isPresent,
+      ({ isListed, isPresent, wantsVote, isOnTrial }) =>
+        wantsVote && isListed !== isPresent && (isListed || !isOnTrial),
     )
     const { learners } = this.#parts.leading
     const voters = learners.filter((each) => staying.some(({ id }) => id === each.id))
     const heardAt = Math.min(...voters.map(({ link }) => link.heardAt))
-    const arrivals = new Map(learners.map((each) => [each.id, this.#arrivals.get(each)]))
-    const isAbandoned = !seats.some(({ wantsVote }) => wantsVote)
+    const arrivals = new Map(learners.map((each) => [each.id, this.#arrivals.of(each)]))
+    const isAbandoned =
+      !seats.some(({ wantsVote }) => wantsVote) && !this.#parts.leave.awaitsSuccessor(now)
+    const isSteady = !staying.some(isShaky)
+    const hasSurplus = seats.filter(({ wantsVote }) => wantsVote).length > this.#parts.options.size
     return (id, { mainId, isLeaving }) => {
       const main = byId.get(mainId)
       // A voter whose machine has vanished seems present for some seconds. So each must have answered since this arrival.
-      const isProved = isDecided && isFinal && heardAt >= (arrivals.get(id) ?? -Infinity)
+      const isProved = isDecided && isFinal && heardAt >= (arrivals.get(id)?.at ?? -Infinity)
+      const isSafe =
+        main?.isListed === true
+          ? isFull || !isImproving
+          : isFull && (isSteady || main?.hasRestarted === true)
       const isSettled =
-        isProved && main?.isPresent === true && (isFull || (main.isListed && !isImproving))
+        isProved &&
+        main?.isPresent === true &&
+        isSafe &&
+        this.#arrivals.takeTurn(now, arrivals.get(mainId), hasSurplus)
       const isFree = isDecided && byId.get(id)?.isListed === false
       return { isSettled, isReleased: isLeaving && (isFree || isAbandoned) }
     }

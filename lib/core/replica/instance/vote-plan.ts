@@ -15,13 +15,20 @@ export interface Seat {
   readonly wantsVote: boolean
   readonly zone: string
   readonly startedAt: number
+  /** True if it came to this leader right after a restart with its data. */
+  readonly hasRestarted: boolean
+  /** True while it has run too briefly to be trusted. */
+  readonly isOnTrial: boolean
+  readonly isSettled: boolean
+  /** True if it is a voter whose process is known to have ended. */
+  readonly hasEnded: boolean
 }
 
 export type PlannedChange = { readonly add: number } | { readonly remove: number }
 
 /** After an election, a voter gets this long to follow again before its absence counts. */
 export const MISSING_MS = 1000
-/** A voter that restarts within this time keeps its vote. */
+/** A missing voter that may still run keeps its vote for this long. */
 export const GONE_MS = 5000
 
 export function planChange(
@@ -35,30 +42,82 @@ export function planChange(
   const leaderLast = (a: Seat, b: Seat): number => Number(a.id === leader) - Number(b.id === leader)
   const leaving = voters.filter((each) => each.isPresent && !each.wantsVote).sort(leaderLast)
   const missing = voters
-    .filter(({ missingMs }) => missingMs >= MISSING_MS)
+    .filter(({ hasEnded, missingMs }) => hasEnded || missingMs >= MISSING_MS)
     .sort((a, b) => b.missingMs - a.missingMs)
-  const [spare] = seats
+  const spares = seats
     .filter(({ isListed, isPresent, wantsVote }) => !isListed && isPresent && wantsVote)
-    .sort((a, b) => crowdOf(a) - crowdOf(b) || b.startedAt - a.startedAt || a.id - b.id)
+    .sort(
+      (a, b) =>
+        shakyLast(a, b) || crowdOf(a) - crowdOf(b) || b.startedAt - a.startedAt || a.id - b.id,
+    )
+  const [spare] = spares
   const crowded = staying.toSorted((a, b) => {
-    return crowdOf(b) - crowdOf(a) || leaderLast(a, b) || a.startedAt - b.startedAt
+    return (
+      shakyLast(b, a) || crowdOf(b) - crowdOf(a) || leaderLast(a, b) || a.startedAt - b.startedAt
+    )
   })
   const isWhole = staying.length === voters.length
 
   if (voters.length > size && staying.length > 0)
     return removalOf(isWhole ? crowded : [...missing, ...leaving], voters)
-  const gone = missing.filter(({ missingMs }) => missingMs >= GONE_MS || leaving.length > 0)
+  const gone = missing.filter(
+    ({ hasEnded, missingMs }) => hasEnded || missingMs >= GONE_MS || leaving.length > 0,
+  )
   // The first request to add a member only grants its vote.
   if (spare !== undefined && gone.length > 0)
     return spare.hasVote ? removalOf(gone, voters) : { add: spare.id }
-  if (spare !== undefined && voters.length - leaving.length < size) return { add: spare.id }
+  const added = spares.find((each) => leaving.length > 0 || isHarmless(each, voters, size))
+  if (added !== undefined && voters.length - leaving.length < size) return { add: added.id }
   if (leaving.length > 0)
     return staying.length === 0 ? undefined : removalOf([...leaving, ...missing], voters)
   // Three of three voters can lose one more, and three of four cannot.
   if (gone.length > 0 && voters.length % 2 === 0) return removalOf(gone, voters)
-  const [fullest] = crowded
-  const isUneven = spare && fullest && crowdOf(spare) + 1 < crowdOf(fullest)
-  return isWhole && isUneven === true ? { add: spare.id } : undefined
+  return isWhole ? improvementOf(crowded, added, crowdOf) : undefined
+}
+
+/** True if the member may be in a crash loop. */
+export function isShaky({ hasRestarted, isOnTrial }: Seat): boolean {
+  return hasRestarted && isOnTrial
+}
+
+function shakyLast(a: Seat, b: Seat): number {
+  return Number(isShaky(a)) - Number(isShaky(b))
+}
+
+/** False if a vote for the spare would make the majority depend on instances that are on trial. */
+function isHarmless(spare: Seat, voters: readonly Seat[], size: number): boolean {
+  if (!spare.isOnTrial) return true
+  const trusted = voters.filter(({ isPresent, isOnTrial }) => isPresent && !isOnTrial).length
+  // Beyond `size`, the spare takes the place of another voter.
+  if (voters.length >= size) return trusted > majorityOf(size) || (size > 2 && voters.some(isShaky))
+  // One more voter does not raise the majority of an even number.
+  if (voters.length % 2 === 0 || [spare, ...voters].every(isShaky)) return true
+  return trusted >= majorityOf(voters.length + 1)
+}
+
+/**
+ * Moves a vote away from a shaky voter, or to an emptier zone.
+ *
+ * @param voters  All of them stay. The first one is the first to lose its vote.
+ */
+function improvementOf(
+  voters: readonly Seat[],
+  spare: Seat | undefined,
+  crowdOf: (seat: Seat) => number,
+): PlannedChange | undefined {
+  const [worst] = voters
+  if (worst === undefined) return undefined
+  if (spare !== undefined && !isShaky(spare)) {
+    const isUneven = crowdOf(spare) + 1 < crowdOf(worst)
+    if (isUneven || (isShaky(worst) && !spare.hasRestarted)) return { add: spare.id }
+  }
+  // The platform deletes a shaky voter when its successor is ready. An even number of voters may not bear that.
+  const hasSuccessor = voters.some(({ hasRestarted, isSettled, isOnTrial }) => {
+    return !hasRestarted && !isSettled && (voters.length > 2 || !isOnTrial)
+  })
+  const trusted = voters.filter(({ isOnTrial }) => !isOnTrial).length
+  const isFragile = voters.length % 2 === 0 && trusted < majorityOf(voters.length)
+  return isShaky(worst) && hasSuccessor && isFragile ? { remove: worst.id } : undefined
 }
 
 /** Removes the first of the candidates without which a majority is still present. */
