@@ -23,7 +23,7 @@ export interface ThreadOptions {
   readonly servers?: readonly ListedServer[] | undefined
   readonly strictAddresses?: boolean | undefined
   readonly secret: Uint8Array | undefined
-  /** Further forms of `secret` (lib/app/join/secret.ts). */
+  /** Further forms of `secret`, and those of `acceptSecret` (lib/app/join/secret.ts). */
   readonly otherSecrets?: readonly Uint8Array[] | undefined
   readonly insecure: boolean
   readonly hasArchive?: boolean | undefined

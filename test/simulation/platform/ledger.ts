@@ -49,6 +49,10 @@ export class Ledger {
     })
   }
 
+  restored({ machine }: Process, clusterId: string, lastZxid: Zxid): void {
+    this.ensembles.set(clusterId, { ...newEnsemble(machine.instance?.service), lastZxid })
+  }
+
   established(process: Process, epoch: Epoch): void {
     const { leaders } = this.#ensembleOf(process)
     const other = leaders.get(epoch)

@@ -14,6 +14,7 @@ import { FoundingCheck } from './founding-check.js'
 import { InstanceHost } from './instance-host.js'
 import { Ledger } from './ledger.js'
 import { NameServer } from './name-server.js'
+import { SimulatedArchive } from './simulated-archive.js'
 import { Writers } from './writers.js'
 
 export interface PlatformOptions {
@@ -21,12 +22,16 @@ export interface PlatformOptions {
   readonly size: number
   readonly founders: number
   readonly zones: number
+  readonly hasArchive?: boolean
 }
 
 export interface Start {
   /** The id and the disk of an instance that has ended. Default: new ones. */
   readonly machine?: Machine
   readonly service?: string
+  /** False if `service` stands for a host name. Default: true. */
+  readonly isNamed?: boolean
+  readonly hasArchive?: boolean
   readonly zone?: string
   readonly address?: string
 }
@@ -35,6 +40,8 @@ export const SERVICE = 'shop'
 /** There are so few addresses that they are soon reused. */
 const ADDRESSES = Array.from({ length: 20 }, (_, index) => `tcp://10.0.0.${index + 1}:2888`)
 const POLL_MS = 50
+/** The network of a container outlasts its process by this long. */
+const TEARDOWN_MS = 500
 
 export class Platform {
   readonly options: PlatformOptions
@@ -43,10 +50,13 @@ export class Platform {
   readonly names: NameServer
   readonly ledger: Ledger = new Ledger()
   readonly writers: Writers
+  readonly archive: SimulatedArchive
   /** The wall clocks of new instances show this at time 0. */
   wall: number = Date.UTC(2026, 11, 28)
   readonly #foundings = new FoundingCheck()
   readonly #byAddress = new Map<string, InstanceHost>()
+  readonly #refusesUntil = new Map<string, number>()
+  readonly #held = new Set<string>()
   readonly #ids = new Set<number>()
   /** During a partition, the side of each id. The sides -1 and 1 are cut off from each other, and 0 reaches both. */
   #sides = new Map<number, number>()
@@ -57,6 +67,7 @@ export class Platform {
     this.random = this.world.random('platform')
     this.names = new NameServer(this.world.scheduler, this.world.random('names'))
     this.writers = new Writers(this)
+    this.archive = new SimulatedArchive(this)
   }
 
   get now(): number {
@@ -76,6 +87,12 @@ export class Platform {
     return this.#byAddress.get(address)
   }
 
+  /** True if the address has a machine, but no process that listens. */
+  refuses(address: string): boolean {
+    if (this.#held.has(address)) return true
+    return !this.#byAddress.has(address) && this.now < (this.#refusesUntil.get(address) ?? 0)
+  }
+
   start(start: Start = {}): InstanceHost {
     const { random } = this
     const { size, founders, zones } = this.options
@@ -83,11 +100,25 @@ export class Platform {
       machine = this.#newMachine(),
       service = machine.instance?.service ?? SERVICE,
       zone = machine.instance?.zone ?? `zone ${random.integer(zones)}`,
-      address = random.pick(ADDRESSES.filter((each) => !this.#byAddress.has(each))),
+      address = random.pick(
+        ADDRESSES.filter((each) => !this.#byAddress.has(each) && !this.#held.has(each)),
+      ),
+      isNamed = true,
+      hasArchive = service === SERVICE && this.options.hasArchive,
     } = start
     this.note(`${machine.id} of ${service} starts at ${address} in ${zone}`)
-    const options = { service, address, zone, size, founders, mainId: machine.id }
+    const options = {
+      service,
+      isNamed,
+      hasArchive,
+      address,
+      zone,
+      size,
+      founders,
+      mainId: machine.id,
+    }
     const host = new InstanceHost(this, machine, options)
+    if (hasArchive === true) this.archive.onStart(host)
     this.#byAddress.set(address, host)
     this.names.add(service, address)
     if (this.#sides.size > 0) this.#place(host.id, random.pick([-1, 1]))
@@ -101,7 +132,19 @@ export class Platform {
     host.process.kill()
     this.world.network.remove(host.process, silentMs)
     this.#byAddress.delete(host.options.address)
+    this.#refusesUntil.set(host.options.address, silentMs === 0 ? this.now + TEARDOWN_MS : 0)
     this.names.remove(host.options.address)
+  }
+
+  /** Keeps the address of a crashed instance listed and unused, as while its container waits for a restart. */
+  hold(address: string): void {
+    this.#held.add(address)
+    this.names.add(SERVICE, address)
+  }
+
+  release(address: string): void {
+    this.#held.delete(address)
+    this.names.remove(address)
   }
 
   partition(sideOf: (host: InstanceHost) => number): void {

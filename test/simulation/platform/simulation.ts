@@ -2,6 +2,8 @@
 import { Random } from '../../../lib/core/base/random.js'
 import { Trace } from '../../../lib/testing/trace.js'
 import { demand, Violation } from '../sim/observation.js'
+import { ARCHIVED } from './archive-episodes.js'
+import { CARELESS } from './careless-episodes.js'
 import { BEARABLE, begin, DISASTERS, ORDERLY, storm } from './episodes.js'
 import type { Episode } from './episodes.js'
 import { becomesHealthy, becomesTidy } from './health.js'
@@ -33,11 +35,14 @@ export async function simulate(seed: number, trace: Trace = new Trace()): Promis
   const random = new Random(seed)
   const size = random.pick([1, 2, 3, 3, 3, 3, 5, 5])
   const founders = random.pick([1, Math.min(2, size), size])
-  const platform = new Platform({ seed, size, founders, zones: random.range(1, 3) }, trace)
+  const platform = new Platform(
+    { seed, size, founders, zones: random.range(1, 3), hasArchive: seed % 9 < 3 },
+    trace,
+  )
   const report: Report = { violation: undefined, longestWaitMs: 0, counts: new Map() }
   platform.note(JSON.stringify(platform.options))
   try {
-    await play(platform, report)
+    await (platform.options.hasArchive === true ? playWithArchive : play)(platform, report)
   } catch (error) {
     const text = error instanceof Violation ? error.message : `error: ${(error as Error).stack}`
     report.violation = `${text}\n  at ${(platform.now / 1000).toFixed(3)} s`
@@ -57,15 +62,34 @@ async function play(platform: Platform, report: Report): Promise<void> {
     if (random.chance(0.4)) await storm(platform)
   })
   for (let count = 0; count < EPISODES; count += 1) {
-    const group = random.pick([ORDERLY, ORDERLY, BEARABLE, DISASTERS])
+    const group = random.pick([ORDERLY, ORDERLY, BEARABLE, CARELESS, DISASTERS])
     const episode = random.pick(group)
     const { name } = episode
     platform.note(`episode ${name}`)
     report.counts.set(name, (report.counts.get(name) ?? 0) + 1)
     if (hasNeighbor) moveNeighbor(platform)
     if (group === DISASTERS) await disaster(platform, episode)
-    else if (group === BEARABLE) await bearable(platform, episode)
+    else if (group !== ORDERLY) await bearable(platform, episode)
     else report.longestWaitMs = Math.max(report.longestWaitMs, await orderly(platform, episode))
+  }
+  await becomesTidy(platform)
+}
+
+/** The archive fails during ordinary episodes, which must not notice that. Then it is needed. */
+async function playWithArchive(platform: Platform, report: Report): Promise<void> {
+  const { random, options, archive } = platform
+  await begin(platform, random.range(options.founders, 5), 0)
+  for (let count = 0; count < 2; count += 1) {
+    const ordinary = random.pick([...ORDERLY, ...BEARABLE, ...CARELESS])
+    const archived = random.pick(ARCHIVED)
+    for (const { name } of [ordinary, archived])
+      report.counts.set(name, (report.counts.get(name) ?? 0) + 1)
+    platform.note(`episodes ${ordinary.name} and ${archived.name}`)
+    await becomesHealthy(platform)
+    archive.fails = random.pick([0, 0.3, 1])
+    await bearable(platform, ordinary)
+    archive.fails = 0
+    await archived(platform, archive)
   }
   await becomesTidy(platform)
 }

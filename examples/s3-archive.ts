@@ -1,0 +1,42 @@
+/**
+ * An archive in a bucket of S3, or of a compatible server that obeys `If-None-Match`. Copy this file, and give it a `fetch`
+ * that signs its requests, such as that of the package aws4fetch. docs/archive.md shows its use.
+ */
+import type { Archive } from 'vivarium'
+
+type Fetch = (url: string, init: RequestInit) => Promise<Response>
+
+/**
+ * @param bucket The bucket's URL, without a slash at its end.
+ * @param folder Letters, digits and hyphens. Each service needs its own.
+ */
+export function s3Archive(fetch: Fetch, bucket: string, folder: string): Archive {
+  async function request(path: string, init: RequestInit, allowed?: number): Promise<Response> {
+    const response = await fetch(`${bucket}/${path}`, init)
+    if (response.ok || response.status === allowed) return response
+    throw new Error(
+      `S3 answers ${response.status} ${textsOf('Code', await response.text()).join()}`,
+    )
+  }
+  return {
+    async list(signal) {
+      const query = `?list-type=2&delimiter=%2F&prefix=${folder}%2F`
+      const xml = await (await request(query, { signal })).text()
+      // An archive has about 40 files, so one page is enough. Any other answer must not count as an empty archive.
+      if (textsOf('IsTruncated', xml).join() !== 'false') throw new Error('the list is incomplete')
+      return textsOf('Key', xml).map((key) => key.slice(folder.length + 1))
+    },
+    async get(name, signal) {
+      return (await request(`${folder}/${name}`, { signal })).body ?? new Uint8Array()
+    },
+    async create(name, body, signal) {
+      const init = { method: 'PUT', headers: { 'If-None-Match': '*' }, body, signal }
+      return (await request(`${folder}/${name}`, init, 412)).ok
+    },
+    delete: (name, signal) => request(`${folder}/${name}`, { method: 'DELETE', signal }, 404),
+  }
+}
+
+function textsOf(tag: string, xml: string): string[] {
+  return Array.from(xml.matchAll(new RegExp(`<${tag}>([^<]*)<`, 'g')), ([, text = '']) => text)
+}

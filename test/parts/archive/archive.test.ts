@@ -1,0 +1,62 @@
+// The names in an archive are a stored format, so these tests spell them out.
+import { readdirSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test from 'ava'
+import { DirectoryArchive } from '../../../lib/app/archive/directory-archive.js'
+import { Listing, nameOf, readClaim } from '../../../lib/app/archive/listing.js'
+import { needlessFiles } from '../../../lib/app/archive/pruning.js'
+import { Transfers } from '../../../lib/app/archive/transfers.js'
+import { temporaryDirectory } from '../../support.js'
+
+const AT = '00000002-0000004294967305-1798459200000'
+const ENDED = ['00000002.claim', `${AT}.backup`, `${AT}.ended-7-of-3`, `${AT}.ended-9-of-3`]
+const never = new AbortController().signal
+
+test('an end is orderly only if a majority has saved, and nothing has run since', (t) => {
+  t.true(new Listing([...ENDED, 'lost+found']).hasEndedInOrder)
+  for (const names of [
+    ENDED.slice(0, 3),
+    [...ENDED, '00000003.claim'],
+    [...ENDED, '00000002-0000004294967306-1798459200000.alive'],
+    [
+      ...ENDED,
+      ...['alive', 'backup'].map((end) => `00000002-0000008589934593-1798459200000.${end}`),
+    ],
+  ])
+    t.false(new Listing(names).hasEndedInOrder, names.join())
+})
+
+test('a claim of the first format is read, and a later one is refused', async (t) => {
+  const files = new Transfers(new DirectoryArchive(temporaryDirectory(t)), never)
+  t.true(
+    await files.create('00000001.claim', '{"format":1,"service":"s","clusterId":"c","epoch":5}'),
+  )
+  t.false(await files.create('00000001.claim', ''))
+  t.deepEqual(await readClaim(files, 1), { service: 's', clusterId: 'c', epoch: 5 })
+  await files.create('00000002.claim', '{"format":2}')
+  await t.throwsAsync(readClaim(files, 2), { code: 'NEWER_FORMAT' })
+})
+
+test('a month of backups and a crash loop leave few files, and those of earlier days', (t) => {
+  const names = new Set<string>()
+  for (let step = 0; step < 3000; step++) {
+    const generation = Math.max(1, step - 2980)
+    names.add(`${String(generation).padStart(8, '0')}.claim`)
+    names.add(nameOf(generation, step, step * 900_000, 'backup'))
+    for (const { name } of needlessFiles(new Listing([...names]), generation)) names.delete(name)
+  }
+  const { files, newestBackup } = new Listing([...names])
+  t.is(newestBackup?.zxid, 2999)
+  t.true(names.size < 30 && names.has('00000001.claim'))
+  t.true(newestBackup!.time - files[0]!.time > 5 * 86_400_000)
+})
+
+test('an upload that comes back changed is deleted', async (t) => {
+  const [dir, file] = [temporaryDirectory(t), join(temporaryDirectory(t), 'backup')]
+  writeFileSync(file, 'right')
+  const archive = Object.assign(new DirectoryArchive(dir), {
+    get: async () => Buffer.from('wrong'),
+  })
+  await t.throwsAsync(new Transfers(archive, never).upload('a', file), { message: /other bytes/ })
+  t.deepEqual(readdirSync(dir), [])
+})
