@@ -1,11 +1,9 @@
 /** A `Store` whose reads are asynchronous. So they show all earlier writes, and are the same on replicas and on clients. */
 import { checkFunction } from '../app/api/arguments.js'
 import type { ErrorContext } from '../app/session/service.js'
-import { writing } from '../recipes/common/endings.js'
 import { namedPath } from '../recipes/common/named-paths.js'
-import { checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
-import { Store } from '../recipes/sharing/store.js'
+import { Store, syncBeforeUpdates } from '../recipes/sharing/store.js'
 import type {
   StoreChange,
   StoreDeleteOptions,
@@ -40,6 +38,7 @@ export class SharedStore<T = unknown, Input = T> {
     // The store's own value is frozen, but `validate` may fill in defaults.
     const validate = options.validate && ((value: unknown) => frozen(check(asStored(value))))
     this.#store = new Store(service.session, this.path, { ...options, validate })
+    syncBeforeUpdates(this.#store)
     this.#store.on('invalid', (error) => service.report(error, this.#context))
   }
 
@@ -89,14 +88,14 @@ export class SharedStore<T = unknown, Input = T> {
     return this.#service.call(this.path, options, (given) => {
       checkFunction('the second argument of update', change)
       const check = this.#check
-      if (check === undefined) return this.#update(key, change as never, given)
+      if (check === undefined) return this.#store.update<never>(key, change as never, given)
       const checked = async (value: T | undefined): Promise<never> => {
         if (value !== undefined) checkSecondPass(check, value)
         const next = await change(value)
         if (next !== undefined) checkSecondPass(check, check(asStored(next)))
         return next as never
       }
-      return this.#update(key, checked, given)
+      return this.#store.update(key, checked, given)
     })
   }
 
@@ -124,22 +123,6 @@ export class SharedStore<T = unknown, Input = T> {
         (await store.ready({ signal })).has(''),
       )
       await untilAborted(signal, () => store.off('change', emit))
-    })
-  }
-
-  /** The sync and the update share one timeout. */
-  #update(
-    key: string,
-    change: (value: T | undefined) => Promise<never>,
-    options: StoreWriteOptions,
-  ): Promise<never> {
-    checkTimeoutOptions(options, ['ttl', 'signal', 'timeout'])
-    const [{ session }, { path }] = [this.#service, this]
-    return withTimeout({ session, path }, options, (signal) => {
-      const updating = this.#store
-        .ready({ signal })
-        .then((store) => store.update<never>(key, change, { ttl: options.ttl, signal }))
-      return writing(session, path, signal, updating)
     })
   }
 

@@ -1,5 +1,5 @@
 /** A map with expiry that all processes share. shared-keys.ts has the keys; this file checks and converts values. */
-import { isWithdrawal } from '../../app/api/abort.js'
+import { Withdrawal, isWithdrawal } from '../../app/api/abort.js'
 import { explain } from '../../core/base/explanation.js'
 import { TTL_MS_MAX } from '../../core/protocol/retention.js'
 import {
@@ -19,11 +19,11 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { abortable } from '../common/requests.js'
 import type { TimeoutOptions } from '../common/timeouts.js'
-import { checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
+import { SharingCall, checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
 import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
 import type { PreserveOptions } from '../state/hidden-data.js'
-import { checkPlace, writing } from '../common/endings.js'
+import { checkPlace, quiet, writing } from '../common/endings.js'
 import type { ReaderCount } from './shared-keys.js'
 import { Row } from './key-table.js'
 import type { Command, Condition, OnChange, Result } from './key-table.js'
@@ -32,6 +32,7 @@ import type { Convert } from './key-writes.js'
 import { inTurn } from '../common/per-path.js'
 import { SharedKeys, checkKey } from './shared-keys.js'
 import { decodeValue, encodeValue, isEncodedBytes } from './store-values.js'
+import { ALL_KEYS, UpdateOrder, updateOrders } from './update-order.js'
 
 export interface StoreOptions<T = unknown> extends PreserveOptions {
   /** The time to live in ms of keys that are written without one. Default: `Infinity`. */
@@ -85,6 +86,13 @@ export type StoreEvents<T> = {
 const CALL_OPTIONS = ['signal', 'timeout']
 const WRITE_OPTIONS = ['ttl', ...CALL_OPTIONS]
 const SET_OPTIONS = [...WRITE_OPTIONS, 'ifAbsent', 'ifVersion']
+
+const syncing = new WeakSet<object>()
+
+/** The updates of this store see all earlier writes, and later writes of their keys wait for them. */
+export function syncBeforeUpdates(store: object): void {
+  syncing.add(store)
+}
 
 /**
  * Guarantees: all writes to a store have one order, and each takes effect once. The calls of a session keep their order,
@@ -234,27 +242,38 @@ export class Store<T = unknown> {
       checkTimeoutOptions(options, WRITE_OPTIONS)
       const ttlMs = ttlOf(options?.ttl, this.#ttlMs)
       const kind = options?.ttl === undefined ? 'replace' : 'set'
-      const run = async (signal: AbortSignal | undefined): Promise<Next> => {
+      const run = async (signal: AbortSignal | undefined, order?: UpdateOrder): Promise<Next> => {
         const step = { signal, timeout: Infinity }
-        if (!this.#keys().copy.isLoaded) await this.#submit(SYNC, () => this, step)
+        if (!this.#keys().copy.isLoaded) await this.#send(SYNC, () => this, step)
         for (;;) {
           const row = this.#rowOf(key)
           const condition = row?.version ?? null
           const value = this.#valueOf(row)
           const complete = this.#preserving(row, value)
           const changing = Promise.resolve(change(value))
-          const next = await abortable(changing, isWithdrawal(signal) ? signal : undefined)
+          const limited = abortable(changing, isWithdrawal(signal) ? signal : undefined)
+          const next = await (order?.changing(key, limited) ?? limited)
           const command: Command =
             next === undefined
               ? ['delete', key, condition]
               : [kind, key, this.#encode(complete(next)), ttlMs, this.#room, condition]
-          if (await this.#submit(command, this.#isDone, step)) return next
+          if (await this.#send(command, this.#isDone, step)) return next
         }
       }
       const { path } = this
       const session = this.#session
-      return withTimeout({ session, path }, this.#limitsOf(options), (signal) => {
-        const updating = inTurn(session, path, signal, () => run(signal), `${key}\0`)
+      return this.#withTimeout(options, (signal) => {
+        const inOrder = (order?: UpdateOrder): Promise<Next> =>
+          inTurn(session, path, signal, () => run(signal, order), `${key}\0`)
+        if (!syncing.has(this)) return writing(session, path, signal, inOrder())
+        const order = updateOrders.ensure(
+          session,
+          path,
+          (forget) => new UpdateOrder(session, path, forget),
+        )
+        const updating = order.update(key, signal, () =>
+          this.#send(SYNC, () => order, { signal }).then(inOrder),
+        )
         return writing(session, path, signal, updating)
       })
     })
@@ -352,7 +371,38 @@ export class Store<T = unknown> {
     checkKey(command[1])
     checkSignal(options?.signal)
     checkTimeout(options?.timeout)
+    const order = updateOrders.get(this.#session, this.path)
+    const written = command[0] === 'clear' ? ALL_KEYS : command[1]
+    const key = command === SYNC ? undefined : written
+    if (order?.mustWait(key) !== true) return this.#send(command, convert, options)
+    return this.#withTimeout(options, (signal) => {
+      const send = (): Promise<R> => this.#send(command, convert, { signal, timeout: Infinity })
+      return writing(this.#session, this.path, signal, order.wait(key, signal, send))
+    })
+  }
+
+  #send<R>(command: Command, convert: Convert<R>, options?: TimeoutOptions): Promise<R> {
     return this.#keys().writes.submit(command, convert, this.#limitsOf(options))
+  }
+
+  /** The time in which a replica reads its keys in slices does not count. */
+  #withTimeout<R>(
+    options: TimeoutOptions | undefined,
+    run: (signal: AbortSignal | undefined) => Promise<R>,
+  ): Promise<R> {
+    const [place, limits] = [{ session: this.#session, path: this.path }, this.#limitsOf(options)]
+    const isTimed = Number.isFinite(limits.timeout) && limits.signal?.aborted !== true
+    const loading =
+      isTimed && place.session.hasWholeTree ? this.#keys().copy.loadInSlices() : undefined
+    if (loading === undefined) return withTimeout(place, limits, run)
+    const withdrawal = new Withdrawal()
+    const limit = new SharingCall<void>(place, limits, () => undefined, loading)
+    limit.promise.catch((reason: unknown) => withdrawal.abort(reason))
+    return quiet(
+      place.session,
+      withdrawal.signal,
+      run(withdrawal.signal).finally(() => limit.resolve()),
+    )
   }
 
   #limitsOf(options: TimeoutOptions | undefined): TimeoutOptions {

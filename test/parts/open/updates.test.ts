@@ -145,18 +145,110 @@ test('without preserve, update drops hidden data and warns once', async (t) => {
   )
 })
 
-test('a refinement that throws gives BAD_DATA, unlike an asynchronous one', async (t) => {
+test('a refinement of zod that throws gives BAD_DATA, unlike an asynchronous one', async (t) => {
   const { one } = await services(t, 'replicas')
   let cause = new Error('Invalid URL')
   const fail = (): never => {
     throw cause
   }
   const likeZod = { '~standard': { validate: async () => fail() }, safeParse: fail }
-  for (const validate of [{ '~standard': { validate: fail } }, likeZod])
-    t.like(await t.throwsAsync(one.store('s', { validate }).set('k', 1)), {
-      code: 'BAD_DATA',
-      cause,
-    })
+  await t.throwsAsync(
+    one.store('s', { validate: { '~standard': { validate: fail } } }).set('k', 1),
+    { is: cause },
+  )
+  t.like(await t.throwsAsync(one.store('s', { validate: likeZod }).set('k', 1)), {
+    code: 'BAD_DATA',
+    cause,
+  })
   cause = new Error('Encountered Promise during synchronous parse. Use .parseAsync() instead.')
   await t.throwsAsync(one.store('s').set('k', 1), { message: /must be synchronous/ })
+})
+
+inBoth(test, 'changes of a ConfigSet keep their order, and travel together', async (t, { one }) => {
+  const { zk } = one
+  for (const ready of [false, true]) {
+    const set = new ConfigSet(zk, `/${ready}`, { ready })
+    const zxidOf = async (name: string): Promise<number> =>
+      (await zk.exists(`${set.path}/${name}`))!.mzxid
+    for (const a of [0, 0, undefined]) {
+      await Promise.all([set.change({ a }), set.change({ a: 1 }), set.change({ b: 1 })])
+      t.true((await zxidOf('a')) < (await zxidOf('b')))
+    }
+    const begunAt = zk.clock.mono()
+    await Promise.all(Array.from({ length: 100 }, (_, a) => set.change({ a, [`n${a}`]: a })))
+    t.true(zk.clock.mono() - begunAt < 100)
+  }
+})
+
+test('with preserve, hidden data is neither lost nor misplaced by a move', async (t) => {
+  const { one, two } = await services(t, 'replicas')
+  const validate = (value: unknown): object =>
+    JSON.parse(JSON.stringify(value).replace('neon', 'light'), (name, field: unknown) =>
+      name === 'note' ? undefined : field,
+    ) as object
+  const store = one.store('s', { validate, preserve: true })
+  type Value = Record<'x' | 'y', object> & { list: object[] }
+  const rows: [stored: object, change: (value: Value) => object, result?: object][] = [
+    [{ list: [A], x: [] }, ({ list }) => ({ list: [], x: list })],
+    [{ list: [A], x: [] }, ({ list }) => ({ list: [], x: [{ ...list[0], n: 1 }] })],
+    [{ x: A, y: B }, ({ x, y }) => ({ x: y, y: x })],
+    [{ x: A, y: B }, ({ x, y }) => ({ x: { ...y }, y: { ...x } })],
+    [{ x: A, y: { id: 'b' } }, ({ y }) => ({ x: y, y })],
+    [{ x: A }, ({ x }) => ({ y: x })],
+    [{ list: [{ theme: 'neon' }] }, ({ list }) => ({ list: [{ ...list[0], n: 1 }] })],
+    [{ x: A, y: B }, ({ y }) => ({ x: { id: 'b' }, y }), { x: { ...A, id: 'b' }, y: B }],
+    [{ x: A }, () => ({ y: { id: 'c' } }), { y: { id: 'c' } }],
+    [{ x: { n: 1 }, note: 1 }, ({ x }) => ({ y: x }), { y: { n: 1 }, note: 1 }],
+  ]
+  for (const [stored, change, result] of rows) {
+    await two.store('s').set('k', stored)
+    const updating = store.update('k', (value) => change(value as Value))
+    await (result ? updating : t.throwsAsync(updating, { code: 'BAD_DATA' }))
+    t.deepEqual(await two.store('s').get('k'), result ?? stored)
+  }
+})
+
+inBoth(test, 'later writes of a key stay behind its update', async (t, { world, one }) => {
+  const store = one.store<number>('s')
+  const double = (): Promise<number> => store.update('k', (n = 1) => 2 * n)
+  const rows: [() => Promise<unknown>, number?][] = [
+    [() => store.set('k', 5), 5],
+    [() => Promise.all([store.add('k'), double(), store.add('k')]), 23],
+    [() => store.delete('k')],
+    [() => store.clear()],
+  ]
+  for (let pauseMs = 0; pauseMs < 4; pauseMs++) {
+    for (const [write, result] of rows) {
+      const updating = double()
+      if (pauseMs > 0) await world.advance(pauseMs)
+      const [, , value] = await Promise.all([updating, write(), store.get('k')])
+      t.deepEqual([value, await store.get('k')], [result, result])
+    }
+  }
+})
+
+inBoth(test, 'the function of an update can wait for a write of its key', async (t, { one }) => {
+  const store = one.store<number>('s')
+  const first = store.update(
+    'k',
+    async (n) => {
+      if (n === undefined) await Promise.all([store.clear(), store.set('k', 1)])
+      return (n ?? 0) + 1
+    },
+    { timeout: 1000 },
+  )
+  const begunAt = one.zk.clock.mono()
+  t.deepEqual(await Promise.all([first, store.update('k', (n = 0) => 10 * n)]), [2, 20])
+  t.true(one.zk.clock.mono() - begunAt < 400)
+})
+
+inBoth(test, 'a write behind an update precedes later requests', async (t, { one, two }) => {
+  const store = one.store<number>('s')
+  await store.set('k', 0)
+  for (const [n, request] of [() => one.zk.create('/done'), () => one.zk.close()].entries()) {
+    void store.update('k', (value) => value)
+    void store.add('k')
+    await request()
+    t.is(await two.store('s').get('k'), n + 1)
+  }
 })

@@ -2,6 +2,7 @@
 import test from 'ava'
 import { RateLimitStore } from '../../../../lib/adapters/express-rate-limit.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
+import { open } from '../../../../lib/index.js'
 import { RateLimiter, Store } from '../../../../lib/recipes/index.js'
 import { compact } from '../../../../lib/recipes/sharing/key-compaction.js'
 import { SharedKeys } from '../../../../lib/recipes/sharing/shared-keys.js'
@@ -71,6 +72,19 @@ test('the time of a slow reading does not count towards a timeout', async (t) =>
   await reader.sync()
   reader.clock.afterTurn = (run) => void reader.clock.setTimer(30, run)
   t.is(await new Store(reader, '/s').add('new', 1, { timeout: 100 }), 1)
+})
+
+test('a slow reading does not count towards the timeout of an update either', async (t) => {
+  const { sessions } = await scene(t)
+  const [zk, reader] = sessions
+  const shared = await open({ session: reader, timeout: 50 })
+  const writer = new Store(zk, '/stores/s')
+  await Promise.all(Array.from({ length: KEYS }, (_, n) => writer.set(`key ${n}`, n)))
+  await reader.sync()
+  const { copy } = SharedKeys.of(reader, writer.path, 'store')
+  reader.clock.afterTurn = (run) =>
+    void reader.clock.setTimer(copy.table.rows.size < KEYS ? 30 : 1, run)
+  t.is(await shared.store('s').update('new', () => 1), 1)
 })
 
 test('a hit during the reading keeps its place, and a drain waits for it', async (t) => {

@@ -1,0 +1,125 @@
+/**
+ * Keeps the writes of a key behind its earlier updates, which sync first. Later calls of the store wait behind those writes.
+ * The session's other requests cannot wait, and must not overtake a write. So such a request ends all waiting.
+ */
+import { Deferred, attempt } from '../../app/api/deferred.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { PerPath } from '../common/per-path.js'
+
+/** Stands for the key of a `clear`. */
+export const ALL_KEYS: unique symbol = Symbol('all keys')
+
+/** A read has no key. */
+type Key = string | typeof ALL_KEYS | undefined
+
+interface Waiting {
+  readonly isBlocked: () => boolean
+  readonly start: () => void
+}
+
+/** A store has an entry only while it has updates. */
+export const updateOrders: PerPath<UpdateOrder> = new PerPath()
+
+export class UpdateOrder {
+  readonly #session: Coordinator
+  readonly #onIdle: () => void
+  /** The number of running updates of each key. */
+  readonly #updates = new Map<Key, number>()
+  /** The keys whose update waits for its function. They block nothing, because that function may wait for a write. */
+  readonly #paused = new Map<Key, number>()
+  readonly #waiting = new Set<Waiting>()
+  readonly #waitingKeys = new Map<Key, number>()
+
+  constructor(session: Coordinator, path: string, forget: () => void) {
+    this.#session = session
+    const endJob = session.jobs.begin({ name: `a write to ${path}`, onClose: this.#startAll })
+    this.#onIdle = () => {
+      forget()
+      endJob()
+    }
+  }
+
+  mustWait(key: Key): boolean {
+    return this.#waiting.size > 0 || this.#isUpdating(key)
+  }
+
+  /** Runs a call for which `mustWait` is true. */
+  wait<T>(
+    key: Key,
+    signal: AbortSignal | undefined,
+    run: () => Promise<T>,
+    isBlocked = (): boolean => this.#isUpdating(key),
+  ): Promise<T> {
+    if (signal?.aborted === true) return run()
+    const result = new Deferred<T>()
+    const start = (): void => {
+      stopListening?.()
+      this.#waiting.delete(waiting)
+      count(this.#waitingKeys, key, -1)
+      attempt(run).then(
+        (value) => result.resolve(value),
+        (error: unknown) => result.reject(error),
+      )
+    }
+    // With an aborted signal, `run` only rejects.
+    const stopListening = signal && onAbort(signal, start)
+    const waiting = { isBlocked, start }
+    this.#waiting.add(waiting)
+    count(this.#waitingKeys, key, 1)
+    this.#session.scope.held.hold(this.#startAll)
+    return result.promise
+  }
+
+  /** An update waits only for writes of its own key. So the updates of many keys still share their requests. */
+  update<T>(key: string, signal: AbortSignal | undefined, run: () => Promise<T>): Promise<T> {
+    const counted = (): Promise<T> => this.#during(this.#updates, key, run)
+    const isBehind = this.#waitingKeys.has(key) || this.#waitingKeys.has(ALL_KEYS)
+    return isBehind ? this.wait(key, signal, counted, () => false) : counted()
+  }
+
+  /** Passes on the result of an update's function. Writes wait for it only until the end of this turn of the event loop. */
+  changing<T>(key: string, result: Promise<T>): Promise<T> {
+    let isOver = false
+    this.#session.clock.afterTurn(() => {
+      if (isOver) return
+      this.#during(this.#paused, key, () => result).catch(() => undefined)
+      this.#advance()
+    })
+    return result.finally(() => (isOver = true))
+  }
+
+  #during<T>(counts: Map<Key, number>, key: string, run: () => Promise<T>): Promise<T> {
+    count(counts, key, 1)
+    return attempt(run).finally(() => {
+      count(counts, key, -1)
+      this.#advance()
+    })
+  }
+
+  #isUpdating(key: Key): boolean {
+    if (key === ALL_KEYS) return this.#updates.size > this.#paused.size
+    return this.#updates.has(key) && !this.#paused.has(key)
+  }
+
+  #advance(): void {
+    for (const { isBlocked, start } of this.#waiting) {
+      if (isBlocked()) return
+      start()
+    }
+    this.#session.scope.held.release(this.#startAll)
+    if (this.#updates.size === 0) this.#onIdle()
+  }
+
+  readonly #startAll = (): void => {
+    for (const { start } of this.#waiting) start()
+    // The started writes are held back again, for their batch.
+    this.#session.scope.held.submitAll()
+  }
+}
+
+function count(counts: Map<Key, number>, key: Key, change: 1 | -1): void {
+  const sum = (counts.get(key) ?? 0) + change
+  if (sum === 0) counts.delete(key)
+  else counts.set(key, sum)
+}
