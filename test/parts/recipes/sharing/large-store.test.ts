@@ -77,12 +77,14 @@ test('the time of a slow reading does not count towards a timeout', async (t) =>
 test('a slow reading does not count towards the timeout of an update either', async (t) => {
   const { sessions } = await scene(t)
   const [zk, reader] = sessions
-  const store = (await open({ session: reader, timeout: 150 })).store('s')
-  const writer = new Store(zk, store.path)
+  const shared = await open({ session: reader, timeout: 50 })
+  const writer = new Store(zk, '/stores/s')
   await Promise.all(Array.from({ length: KEYS }, (_, n) => writer.set(`key ${n}`, n)))
   await reader.sync()
-  reader.clock.afterTurn = (run) => void reader.clock.setTimer(30, run)
-  t.is(await store.update('new', () => 1), 1)
+  const { copy } = SharedKeys.of(reader, writer.path, 'store')
+  reader.clock.afterTurn = (run) =>
+    void reader.clock.setTimer(copy.table.rows.size < KEYS ? 30 : 1, run)
+  t.is(await shared.store('s').update('new', () => 1), 1)
 })
 
 test('a hit during the reading keeps its place, and a drain waits for it', async (t) => {
