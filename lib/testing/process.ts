@@ -13,7 +13,7 @@ import type { LoadedReplica } from '../core/replica/loaded-replica.js'
 import type { Input } from '../core/replica/input.js'
 import { continued } from '../core/replica/load.js'
 import type { Message } from '../core/replica/message.js'
-import { Replica } from '../core/replica/replica.js'
+import { RESTORED, Replica } from '../core/replica/replica.js'
 import type { ViewInput } from '../core/replica/view-message.js'
 import { Leading } from '../core/zab/leading.js'
 import type { Machine } from './machine.js'
@@ -386,7 +386,7 @@ export class Process implements Endpoint {
   #reload(reason: string): void {
     const { listener, trace, now } = this.#world
     trace.add(now, 'reload', [this.id], () => line(this.name, `has to load again: ${reason}`))
-    if (!this.machine.isWrong(this.#loaded?.history))
+    if (reason !== RESTORED && !this.machine.isWrong(this.#loaded?.history))
       listener.failed(
         'reload',
         `replica ${this.id} unexpectedly reloaded its state from disk: ${reason}`,

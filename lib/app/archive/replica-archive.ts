@@ -24,7 +24,8 @@ import type { LocalBackup, Surroundings } from './saver.js'
 import { Transfers } from './transfers.js'
 
 const TICK_MS = 1000
-const LAST_SAVE_MS = 20_000
+/** Giving up loses writes, so this is longer than the usual grace periods. */
+const LAST_SAVE_MS = 120_000
 const LAST_SAVE_TRIES = 3
 const RETRY_MS = 500
 

@@ -39,7 +39,7 @@ type Remedy = 'reload' | 'refill'
 
 const REMOVED =
   'this replica was removed from the voters. It may be started again as an observer, and added again'
-const RESTORED = 'it has restored a backup'
+export const RESTORED = 'it has restored a backup'
 const NO_EFFECTS: readonly Effect[] = Object.freeze([])
 
 export class Replica {

@@ -2,9 +2,10 @@
  * Timers that need nothing of `node:timers`, for a process that has replaced them before it loads this package. They
  * wait with `Atomics.waitAsync`, which does not keep a process running. So a message port does that for them.
  */
-// In Bun, a port has the method `on` only after this module was loaded.
-import { MessageChannel } from 'node:worker_threads'
 import type { MessagePort } from 'node:worker_threads'
+
+// In Bun, a port has the method `on` only after this module was loaded.
+if (process.versions['bun'] !== undefined) process.getBuiltinModule('worker_threads')
 
 export interface Timer {
   /** From now on the timer does not keep the process running. */
