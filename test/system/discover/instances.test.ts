@@ -58,6 +58,47 @@ test('the ensemble comes back when all instances restart with their disks at new
   })
 })
 
+test('a killed voter returns at a new address while the others have a leader', async (t) => {
+  const service = new Service(t)
+  const options = await Promise.all(['a', 'b', 'c'].map((name) => service.options(name)))
+  const [victim, b, c] = await Promise.all([
+    Remote.join(t, { ...options[0]!, discover: service.listed }),
+    service.join(options[1]!),
+    service.join(options[2]!),
+  ])
+  await victim.kill()
+  await b.create('/kept', '')
+  const moved = await service.start('a')
+  await votersAre(moved, [moved, b, c])
+  t.truthy(await moved.exists('/kept'))
+})
+
+test('another spelling in discover founds nothing, and the name in its warning joins', async (t) => {
+  const service = new Service(t)
+  const port = await freePorts(1)
+  const listen = `127.0.0.1:${port}`
+  const first = await service.start('a', { ...ALONE, listen, discover: `localhost:${port}` })
+  await first.create('/kept', '')
+  const warning = warned(t, new RegExp(`${listen} has data under the name "localhost"`))
+  const waits = warned(t, new RegExp(`waits for an ensemble with its own name.*${listen}`))
+  void codeOf(service.start('b', { ...ALONE, discover: listen }))
+  await Promise.all([warning(), waits()])
+  const named = await service.join(
+    await service.options('c', { discover: listen, name: 'localhost' }),
+  )
+  t.truthy(await named.exists('/kept'))
+})
+
+test('the last instance warns of the only copy, and its directory brings the data back', async (t) => {
+  const service = new Service(t)
+  const last = await service.start('a', ALONE)
+  await last.create('/kept', '')
+  const warning = warned(t, new RegExp(`only copy of the data may be in ${service.root}`))
+  t.true(await last.drain({ timeout: 60_000 }))
+  await warning()
+  t.truthy(await (await service.start('a')).exists('/kept'))
+})
+
 test('the vote of a killed voter goes to an observer', async (t) => {
   const service = new Service(t)
   const options = await Promise.all(['a', 'b', 'c'].map((name) => service.options(name)))
@@ -92,7 +133,10 @@ test('a listed address that does not answer prevents a founding, and the warning
   const service = new Service(t)
   const silent = `127.0.0.1:${await freePorts(1)}`
   service.listed.push(silent)
-  const warning = warned(t, new RegExp(`waits for an answer from tcp://${silent}`))
+  const warning = warned(
+    t,
+    new RegExp(`waits for an answer from tcp://${silent}.*end the old ones first`),
+  )
   const starting = service.start('a', ALONE)
   await warning()
   service.listed.shift()

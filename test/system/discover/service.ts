@@ -9,6 +9,8 @@ import type { Scope } from '../../support.js'
 export class Service {
   /** What `discover` answers. */
   listed: string[] = []
+  /** The `join` of the release that new instances run. */
+  joinBy: typeof join = join
   readonly root: string
   readonly #scope: Scope
 
@@ -37,7 +39,7 @@ export class Service {
 
   join(options: JoinOptions): Promise<Session> {
     const stop = new AbortController()
-    const joining = join({ ...options, signal: stop.signal })
+    const joining = this.joinBy({ ...options, signal: stop.signal })
     const ended = joining.catch(() => undefined)
     this.#scope.teardown(async () => {
       stop.abort()
