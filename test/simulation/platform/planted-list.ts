@@ -39,6 +39,24 @@ export const PLANTED: readonly Mutant[] = [
     edits: [['isSafe &&', '']],
   },
   {
+    name: 'dials-old-address',
+    bug: 'a voter that has moved is dialled at its stored address',
+    file: 'core/replica/instance/instance.js',
+    edits: [[', ...unlinked]', ']']],
+  },
+  {
+    name: 'trusts-at-once',
+    bug: 'the majority depends on an instance that has just started',
+    file: 'core/replica/instance/vote-plan.js',
+    edits: [['if (!spare.isOnTrial)', 'if (true)']],
+  },
+  {
+    name: 'ready-together',
+    bug: 'several new instances get ready at the same moment',
+    file: 'core/replica/instance/arrivals.js',
+    edits: [['mustQueue && now < dueAt', 'false']],
+  },
+  {
     name: 'any-survivor-revives',
     bug: 'a survivor revives the ensemble beside one with a newer state',
     file: 'core/replica/instance/revival.js',
