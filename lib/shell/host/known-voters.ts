@@ -63,7 +63,7 @@ export class KnownVoters {
       return isMissing ? [`replica ${voter} at ${addresses.join(' and ')}`] : []
     })
     if (this.#areSlots || dialled.length === 0) return ''
-    return `; it dials ${dialled.join(', ')} (if an address is wrong, start this member with the right one in \`peers\`)`
+    return `; it dials ${dialled.join(', ')} (if an address is wrong, start this member with the right one in \`peers\`; if this member has moved, add it again with its own address)`
   }
 
   #merged(addresses: readonly (readonly [number, string])[]): Addresses {

@@ -27,7 +27,8 @@ async function killCloseTogether(platform: Platform): Promise<void> {
   for (const _ of old) await becomeReady(platform, [platform.start()])
   for (const each of old) {
     platform.kill(each)
-    await platform.pass(platform.random.range(1000, 3000))
+    // An election with a delayed packet, and the replacement after it, can take a second.
+    await platform.pass(platform.random.range(1500, 3000))
   }
 }
 
