@@ -69,7 +69,7 @@ export function planChange(
   const added = spares.find((each) => leaving.length > 0 || isHarmless(each, voters, size))
   if (added !== undefined && voters.length - leaving.length < size) return { add: added.id }
   if (leaving.length > 0)
-    return staying.length === 0 ? undefined : removalOf([...leaving, ...missing], voters)
+    return staying.length === 0 ? undefined : removalOf([...missing, ...leaving], voters)
   // Three of three voters can lose one more, and three of four cannot.
   if (gone.length > 0 && voters.length % 2 === 0) return removalOf(gone, voters)
   return isWhole ? improvementOf(crowded, added, crowdOf) : undefined
