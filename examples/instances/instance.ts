@@ -24,9 +24,10 @@ const serving = (async () => {
   if (!shared.zk.draining) throw error
 })
 
-process.once('SIGTERM', () => {
+function end(): void {
   void Promise.all([shared.drain(), serving]).then(() => process.disconnect?.())
-})
+}
+process.once('SIGTERM', end).once('SIGINT', end)
 
 // On a platform, the readiness probe asks /readyz.
 while ((shared.zk as Session).replica.status().settled !== true) await delay(20)

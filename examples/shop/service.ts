@@ -9,6 +9,7 @@
  *     curl -b cookies 127.0.0.1:8080/orders
  */
 import { createServer } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
 import express from 'express'
 import { rateLimit } from 'express-rate-limit'
 import session from 'express-session'
@@ -139,7 +140,8 @@ server.listen(Number(port), '127.0.0.1')
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void leave())
 
 async function leave(): Promise<void> {
-  await io.close()
+  // An open request may never end, and must not prevent the drain.
+  await Promise.race([io.close(), delay(2000)])
   await shared.drain()
   process.exit()
 }

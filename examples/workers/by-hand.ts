@@ -6,6 +6,7 @@ cluster.setupPrimary({ exec: fileURLToPath(new URL('./service.js', import.meta.u
 const workers = [1, 2, 3].map(() => cluster.fork())
 
 // This process ends when the last worker has ended.
-process.once('SIGTERM', () => {
+function end(): void {
   for (const worker of workers) worker.process.kill('SIGTERM')
-})
+}
+process.once('SIGTERM', end).once('SIGINT', end)

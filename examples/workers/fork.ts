@@ -9,6 +9,7 @@ const children = [0, 1, 2].map((index) => {
 })
 
 // This process ends when the last child has ended.
-process.once('SIGTERM', () => {
+function end(): void {
   for (const child of children) child.kill('SIGTERM')
-})
+}
+process.once('SIGTERM', end).once('SIGINT', end)

@@ -5,6 +5,7 @@
  *     node dist/examples/workers/service.js
  */
 import { createServer } from 'node:http'
+import { setTimeout as delay } from 'node:timers/promises'
 import { join, ZooKeeperError } from 'vivarium'
 
 const { VIVARIUM_DIR: dir = './data', PORT: port = '8080' } = process.env
@@ -36,7 +37,8 @@ server.listen(Number(port))
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => void leave())
 
 async function leave(): Promise<void> {
-  await new Promise((resolve) => server.close(resolve))
+  // An open request may never end, and must not prevent the drain.
+  await Promise.race([new Promise((resolve) => server.close(resolve)), delay(2000)])
   await zk.drain()
   process.exit()
 }
