@@ -1,7 +1,17 @@
 // The programs and setups of docs/guide/deploying.md work as pasted into a new folder.
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
-import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
+import { spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import {
+  appendFileSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { request } from '../../parts/cluster/support.js'
 import { Child, eventually, freePorts, rootPath, temporaryDirectory } from '../../support.js'
@@ -53,6 +63,50 @@ async function areReady(ports: readonly number[]): Promise<void> {
   await eventually(`ports ${ports.join(', ')} report ready`, all, 2 * MINUTES)
 }
 
+/** Runs the health check of the Compose file, and returns its exit code. */
+function composeHealth(port: number): number | null {
+  const [, script = ''] = /test: \[CMD, node, -e, "(.*)"\]/.exec(PAGE) ?? []
+  return spawnSync(process.execPath, ['-e', script.replace('9464', String(port))]).status
+}
+
+for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+  test.serial(`the service drains on ${signal}, although a request never ends`, async (t) => {
+    t.timeout(4 * MINUTES)
+    const port = await freePorts(2)
+    const cwd = application(t, port + 1)
+    appendFileSync(join(cwd, 'service.mjs'), "shared.zk.on('state', (state) => console.log(state))")
+    const service = Child.start(t, 'service.mjs', [], { cwd, env: { PORT: String(port) } })
+    await areReady([port + 1])
+    const socket = connect(port, '127.0.0.1').on('error', () => undefined)
+    t.teardown(() => socket.destroy())
+    await once(socket, 'connect')
+    socket.write('GET / HTTP/1.1\r\n')
+    t.is(composeHealth(port + 1), 0)
+    service.process.kill(signal)
+    t.is((await service.end(MINUTES)).code, 0, service.stderr)
+    t.true(service.lines.includes('closed'))
+  })
+}
+
+test.serial('a version that fails after `open` is not deployed on one machine', async (t) => {
+  t.timeout(4 * MINUTES)
+  const port = await freePorts(3)
+  const cwd = application(t, port + 1)
+  const main = Child.start(t, 'main.mjs', [], { cwd, env: { PORT: String(port) } })
+  await areReady([port + 1, port + 2])
+  const file = join(cwd, 'service.mjs')
+  const failure = "await open(); await delay(2000); throw new Error('broken')"
+  writeFileSync(file, readFileSync(file, 'utf8').replace('await open()', failure))
+  main.process.kill('SIGHUP')
+  const isDeployed = (): boolean => main.lines.includes('deployed')
+  const isOver = (): boolean => isDeployed() || main.stderr.includes('WORKER_FAILED')
+  await eventually('the deployment ends', isOver, 2 * MINUTES)
+  t.false(isDeployed())
+  t.regex(await request(port), /^process \d+$/m)
+  main.process.kill('SIGTERM')
+  await main.end(MINUTES)
+})
+
 test.serial(
   'on one machine each worker has its own metrics port, and SIGHUP replaces the workers',
   async (t) => {
@@ -79,7 +133,7 @@ test.serial(
 )
 
 test.serial(
-  'a service exits cleanly while it waits for its peers, and three machines form an ensemble',
+  'a service answers probes and exits cleanly while it waits for its peers, and three machines form an ensemble',
   async (t) => {
     t.timeout(4 * MINUTES)
     const port = await freePorts(15)
@@ -98,6 +152,11 @@ test.serial(
     }
     const alone = start(1, 'service.mjs')
     await eventually('it waits for the others', () => / waits for /.test(alone.stderr))
+    const [ownPort = 0] = adminPorts
+    const probe = async (path: string): Promise<number> =>
+      (await fetch(`http://127.0.0.1:${ownPort}${path}`)).status
+    t.deepEqual(await Promise.all(['/livez', '/readyz', '/servingz'].map(probe)), [200, 503, 503])
+    t.is(composeHealth(ownPort), 1)
     alone.process.kill('SIGTERM')
     const { code, stderr } = await alone.end()
     t.is(code, 0, stderr)
