@@ -122,8 +122,18 @@ export class WorkerReporter {
     const syncs = connected.map((session) => session.sync())
     const closings = this.#clients.map((client) => client.close())
     await within(SETTLE_MS_MAX, Promise.allSettled([...syncs, ...closings]))
+    await this.#saveToArchives()
     process.off('SIGTERM', this.onTerminate)
     process.kill(process.pid, 'SIGTERM')
+  }
+
+  /** Only a replica that closes makes its last save. The errors that the program then gets must not end that save. */
+  async #saveToArchives(): Promise<void> {
+    const archived = this.#sessions.filter(({ replica }) => 'archiveFailures' in replica.metrics())
+    if (archived.length === 0) return
+    for (const event of ['uncaughtException', 'unhandledRejection'])
+      process.removeAllListeners(event).on(event, () => undefined)
+    await Promise.allSettled(archived.map(({ replica }) => replica.close()))
   }
 }
 

@@ -27,6 +27,8 @@ export class Founder {
     | { readonly name: string; readonly file: string; readonly clusterId: string }
     | undefined
   #failingSince: number | undefined
+  /** True from the first download on. A listing that works then does not end a failure. */
+  #isRestoring = false
 
   constructor(around: Surroundings, download: Download) {
     this.#around = around
@@ -43,7 +45,7 @@ export class Founder {
     const begunAt = clock.mono()
     try {
       const answer = await this.#decide(isFirst)
-      this.#failingSince = undefined
+      if (!this.#isRestoring) this.#failingSince = undefined
       return answer
     } catch (error) {
       // The heartbeats of a running ensemble may have failed too, so that silence proves nothing.
@@ -62,6 +64,10 @@ export class Founder {
     const listing = new Listing(await files.list())
     const { generation, newestBackup: backup, hasEndedInOrder } = listing
     if (generation === 0) return { kind: 'empty' }
+    if (listing.lacksClaim) {
+      const message = `the claim of generation ${generation} is missing. Keep the archive, restore its last backup with \`vivarium restore\`, and give that ensemble an empty archive`
+      throw new ZooKeeperError('DAMAGED', message)
+    }
     const claim = await readClaim(files, generation)
     if (claim.service !== service) {
       const message = `it belongs to the service ${describe(claim.service)}, but the option 'name' of this one is ${describe(service)}`
@@ -73,7 +79,12 @@ export class Founder {
     }
     if (backup === undefined) return { kind: 'empty' }
     const restoring = { kind: 'wait', waitingFor: 'the restore from its archive' } as const
-    if (!isFirst) return restoring
+    if (!isFirst) {
+      const waitingFor =
+        'the founder with the lowest id to restore from the archive. It needs that option too'
+      return { kind: 'wait', waitingFor }
+    }
+    this.#isRestoring = true
     if (this.#downloaded?.name !== backup.name) {
       this.#downloaded = undefined
       this.#downloaded = { name: backup.name, ...(await this.#download(backup.name)) }
@@ -84,8 +95,8 @@ export class Founder {
     const skipped = SKIPPED_EPOCHS[hasEndedInOrder ? 'orderly' : 'crashed']
     const byClock = epochOf(clockZxid(clock.wall(), COUNTER_MAX))
     const epoch = Math.max(Math.max(claim.epoch, listing.lastEpoch) + skipped, byClock)
-    this.#downloaded = undefined
     if (!(await createClaim(files, generation + 1, { service, clusterId, epoch }))) return restoring
+    this.#downloaded = undefined
     const warning = hasEndedInOrder ? undefined : lossWarning(backup, clock.wall())
     return { kind: 'restore', file, clusterId, epoch, warning }
   }

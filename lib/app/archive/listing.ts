@@ -49,6 +49,11 @@ export class Listing {
     return this.files.at(-1)?.generation ?? 0
   }
 
+  /** True if another program has deleted the newest generation's claim, as a rule for old files would. */
+  get lacksClaim(): boolean {
+    return this.files.length > 0 && this.files.at(-1)?.kind !== 'claim'
+  }
+
   get newestBackup(): ArchivedFile | undefined {
     return this.files.findLast(({ kind }) => kind === 'backup')
   }

@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000
  * measured by age, so a wrong clock or a long pause deletes nothing more.
  */
 const KEPT: readonly (readonly [count: number, groupOf: (file: ArchivedFile) => unknown])[] = [
-  [5, ({ name }) => name],
+  [5, ({ generation, zxid }) => `${generation} ${zxid}`],
   [6, ({ time }) => Math.floor(time / HOUR_MS)],
   [7, ({ time }) => Math.floor(time / (24 * HOUR_MS))],
   [3, ({ generation }) => generation],

@@ -1,14 +1,14 @@
 /** Connects the archive to the replica of a real process: to its status, its files and its end. */
-import { existsSync } from 'node:fs'
+import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
-import { isInhabited } from '../../shell/directory/ensemble-file.js'
 import { readBackup } from '../../shell/storage/backup-file.js'
 import type { BackupOrigin } from '../../shell/storage/backup-format.js'
-import { setTimeout } from '../../shell/time/real-time.js'
+import { SlotLock, isLocked } from '../../shell/storage/slot-lock.js'
+import { clearInterval, setInterval, setTimeout } from '../../shell/time/real-time.js'
 import { systemClock } from '../../shell/time/system-clock.js'
 import { warn } from '../api/warning.js'
 import type { Status } from '../session/handle.js'
@@ -26,25 +26,30 @@ import { Transfers } from './transfers.js'
 const TICK_MS = 1000
 /** Giving up loses writes, so this is longer than the usual grace periods. */
 const LAST_SAVE_MS = 120_000
-const LAST_SAVE_TRIES = 3
+/** An instance repeats a failed last save for this long. Other members keep their disks, and try once. */
+const RETRIES_MS = 20_000
 const RETRY_MS = 500
+const WILL_SAVE = /^archiving-\d+\.lock$/
 
 type Around = Surroundings & { readonly files: Transfers }
 
 export class ReplicaArchive {
   readonly #archive: Archive
   readonly #dir: string
-  readonly #service: string
+  readonly #service: string | undefined
   readonly #running = new AbortController()
   readonly #saver: Saver
   readonly #founder: Founder
   /** The last status in which a leader served this process. */
   #served: Status | undefined
   #timer: TimerHandle
+  /** Tells the other processes of the directory that this one will make the last save if it ends after them. */
+  #willSave: SlotLock | undefined
   /** Resolves when the folder for local backups is free. */
   #free: Promise<unknown> = Promise.resolve()
 
-  constructor(given: string | Archive, dir: string, service: string) {
+  /** @param service `undefined` for a member that is no instance. */
+  constructor(given: string | Archive, dir: string, service: string | undefined) {
     this.#archive = typeof given === 'string' ? new DirectoryArchive(given) : given
     this.#dir = dir
     this.#service = service
@@ -71,10 +76,22 @@ export class ReplicaArchive {
     const status = statusNow()
     const { id, leader, adopted, established, clusterId, lastZxid: zxid } = status
     const leads = established && zxid > 0 && [id, ...adopted].some((each) => each === leader)
-    if (established) this.#served = status
+    if (established) this.#onServed(status)
     this.#saver.tick(leads ? { clusterId, zxid } : undefined)
     if (status.error === undefined)
       this.#timer = systemClock.setTimer(TICK_MS, () => this.follow(statusNow))
+    else this.#willSave?.release()
+  }
+
+  #onServed(status: Status): void {
+    this.#served = status
+    if (this.#willSave !== undefined) return
+    try {
+      const lock = new SlotLock(join(this.#dir, `archiving-${status.id}.lock`))
+      if (lock.tryAcquire()) this.#willSave = lock
+    } catch {
+      // Without the lock, another process makes one save too many.
+    }
   }
 
   /** Call it before the replica closes. */
@@ -92,7 +109,9 @@ export class ReplicaArchive {
     const timer = systemClock.setTimer(LAST_SAVE_MS, late)
     try {
       const own = this.#served?.voters.filter((id) => existsSync(join(this.#dir, `${id}.db`))) ?? []
-      if (own.length === 0 || isInhabited(this.#dir)) return
+      this.#willSave?.release()
+      const others = readdirSync(this.#dir).filter((name) => WILL_SAVE.test(name))
+      if (own.length === 0 || others.some((name) => isLocked(join(this.#dir, name)))) return
       const around = this.#aroundUntil(ending.signal)
       await this.#inFolder((file) =>
         this.#saveFiles(around, file, own.length > 1 ? undefined : own[0]),
@@ -116,11 +135,15 @@ export class ReplicaArchive {
       upload: (name) => around.files.upload(name, file),
     }
     const saver = new Saver(around, (use) => use(backup))
-    for (let tries = 1; ; tries++) {
+    const endAt = systemClock.mono() + (this.#service === undefined ? 0 : RETRIES_MS)
+    for (;;) {
+      const beating = setInterval(() => saver.tick(backup), TICK_MS)
       try {
-        return await saver.saveLast(backup, id, voterIds.length)
+        return await saver
+          .saveLast(backup, id, voterIds.length)
+          .finally(() => clearInterval(beating))
       } catch (error) {
-        if (tries === LAST_SAVE_TRIES) throw error
+        if (codeOf(error) === 'FOREIGN_CLUSTER' || systemClock.mono() >= endAt) throw error
         await new Promise<void>((resolve) => setTimeout(resolve, RETRY_MS))
       }
     }
@@ -135,8 +158,7 @@ export class ReplicaArchive {
     } catch (error) {
       await rm(file, { force: true })
       if (codeOf(error) !== 'DAMAGED') throw error
-      const message = `${reasonOf(error).replace(file, name)}. If you move that file out of the archive, the backup before it is restored`
-      throw new ZooKeeperError('DAMAGED', message)
+      throw new ZooKeeperError('DAMAGED', reasonOf(error).replace(file, name))
     }
   }
 
@@ -154,7 +176,7 @@ export class ReplicaArchive {
 
   #aroundUntil(stop: AbortSignal): Around {
     const files = new Transfers(this.#archive, stop)
-    return { files, service: this.#service, clock: systemClock, warn }
+    return { files, service: this.#service ?? '', clock: systemClock, warn }
   }
 }
 

@@ -1,5 +1,6 @@
 /** Writes the heartbeats and the backups of a running ensemble, and the last backup of a voter. docs/internals/archive.md has the rules. */
 import { reasonOf } from '../../core/base/kind.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { epochOf } from '../../core/protocol/zxid.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import { revivalOf } from '../../core/replica/instance/lineage.js'
@@ -49,6 +50,9 @@ export class Saver {
   #warnedAt = -Infinity
   #isBeating = false
   #isSaving = false
+  #hasStopped = false
+  /** The generation whose claim this process has last found to be its ensemble's. */
+  #generation = 0
   #failures = 0
   /** The names in the archive at the last heartbeat. */
   #listed: readonly string[] = []
@@ -83,14 +87,19 @@ export class Saver {
       .finally(() => (this.#isBeating = false))
   }
 
-  /** Saves the log of a voter that has stopped, unless the archive has it. */
+  /** Saves the log of a voter that has stopped, unless the archive has it. Meanwhile `tick` only writes heartbeats. */
   async saveLast(backup: LocalBackup, voter: number, voters: number): Promise<void> {
     const { files, clock } = this.#around
+    this.#hasStopped = true
+    this.#nextBeatAt = clock.mono() + BEAT_MS
     const { generation, newestBackup: last } = await this.#ownListing(backup)
     const isMissing = last?.generation !== generation || last.zxid < backup.zxid
-    if (isMissing) await backup.upload(nameOf(generation, backup.zxid, clock.wall(), 'backup'))
-    const name = nameOf(generation, backup.zxid, clock.wall(), `ended-${voter}-of-${voters}`)
-    await files.create(name, '')
+    const name = isMissing ? nameOf(generation, backup.zxid, clock.wall(), 'backup') : last.name
+    if (isMissing) await backup.upload(name)
+    await files.create(
+      nameOf(generation, backup.zxid, clock.wall(), `ended-${voter}-of-${voters}`),
+      '',
+    )
     if (new Listing(await files.list()).generation !== generation)
       this.#around.warn(
         `other instances have claimed the archive, and may lack the last save ${name}`,
@@ -110,6 +119,7 @@ export class Saver {
     const isComplete = last !== undefined && last.zxid >= position.zxid
     if (last !== undefined) this.#noteSave(last.time, isComplete ? clock.wall() : last.time)
     await files.create(nameOf(generation, position.zxid, clock.wall(), 'alive'), '')
+    if (this.#hasStopped) return
     const isOld = Math.abs(clock.wall() - (last?.time ?? 0)) >= SAVE_MS - BEAT_MS / 2
     // Heartbeats go on during a long upload.
     if (!isComplete && isOld) void this.#save(generation, position).catch(this.#onFailure)
@@ -154,35 +164,43 @@ export class Saver {
     const { files, service } = this.#around
     for (let claims = 0; claims < CLAIMS_MAX; claims++) {
       const listing = new Listing(await files.list())
-      const claim =
-        listing.generation === 0 ? undefined : await readClaim(files, listing.generation)
-      if (claim?.clusterId === own.clusterId && claim.service === service) return listing
+      const { generation, lacksClaim } = listing
+      if (lacksClaim && generation === this.#generation)
+        await createClaim(files, generation, { ...own, service, epoch: listing.lastEpoch })
+      const claim = generation === 0 ? undefined : await readClaim(files, generation)
+      if (claim?.clusterId === own.clusterId && claim.service === service) {
+        this.#generation = generation
+        return listing
+      }
       await this.#checkOwner(listing, own)
       const epoch = Math.max(epochOf(own.zxid), listing.lastEpoch, claim?.epoch ?? 0)
-      await createClaim(files, listing.generation + 1, { service, clusterId: own.clusterId, epoch })
+      await createClaim(files, generation + 1, { service, clusterId: own.clusterId, epoch })
     }
     throw new Error("its listing does not show this ensemble's claim")
   }
 
-  async #checkOwner({ newestBackup, newestSign }: Listing, own: Position): Promise<void> {
+  async #checkOwner(listing: Listing, own: Position): Promise<void> {
+    const { newestBackup, newestSign, hasEndedInOrder } = listing
     if (newestBackup === undefined || newestSign === undefined) return
     const { clusterId, service } = await readClaim(this.#around.files, newestSign.generation)
+    if (clusterId === own.clusterId) return
+    const isRevival = revivalOf(own.clusterId, clusterId) !== undefined
+    const isRelated = isRevival || familyOf(clusterId) === familyOf(own.clusterId)
+    // Members that are no instances have no name, and their data may move to instances.
+    const isSameService = service === '' || service === this.#around.service
+    if (!isRelated || !isSameService || own.zxid <= newestSign.zxid) {
+      const message = `it has the data of the ensemble ${clusterId}, which may be newer than that of this one, ${own.clusterId}. Keep that archive. Only if this ensemble has the right data, give it an empty one`
+      throw new ZooKeeperError('FOREIGN_CLUSTER', message)
+    }
     // A trial of a restore must not take the archive from the running service.
-    const isGone = this.#around.clock.wall() - newestSign.time >= SILENCE_MS
-    const isRelated =
-      (isGone && familyOf(clusterId) === familyOf(own.clusterId)) ||
-      revivalOf(own.clusterId, clusterId) !== undefined
-    const isSuccessor = isRelated && own.zxid > newestSign.zxid && service === this.#around.service
-    if (clusterId === own.clusterId || isSuccessor) return
-    throw new Error(
-      `it has the data of the ensemble ${clusterId}, but this is ${own.clusterId}. Keep that archive. If this ensemble has the right data, give it an empty one`,
-    )
+    if (!isRevival && !hasEndedInOrder && this.#around.clock.wall() - newestSign.time < SILENCE_MS)
+      throw new Error(`it waits until the ensemble ${clusterId} no longer writes there`)
   }
 
   readonly #onFailure = (error: unknown): void => {
     const { clock, warn } = this.#around
     // The end of the leadership breaks a save off, and the next leader repeats it.
-    if (this.#times === undefined) return
+    if (this.#times === undefined || this.#hasStopped) return
     this.#failures += 1
     if (clock.mono() - this.#warnedAt < WARN_AGAIN_MS) return
     this.#warnedAt = clock.mono()

@@ -29,7 +29,7 @@ export async function startReplica(
     given.kind === 'discover'
       ? await (await import('./start-instance.js')).prepareInstance(given, others, signal)
       : { ensemble: given, lookUp: undefined }
-  const service = ensemble.kind === 'instance' ? ensemble.service : ''
+  const service = ensemble.kind === 'instance' ? ensemble.service : undefined
   const archive =
     place === undefined
       ? undefined

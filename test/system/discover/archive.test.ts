@@ -1,13 +1,15 @@
 /** The option `archive`, with real sockets and files. test/simulation/platform/ checks its rules under faults. */
-import { mkdirSync, readdirSync, rmSync, truncateSync } from 'node:fs'
+import { mkdirSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import test from 'ava'
 import { restore } from '../../../lib/admin/index.js'
 import { DirectoryArchive } from '../../../lib/app/archive/directory-archive.js'
+import { Listing } from '../../../lib/app/archive/listing.js'
+import { startWorkers } from '../../../lib/cluster/index.js'
 import { join } from '../../../lib/index.js'
 import type { Archive } from '../../../lib/index.js'
 import { start } from '../../../lib/open/start.js'
-import { eventually, temporaryDirectory, warningsLike } from '../../support.js'
+import { Child, eventually, rootPath, temporaryDirectory, warningsLike } from '../../support.js'
 import type { Scope } from '../../support.js'
 import { Remote } from '../remote.js'
 import { Service } from './service.js'
@@ -68,7 +70,10 @@ test('an archive that is missing, damaged or of another service stops a founding
   await t.throwsAsync(found({ name: 'blog' }), { code: 'FOREIGN_CLUSTER', message: /"blog"/ })
   const prefixed: Archive = new DirectoryArchive(archive)
   prefixed.list = async () => readdirSync(archive).map((name) => `shop/${name}`)
+  const readOnly: Archive = new DirectoryArchive(archive)
+  readOnly.create = () => Promise.reject(new Error('read-only'))
   await Promise.all([
+    t.throwsAsync(found({ archive: readOnly }), { code: 'STORAGE', message: /read-only/ }),
     t.throwsAsync(found({ archive: `${archive}/no` }), { code: 'STORAGE', message: /not exist/ }),
     t.throwsAsync(found({ archive: prefixed }), { code: 'STORAGE', message: /expected names/ }),
   ])
@@ -104,6 +109,33 @@ test('a service goes on without its archive, and saves when that is back', async
   await eventually('it has saved', () => 'archiveAgeMs' in zk.replica.metrics(), 60_000)
   t.is(backupsIn(archive).length, 1)
   rmSync(archive, { recursive: true })
+})
+
+test('the last save bears a short outage, and another process without the option', async (t) => {
+  const [dir, service] = [temporaryDirectory(t), new Service(t)]
+  const archive = new DirectoryArchive(dir)
+  const options = await service.options('a', { founders: 1 })
+  const zk = await service.join({ ...options, archive })
+  const env = { VIVARIUM_SECRET: 'secret' }
+  Child.start(t, rootPath('dist/module/cli.js'), ['watch', '/', '--dir', options.dir], { env })
+  await eventually('the command has joined', () => zk.replica.status().sessions > 1)
+  await zk.create('/last')
+  let failures = 5
+  archive.list = async () => (failures-- > 0 ? Promise.reject(new Error('503')) : readdirSync(dir))
+  await zk.close()
+  t.true(new Listing(readdirSync(dir)).hasEndedInOrder)
+})
+
+test.serial('workers without a listener for SIGTERM make the last save', async (t) => {
+  const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
+  const [exec, dir] = [pathOf(root, 'worker.mjs'), pathOf(root, 'data')]
+  const program = `
+    import { join } from ${JSON.stringify(rootPath('dist/module/index.js'))}
+    const zk = await join(${JSON.stringify({ dir, archive })})
+    for (;;) await zk.setData('/', '')`
+  writeFileSync(exec, program)
+  await (await startWorkers({ exec, workers: 2, stopTimeout: 60_000 })).close()
+  t.true(new Listing(readdirSync(archive)).hasEndedInOrder)
 })
 
 test('a wrong value of the option is refused, and a URL is not shown', async (t) => {

@@ -106,7 +106,7 @@ test('a store stops growing before it fills the state, and can be emptied in a f
     const fill = (): Promise<string> => zk.create('/f', Buffer.alloc(bytes), { sequential: true })
     while (await fill().catch(() => false));
   }
-  const calls = [codeOf(store.set('k2', 'a'.repeat(100))), store.delete('k0'), store.clear()]
+  const calls = [codeOf(store.set('k2', 'a'.repeat(20_000))), store.delete('k0'), store.clear()]
   t.deepEqual(await Promise.all(calls), ['QUOTA_EXCEEDED', true, undefined])
   await eventually('no znode is left', () => namesIn(zk, '/s').length === 0)
 })
