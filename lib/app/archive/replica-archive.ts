@@ -168,7 +168,11 @@ export class ReplicaArchive {
     const remove = (): Promise<void> => rm(folder, { recursive: true, force: true })
     const using = this.#free.then(remove).then(async () => {
       await mkdir(folder, { mode: 0o700 })
-      await use(join(folder, 'backup')).finally(remove)
+      try {
+        await use(join(folder, 'backup'))
+      } finally {
+        await remove()
+      }
     })
     this.#free = using.catch(() => undefined)
     return using

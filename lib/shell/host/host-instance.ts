@@ -1,5 +1,5 @@
 /** Executes the effects that only an instance has, and turns their results into inputs. */
-import { rm } from 'node:fs/promises'
+import { rmSync } from 'node:fs'
 import { reasonOf } from '../../core/base/kind.js'
 import type { InstanceEffect, InstanceInput } from '../../core/replica/instance/events.js'
 import { wallMs } from '../time/real-time.js'
@@ -93,7 +93,7 @@ export class HostInstance {
     if (answer.kind === 'fail') return this.#fail(answer.code, answer.reason)
     if (answer.kind !== 'restore') return this.#enqueue({ kind: 'archive', verdict: answer })
     try {
-      const { restoration } = await loadBackup(answer.file).finally(() => rm(answer.file))
+      const { restoration } = await loadBackup(answer.file).finally(() => rmSync(answer.file))
       restoration.endSessions(wallMs(), answer.epoch)
       const verdict = { ...answer, kind: 'restored', tree: restoration.tree } as const
       this.#enqueue({ kind: 'archive', verdict })
