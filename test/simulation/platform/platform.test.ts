@@ -231,3 +231,13 @@ test('another spelling of the host name founds nothing, and a new name founds wi
   platform.start({ machine: respelled.machine, service: SERVICE })
   t.is((await becomesHealthy(platform)).voterIds.length, 2)
 })
+
+test('a voter that leaves just after another has vanished leaves a majority behind', async (t) => {
+  const platform = await platformWith(3)
+  const leader = await becomesHealthy(platform)
+  const [vanished, leaving] = platform.instances.filter((each) => each !== leader)
+  platform.partition((each) => (each === vanished ? 1 : -1))
+  await platform.pass(50)
+  await stop(platform, [leaving!])
+  t.deepEqual(leader.voterIds, [leader.id])
+})

@@ -7,6 +7,7 @@ import { CONFIG_PATH, votersIn } from '../../protocol/voter-list.js'
 import { epochOf } from '../../protocol/zxid.js'
 import type { Tree } from '../../tree/tree.js'
 import type { Txn } from '../../tree/txn.js'
+import { majorityOf } from '../../zab/election.js'
 import type { Leading } from '../../zab/leading.js'
 import type { Learner } from '../../zab/learners.js'
 import type { LinkNumber } from '../../zab/links.js'
@@ -43,6 +44,8 @@ export class VoteKeeper {
   readonly #settled = new WeakSet<object>()
   #isBusy = true
   #linkCount = 0
+  /** The time at which a member has last begun to leave. */
+  #leaveBegunAt = -Infinity
   /** The members whose last standing said that they leave. Nobody waits for their return. */
   #leavers = new Set<number>()
   /** The time since which each voter, and each recorded member, has not been present. */
@@ -135,6 +138,7 @@ export class VoteKeeper {
       return { id, isListed, hasVote, isPresent, missingMs, wantsVote, zone, ...life }
     })
     this.#missingSince = missingSince
+    if ([...leavers].some((id) => !this.#leavers.has(id))) this.#leaveBegunAt = now
     this.#leavers = leavers
     return seats
   }
@@ -208,6 +212,7 @@ export class VoteKeeper {
   #request(planned: PlannedChange, tree: Tree): void {
     const { zab, leading, proposer } = this.#parts
     const { id: self } = zab.options
+    if ('remove' in planned && !this.#isAnsweredWithout(planned.remove)) return
     const isOwnRemoval = 'remove' in planned && planned.remove === self
     // An observer dials only the voters of its log. So it must learn of the successor from this leader.
     const { changedAt } = zab.history.registry
@@ -217,6 +222,16 @@ export class VoteKeeper {
     const isEarly = epochOf(zab.history.committed) < leading.epoch
     const change = isOwnRemoval && isEarly ? { add: self } : planned
     proposer.change({ ...change, addressOf: (id) => this.#addressOf(id, tree) })
+  }
+
+  /** A voter that has vanished seems present for some seconds. So a majority of the rest must have answered since the last leave began. */
+  #isAnsweredWithout(removed: number): boolean {
+    const { voterIds, links, options } = this.#parts.zab
+    const rest = voterIds.filter((id) => id !== removed)
+    const heard = rest.filter(
+      (id) => id === options.id || (links.of(id)?.heardAt ?? -Infinity) >= this.#leaveBegunAt,
+    )
+    return heard.length >= majorityOf(rest.length)
   }
 
   #addressOf(id: number, tree: Tree): string {
