@@ -34,6 +34,7 @@ import { watchForFailure } from './unhandled-failure.js'
 
 /** If `join` waits longer than this for its session, a warning names the missing members. */
 const WARN_AFTER_MS = 3000
+const WARN_AFTER_MS_MAX = 60_000
 
 /**
  * Publishes each session of `join` with its replica. A monitor or `vivarium/cluster` can subscribe without any code in
@@ -213,11 +214,14 @@ async function start(
     })
   const signal = AbortSignal.any([replica.vacancy, ...(checked.signal ? [checked.signal] : [])])
   const name = `the replica in ${dir}`
-  const advise: Advise = (reported) => adviceFor(reported, ensemble, dir)
+  const waiting: Waiting = {
+    isInstance: ensemble.kind === 'discover',
+    advise: (reported) => adviceFor(reported, ensemble, dir),
+  }
   try {
     const share = shared.firstShare(replica)
     onStart?.(replica)
-    const session = await openSession(share, name, { ...checked, signal }, advise)
+    const session = await openSession(share, name, { ...checked, signal }, waiting)
     if (checked.replace !== undefined) shared.named.set(checked.replace, Promise.resolve(session))
     shared.started(replica)
     if (internals.isVisitor !== true) warnOfOtherVoters(session, dir, ensemble)
@@ -327,10 +331,10 @@ async function openSession(
   share: Share,
   name: string,
   { sessionTimeoutMs, resume, signal }: CheckedSession,
-  advise?: Advise,
+  waiting?: Waiting,
 ): Promise<Session> {
   const { replica } = share
-  const stopWarning = warnWhileWaiting(replica, name, advise)
+  const stopWarning = warnWhileWaiting(replica, name, waiting)
   try {
     const session = await replica.openJoinedSession(
       { timeout: sessionTimeoutMs, resume, signal },
@@ -352,17 +356,30 @@ function causeOf(error: unknown): unknown {
   return isFailure && error.cause instanceof ZooKeeperError ? error.cause : error
 }
 
-/** If the replica waits long, warns once. The warning names the missing members and says how to start them. */
-function warnWhileWaiting(replica: OpenReplica, name: string, advise?: Advise): () => void {
-  const timer = systemClock.setTimer(WARN_AFTER_MS, () => {
+/**
+ * If the replica waits long, warns. The warning names the missing members and says how to start them.
+ * An instance passes through several waits. So it looks again, at intervals that double, and warns of a new reason.
+ */
+function warnWhileWaiting(replica: OpenReplica, name: string, waiting?: Waiting): () => void {
+  let warned = ''
+  let afterMs = WARN_AFTER_MS
+  const look = (): void => {
+    afterMs = Math.min(2 * afterMs, WARN_AFTER_MS_MAX)
+    if (waiting?.isInstance === true) timer = systemClock.setTimer(afterMs, look)
     const { reported } = replica
     // The replica has warned of a stalled voter already.
     if (reported?.stalled?.[0] !== undefined) return
     const waitingFor = reported?.waitingFor ?? 'the commit of its session'
-    const advice = reported && advise ? advise(reported) : ''
+    if (waitingFor === warned) return
+    warned = waitingFor
+    const advice = reported && waiting ? waiting.advise(reported) : ''
     process.emitWarning(`${name} waits for ${waitingFor}${advice}`, { type: 'VivariumWarning' })
-  })
+  }
+  let timer = systemClock.setTimer(afterMs, look)
   return () => systemClock.clearTimer(timer)
 }
 
-type Advise = (reported: ReplicaStatus) => string
+interface Waiting {
+  readonly isInstance: boolean
+  readonly advise: (reported: ReplicaStatus) => string
+}

@@ -22,6 +22,8 @@ import { instanceIdsOf } from './instance-file.js'
 export interface InstanceEnsemble {
   readonly kind: 'instance'
   readonly service: string
+  /** True if the option `name` has given the service. */
+  readonly isNamed?: boolean
   readonly listen: string
   /** The address at which others reach the main slot. */
   readonly address: string

@@ -73,6 +73,17 @@ test('a killed voter returns at a new address while the others have a leader', a
   t.truthy(await moved.exists('/kept'))
 })
 
+test('an instance warns again when it waits for something else', async (t) => {
+  const service = new Service(t)
+  const first = warned(t, new RegExp(`${service.root}.* waits for`))
+  void codeOf(service.start('a'))
+  await first()
+  const silent = `127.0.0.1:${await freePorts(1)}`
+  const second = warned(t, new RegExp(`waits for an answer from tcp://${silent}`))
+  service.listed.push(silent)
+  await t.notThrowsAsync(second)
+})
+
 test('another spelling in discover founds nothing, and the name in its warning joins', async (t) => {
   const service = new Service(t)
   const port = await freePorts(1)
