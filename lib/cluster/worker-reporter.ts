@@ -3,6 +3,7 @@ import type { Worker } from 'node:cluster'
 import { once } from 'node:events'
 import { warn } from '../app/api/warning.js'
 import type { ReplicaMessage } from '../app/join/join.js'
+import type { OpenReplica } from '../app/join/replica-handle.js'
 import type { Session } from '../app/session/session.js'
 import { clearTimeout, setTimeout } from '../shell/time/real-time.js'
 import type { Timer } from '../shell/time/real-time.js'
@@ -127,13 +128,15 @@ export class WorkerReporter {
     process.kill(process.pid, 'SIGTERM')
   }
 
-  /** Only a replica that closes makes its last save. The errors that the program then gets must not end that save. */
+  /** The program's calls wait during the last save. One that times out must not end that save. */
   async #saveToArchives(): Promise<void> {
     const archived = this.#sessions.filter(({ replica }) => 'archiveFailures' in replica.metrics())
     if (archived.length === 0) return
     for (const event of ['uncaughtException', 'unhandledRejection'])
       process.removeAllListeners(event).on(event, () => undefined)
-    await Promise.allSettled(archived.map(({ replica }) => replica.close()))
+    await Promise.allSettled(
+      archived.map(({ replica }) => (replica as OpenReplica).saveBeforeExit()),
+    )
   }
 }
 

@@ -212,6 +212,16 @@ export class OpenReplica implements ReplicaHandle {
     return this.#closing
   }
 
+  /** For a process that is about to end. Its sessions stay open, so the program gets no error that could end it too early. */
+  async saveBeforeExit(): Promise<void> {
+    if (this.#archive === undefined || this.isClosed) return this.#closing
+    void this.#thread.leave()
+    this.#archive.stop(this.status())
+    this.#pulse.close()
+    this.#closing = this.#release(CLOSE_TIMEOUT_MS)
+    return this.#closing
+  }
+
   async #end(timeoutMs: number): Promise<void> {
     const begun = systemClock.mono()
     void this.#thread.leave()
@@ -220,7 +230,11 @@ export class OpenReplica implements ReplicaHandle {
     this.#pulse.close()
     this.#view.close()
     this.#published.close()
-    await this.#thread.close(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
+    await this.#release(Math.max(0, timeoutMs - (systemClock.mono() - begun)))
+  }
+
+  async #release(timeoutMs: number): Promise<void> {
+    await this.#thread.close(timeoutMs)
     await this.#archive?.saveLast()
     await this.#onEnd()
   }
