@@ -35,9 +35,10 @@ const DECODED_SHARE_MAX = 1 / 6
 const COMPACTING_SHARE = 1 / 16
 /** An eviction ends at this fullness, so that not every batch needs one. */
 const EVICTED_FULLNESS = 0.99
-/** In an overflowing heap, a set stays readable up to this share of the heap, or up to these bytes. */
-const SPARED_SHARE = 1 / 64
-const SPARED_BYTES_MIN = 256 * 1024
+/** In an overflowing heap, a set stays readable up to these bytes. */
+const SPARED_BYTES = 256 * 1024
+/** Giving up one set does not free the others. So this share of their size must stay free. */
+const MARGIN_SHARE = 1 / 8
 const MAP_ENTRY_BYTES = 28
 const WARNING_FULLNESS = 0.8
 /** Below this fullness, the warnings can come again. */
@@ -138,8 +139,9 @@ export class KeyRoom {
     const { session, path } = this.#place
     const { heapBytes } = this.#counted
     // Small sets go on, because giving them up would free too little.
-    const smallBytes = Math.max(SPARED_BYTES_MIN, SPARED_SHARE * session.scope.state.heapBytes)
-    if (heapBytes < smallBytes || !heapBudget.isOverflowing(session, moreBytes)) return
+    if (heapBytes < SPARED_BYTES) return
+    const marginBytes = MARGIN_SHARE * (heapBudget.usedBytes - heapBytes)
+    if (!heapBudget.isOverflowing(session, moreBytes + marginBytes)) return
     this.hasFilledHeap = 2 * heapBytes > heapBudget.usedBytes
     const message = `the keys of ${path} do not fit into this process's heap, which is full at ${sizeText(heapBytes)} of them: raise --max-old-space-size, or give them up by deleteRecursive`
     throw refusalError({ code: 'QUOTA_EXCEEDED', message })
