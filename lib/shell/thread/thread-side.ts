@@ -125,7 +125,7 @@ export class ThreadSide {
       await delay(DEPARTURE_CHECK_MS)
     if (this.#departure?.isFree === false)
       this.#parent.warn(
-        'this instance ends before it could hand over its vote. The others treat that as a crash',
+        `this instance ends before it could hand over its vote. The others treat that as a crash${this.#options.hasArchive === true ? '' : `. If none stays, the only copy of the data may be in ${this.#options.dir}`}`,
       )
   }
 

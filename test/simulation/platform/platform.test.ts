@@ -241,3 +241,29 @@ test('a voter that leaves just after another has vanished leaves a majority behi
   await stop(platform, [leaving!])
   t.deepEqual(leader.voterIds, [leader.id])
 })
+
+test('a version that crashes takes no majority from voters that have just restarted', async (t) => {
+  const platform = await platformWith(3)
+  const old = platform.instances
+  for (const each of old) platform.kill(each)
+  const restarted = old.map(({ machine, options }) =>
+    platform.start({ machine, address: options.address }),
+  )
+  await platform.until(30_000, () => restarted.every(({ isSettled }) => isSettled))
+  await platform.pass(2000)
+  const broken = [platform.start(), platform.start()]
+  await platform.pass(3000)
+  for (const each of broken) platform.kill(each)
+  await platform.pass(8000)
+  t.truthy(leaderOf(platform))
+})
+
+test('a new instance is on trial although its clock is behind', async (t) => {
+  const platform = emptyPlatform(1)
+  const healthy = platform.start()
+  await platform.pass(15_000)
+  platform.wall -= 30_000
+  platform.start()
+  await platform.pass(2000)
+  t.deepEqual(healthy.voterIds, [healthy.id])
+})

@@ -1,6 +1,7 @@
 /** The leader's record of the members that have come to it: which are on trial, and which may be settled next. */
 import type { Instant } from '../input.js'
 import type { Standing } from '../message.js'
+import { GONE_MS } from './vote-plan.js'
 
 /** A process that has started or restarted may soon crash. It is trusted after it has had a leader for this long. */
 export const TRIAL_MS = 10_000
@@ -38,7 +39,9 @@ export class Arrivals {
     if (this.#arrivals.has(member)) return
     const hasRestarted = startedAt === RESTARTED
     // An earlier instance has followed another leader, or has waited for this one.
-    const isOnTrial = hasRestarted || startedAt > this.#leadsSince.wall
+    // One that comes late is new, whatever its clock says.
+    const isLate = !hasTurn && now - this.#leadsSince.mono > GONE_MS
+    const isOnTrial = hasRestarted || isLate || startedAt > this.#leadsSince.wall
     const trialEndsAt = isOnTrial ? now + TRIAL_MS : now
     this.#arrivals.set(member, {
       at: now,

@@ -89,7 +89,11 @@ function isHarmless(spare: Seat, voters: readonly Seat[], size: number): boolean
   if (!spare.isOnTrial) return true
   const trusted = voters.filter(({ isPresent, isOnTrial }) => isPresent && !isOnTrial).length
   // Beyond `size`, the spare takes the place of another voter.
-  if (voters.length >= size) return trusted > majorityOf(size) || (size > 2 && voters.some(isShaky))
+  if (voters.length >= size) {
+    // Shaky voters may be healthy, so new instances get only a minority of their votes.
+    const untried = voters.filter((each) => each.isOnTrial && !each.hasRestarted).length
+    return trusted > majorityOf(size) || (voters.some(isShaky) && untried < size - majorityOf(size))
+  }
   // One more voter does not raise the majority of an even number.
   if (voters.length % 2 === 0 || [spare, ...voters].every(isShaky)) return true
   return trusted >= majorityOf(voters.length + 1)
