@@ -17,8 +17,8 @@ import { join, open } from '../lib/index.js'
 import type { Running, Shared } from '../lib/index.js'
 import { machineLine, printRow, printTable } from './report.js'
 
-/** Longer than any recipe keeps an unused watch or znode. */
-const REST_MS = 45_000
+/** Longer than any recipe keeps an unused watch or znode, and than the sweeper's first pass. */
+const REST_MS = 90_000
 const IDLE_MS = 5000
 const OUTSTANDING = 200
 const SHORT_MS = 15_000

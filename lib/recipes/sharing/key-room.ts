@@ -59,7 +59,9 @@ interface Growth extends Size {
 }
 
 /** The sets of this thread whose heap has a limit. */
-const thread = { rooms: new Set<KeyRoom>(), decodedBytes: 0, compacting: new Set<KeyRoom>() }
+const thread = { rooms: new Set<KeyRoom>(), decodedBytes: 0 }
+/** The heap of the sets that each session is compacting. */
+const compactingBytes = new Map<KeysPlace['session'], number>()
 
 export class KeyRoom {
   /** True if an object of this process uses the keys with the option `evict`. */
@@ -90,15 +92,21 @@ export class KeyRoom {
   get mayCompact(): boolean {
     let bytes = 0
     // A compaction whose session is cut off may wait for hours.
-    for (const room of thread.compacting)
-      if (room.#place.session.alive) bytes += room.#counted.heapBytes
+    for (const [session, each] of compactingBytes) if (session.alive) bytes += each
     return bytes <= COMPACTING_SHARE * heapBudget.bytesFor(this.#place.session)
   }
 
   /** Returns the function to call when the compaction has ended. */
   beginCompaction(): () => void {
-    thread.compacting.add(this)
-    return () => void thread.compacting.delete(this)
+    const { session } = this.#place
+    const add = (bytes: number): void => {
+      const sum = (compactingBytes.get(session) ?? 0) + bytes
+      if (sum > 0) compactingBytes.set(session, sum)
+      else compactingBytes.delete(session)
+    }
+    const heapBytes = Math.ceil(this.#counted.heapBytes)
+    add(heapBytes)
+    return () => add(-heapBytes)
   }
 
   /**
