@@ -2,6 +2,7 @@
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 import { COUNTER_MAX, clockZxid, epochOf } from '../../core/protocol/zxid.js'
+import type { Epoch } from '../../core/protocol/zxid.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { describe } from '../api/arguments.js'
 import { Listing, createClaim, readClaim } from './listing.js'
@@ -15,17 +16,26 @@ const PATIENCE_MS = 10_000
 const SKIPPED_EPOCHS = { orderly: 10, crashed: 200 }
 const LASTING = ['DAMAGED', 'NEWER_FORMAT', 'OLDER_FORMAT', 'FOREIGN_CLUSTER'] as const
 
-/** Fetches and checks a backup. `clusterId` is a new one for the ensemble that continues it. */
-export type Download = (name: string) => Promise<{ file: string; clusterId: string }>
+/** The name under which an operator puts a backup into an empty archive. */
+const FIRST_BACKUP = 'first.backup'
+
+export interface Downloaded {
+  readonly file: string
+  /** A new one, for the ensemble that continues the backup. */
+  readonly clusterId: string
+  /** Reads the whole file, and returns the epoch with which `vivarium restore` would begin. */
+  readonly manualEpoch: () => Epoch
+}
+
+/** Fetches and checks a backup. */
+export type Download = (name: string) => Promise<Downloaded>
 
 export class Founder {
   readonly #around: Surroundings
   readonly #download: Download
   /** The last listing, and since when it has been the same. */
   #seen: { readonly names: string; readonly since: number } | undefined
-  #downloaded:
-    | { readonly name: string; readonly file: string; readonly clusterId: string }
-    | undefined
+  #downloaded: (Downloaded & { readonly name: string }) | undefined
   #failingSince: number | undefined
   /** True from the first download on. A listing that works then does not end a failure. */
   #isRestoring = false
@@ -61,23 +71,16 @@ export class Founder {
 
   async #decide(isFirst: boolean): Promise<ArchiveAnswer> {
     const { files, service, clock } = this.#around
-    const listing = new Listing(await files.list())
+    const names = await files.list()
+    const listing = new Listing(names)
     const { generation, newestBackup: backup, hasEndedInOrder } = listing
-    if (generation === 0) return { kind: 'empty' }
-    if (listing.lacksClaim) {
-      const message = `the claim of generation ${generation} is missing. Keep the archive, restore its last backup with \`vivarium restore\`, and give that ensemble an empty archive`
-      throw new ZooKeeperError('DAMAGED', message)
-    }
-    const claim = await readClaim(files, generation)
-    if (claim.service !== service) {
-      const message = `it belongs to the service ${describe(claim.service)}, but the option 'name' of this one is ${describe(service)}`
-      throw new ZooKeeperError('FOREIGN_CLUSTER', message)
-    }
-    if (!this.#isSilent(listing) && !hasEndedInOrder) {
+    const claimedEpoch = generation === 0 ? 0 : await this.#checkClaim(listing)
+    if (generation > 0 && !this.#isSilent(listing) && !hasEndedInOrder) {
       const waitingFor = `its archive to stay unchanged for ${SILENCE_MS / 1000} s, because the ensemble that saves there may still run`
       return { kind: 'wait', waitingFor }
     }
-    if (backup === undefined) return { kind: 'empty' }
+    const name = backup?.name ?? firstBackupIn(names)
+    if (name === undefined) return { kind: 'empty' }
     const restoring = { kind: 'wait', waitingFor: 'the restore from its archive' } as const
     if (!isFirst) {
       const waitingFor =
@@ -85,20 +88,34 @@ export class Founder {
       return { kind: 'wait', waitingFor }
     }
     this.#isRestoring = true
-    if (this.#downloaded?.name !== backup.name) {
+    if (this.#downloaded?.name !== name) {
       this.#downloaded = undefined
-      this.#downloaded = { name: backup.name, ...(await this.#download(backup.name)) }
+      this.#downloaded = { name, ...(await this.#download(name)) }
       // A download takes time. The next question shows that this instance may still found.
       return restoring
     }
-    const { file, clusterId } = this.#downloaded
+    const { file, clusterId, manualEpoch } = this.#downloaded
     const skipped = SKIPPED_EPOCHS[hasEndedInOrder ? 'orderly' : 'crashed']
     const byClock = epochOf(clockZxid(clock.wall(), COUNTER_MAX))
-    const epoch = Math.max(Math.max(claim.epoch, listing.lastEpoch) + skipped, byClock)
+    const byArchive = Math.max(claimedEpoch, listing.lastEpoch) + skipped
+    const epoch = Math.max(byArchive, byClock, backup === undefined ? manualEpoch() : 0)
     if (!(await createClaim(files, generation + 1, { service, clusterId, epoch }))) return restoring
     this.#downloaded = undefined
-    const warning = hasEndedInOrder ? undefined : lossWarning(backup, clock.wall())
+    const warning = hasEndedInOrder ? undefined : restoreWarning(backup, clock.wall())
     return { kind: 'restore', file, clusterId, epoch, warning }
+  }
+
+  /** Resolves with the epoch of the newest claim, if that is of this service. */
+  async #checkClaim({ generation, lacksClaim }: Listing): Promise<Epoch> {
+    const { files, service } = this.#around
+    if (lacksClaim) {
+      const message = `the claim of generation ${generation} is missing. Keep the archive, and begin an empty one with a copy of its last backup, named ${FIRST_BACKUP}`
+      throw new ZooKeeperError('DAMAGED', message)
+    }
+    const claim = await readClaim(files, generation)
+    if (claim.service === service) return claim.epoch
+    const message = `it belongs to the service ${describe(claim.service)}, but the option 'name' of this one is ${describe(service)}`
+    throw new ZooKeeperError('FOREIGN_CLUSTER', message)
   }
 
   #isSilent({ files }: Listing): boolean {
@@ -109,7 +126,19 @@ export class Founder {
   }
 }
 
-function lossWarning({ name, time }: ArchivedFile, now: number): string {
+/** For an archive without a backup of its own. A backup under another name may be another service's. */
+function firstBackupIn(names: readonly string[]): string | undefined {
+  if (names.includes(FIRST_BACKUP)) return FIRST_BACKUP
+  const other = names.find((name) => /\.backup$/i.test(name))
+  if (other === undefined) return undefined
+  const message = `it has ${describe(other)}, which no ensemble has saved there. Rename the file to ${FIRST_BACKUP} to begin with its data, or move it out of the archive`
+  throw new ZooKeeperError('FOREIGN_CLUSTER', message)
+}
+
+function restoreWarning(backup: ArchivedFile | undefined, now: number): string {
+  if (backup === undefined)
+    return `this ensemble begins with the data of ${FIRST_BACKUP} in its archive`
+  const { name, time } = backup
   const age = `${Math.round((now - time) / 1000)} s old (${name})`
   return `the former ensemble has ended without a last save. The state that was restored from the archive is ${age}, and later writes are lost`
 }

@@ -4,6 +4,9 @@ import { mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf, reasonOf } from '../../core/base/kind.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { epochOf } from '../../core/protocol/zxid.js'
+import type { Epoch } from '../../core/protocol/zxid.js'
+import { firstEpoch } from '../../core/replica/first-epoch.js'
 import type { ArchiveAnswer } from '../../core/replica/instance/events.js'
 import { readBackup } from '../../shell/storage/backup-file.js'
 import type { BackupOrigin } from '../../shell/storage/backup-format.js'
@@ -154,7 +157,12 @@ export class ReplicaArchive {
     const file = join(this.#dir, 'archiving-restore')
     try {
       await files.download(name, file)
-      return { file, clusterId: successorIdOf(originOf(file).clusterId) }
+      const { clusterId, time } = originOf(file)
+      return {
+        file,
+        clusterId: successorIdOf(clusterId),
+        manualEpoch: () => manualEpochOf(file, time),
+      }
     } catch (error) {
       await rm(file, { force: true })
       if (codeOf(error) !== 'DAMAGED') throw error
@@ -188,4 +196,11 @@ export class ReplicaArchive {
 function originOf(file: string): BackupOrigin {
   for (const { part } of readBackup(file)) if (part.kind === 'about') return part.origin
   throw new ZooKeeperError('DAMAGED', `${file} is damaged: it has no header`)
+}
+
+function manualEpochOf(file: string, time: number): Epoch {
+  let epoch = 0
+  for (const { part } of readBackup(file)) if (part.kind === 'end') epoch = epochOf(part.end.zxid)
+  const ageMs = systemClock.wall() - time
+  return firstEpoch({ epoch, ageMs, isRecovery: false, earlierEpoch: 0, afterToken: undefined })
 }

@@ -28,10 +28,10 @@ export class SimulatedArchive {
   onStart(host: InstanceHost): void {
     const { process } = host
     const around = this.#around(host, () => process.isAlive)
-    const download = async (file: string): Promise<{ file: string; clusterId: string }> => {
+    const download = async (file: string) => {
       const disk = await this.#call(() => this.files.get(file) as Disk)
       const own = this.#random.uint32().toString(16).padEnd(24, '0')
-      return { file, clusterId: own + familyOf(disk.meta.clusterId) }
+      return { file, clusterId: own + familyOf(disk.meta.clusterId), manualEpoch: () => 0 }
     }
     this.#founders.set(host, new Founder(around, download))
     const saver = new Saver(around, (use) => use(this.#backupOf(host, process.applied)))

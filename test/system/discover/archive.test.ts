@@ -1,11 +1,12 @@
 /** The option `archive`, with real sockets and files. test/simulation/platform/ checks its rules under faults. */
-import { mkdirSync, readdirSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, renameSync, rmSync, truncateSync, writeFileSync } from 'node:fs'
 import { join as pathOf } from 'node:path'
 import test from 'ava'
 import { restore } from '../../../lib/admin/index.js'
 import { DirectoryArchive } from '../../../lib/app/archive/directory-archive.js'
 import { Listing } from '../../../lib/app/archive/listing.js'
 import { startWorkers } from '../../../lib/cluster/index.js'
+import { epochOf } from '../../../lib/core/protocol/zxid.js'
 import { join } from '../../../lib/index.js'
 import type { Archive } from '../../../lib/index.js'
 import { start } from '../../../lib/open/start.js'
@@ -82,6 +83,22 @@ test('an archive that is missing, damaged or of another service stops a founding
   await t.throwsAsync(found({}), { code: 'DAMAGED', message: /\d\.backup/ })
   t.deepEqual(readdirSync(archive), before)
 })
+
+test.serial(
+  'an empty archive begins with `first.backup`, once, and with no other file',
+  async (t) => {
+    const archive = temporaryDirectory(t)
+    const found = () => new Service(t).start('a', { archive, founders: 1 })
+    renameSync(backupsIn(await filledArchive(t)).at(-1)!, pathOf(archive, 'monday.backup'))
+    await t.throwsAsync(found(), { code: 'FOREIGN_CLUSTER', message: /monday.*first\.backup/ })
+    renameSync(pathOf(archive, 'monday.backup'), pathOf(archive, 'first.backup'))
+    const zk = await found()
+    await zk.create('/later')
+    t.true(epochOf(zk.existsSync('/later')!.czxid) >= epochOf(zk.existsSync('/kept')!.czxid) + 1000)
+    await zk.drain()
+    t.truthy((await found()).existsSync('/later'))
+  },
+)
 
 test.serial('one machine saves, and an empty directory does not replace that', async (t) => {
   const [archive, root] = [temporaryDirectory(t), temporaryDirectory(t)]
