@@ -75,7 +75,7 @@ export function join(options: AttachOptions): Promise<Session>
  * Joins the ensemble and opens a session.
  *
  * Resolves when the session is committed and applied here; with `readOnly`, once local state is recovered. Waits
- * for that without limit, and warns once if it takes long (`process.emitWarning`). Calls for one directory share
+ * for that without limit, and warns if it takes long (`process.emitWarning`). Calls for one directory share
  * one replica, which closes with the last of their sessions. They wait for the first call, also with `readOnly`.
  *
  * @throws TypeError (`BAD_ARGUMENTS`) if an option is invalid.

@@ -212,7 +212,7 @@ export class OpenReplica implements ReplicaHandle {
     return this.#closing
   }
 
-  /** For a process that is about to end. Its sessions stay open, so the program gets no error that could end it too early. */
+  /** For a process that is about to end. Its sessions stay open, so the program's calls wait. Its locks are lost. */
   async saveBeforeExit(): Promise<void> {
     if (this.#archive === undefined || this.isClosed) return this.#closing
     void this.#thread.leave()

@@ -119,7 +119,7 @@ export class Roster {
   /** Says why an instance with data may be among the listed ones, unseen; `undefined` if all of them are known. */
   doubt(now: number, steadyMs: number): string | undefined {
     if (this.#failure !== undefined) return `the list of instances (${this.#failure})`
-    const silent = [...this.#listed].flatMap((address) => {
+    const silent = [...this.#listed].sort().flatMap((address) => {
       const { card, failure = 'no answer yet' } = this.#entries.get(address) ?? {}
       return card === undefined ? [{ address, failure }] : []
     })
