@@ -1,73 +1,42 @@
 /** A binary heap of distinct keys, each with a number. Unlike in `Heap`, a key can be moved or removed at any time. */
+import { SlotHeap } from './slot-heap.js'
+import type { Slotted } from './slot-heap.js'
 
-interface RankedKey<K> {
+interface RankedKey<K> extends Slotted {
   readonly key: K
   rank: number
-  index: number
 }
 
 /** `set`, `delete` and `popBelow` take O(log size). */
 export class KeyedHeap<K> {
-  readonly #entries: RankedKey<K>[] = []
+  readonly #entries = new SlotHeap<RankedKey<K>>((left, right) => left.rank - right.rank)
   readonly #byKey = new Map<K, RankedKey<K>>()
 
   get size(): number {
-    return this.#entries.length
+    return this.#entries.size
   }
 
   /** Adds the key, or gives it another rank. */
   set(key: K, rank: number): void {
-    let entry = this.#byKey.get(key)
-    if (entry === undefined) {
-      entry = { key, rank, index: this.#entries.length }
-      this.#byKey.set(key, entry)
-      this.#entries.push(entry)
-    }
+    const entry = this.#byKey.get(key) ?? { key, rank, slot: -1 }
+    this.#byKey.set(key, entry)
+    this.#entries.delete(entry)
     entry.rank = rank
-    this.#settle(entry)
+    this.#entries.add(entry)
   }
 
   delete(key: K): void {
     const entry = this.#byKey.get(key)
     if (entry === undefined) return
     this.#byKey.delete(key)
-    const last = this.#entries.pop()!
-    if (last === entry) return
-    this.#put(last, entry.index)
-    this.#settle(last)
+    this.#entries.delete(entry)
   }
 
   /** Removes and returns the key with the lowest rank, if that rank is below `rank`. */
   popBelow(rank: number): K | undefined {
-    const first = this.#entries[0]
+    const { first } = this.#entries
     if (first === undefined || first.rank >= rank) return undefined
     this.delete(first.key)
     return first.key
-  }
-
-  /** Moves the entry up or down until the heap is in order. */
-  #settle(entry: RankedKey<K>): void {
-    const entries = this.#entries
-    while (entry.index > 0) {
-      const parent = entries[(entry.index - 1) >> 1]!
-      if (parent.rank <= entry.rank) break
-      this.#swap(entry, parent)
-    }
-    for (let at = 2 * entry.index + 1; at < entries.length; at = 2 * entry.index + 1) {
-      if (at + 1 < entries.length && entries[at + 1]!.rank < entries[at]!.rank) at += 1
-      if (entry.rank <= entries[at]!.rank) break
-      this.#swap(entry, entries[at]!)
-    }
-  }
-
-  #swap(one: RankedKey<K>, other: RankedKey<K>): void {
-    const { index } = one
-    this.#put(one, other.index)
-    this.#put(other, index)
-  }
-
-  #put(entry: RankedKey<K>, index: number): void {
-    this.#entries[index] = entry
-    entry.index = index
   }
 }

@@ -58,7 +58,7 @@ export interface Member extends Incarnation {
 }
 
 /** Newest version of the members' protocol that this release supports. */
-export const PROTOCOL_VERSION = 9
+export const PROTOCOL_VERSION = 10
 /** Oldest supported protocol version. The previous release speaks it, so members can be upgraded one by one. */
 export const OLDEST_PROTOCOL_VERSION = 3
 
@@ -74,6 +74,8 @@ export const WATCHING_PROTOCOL = 6
 export const ZXID_CHECK_PROTOCOL = 7
 /** From this version on, leaders answer the message `sync`. */
 export const SYNC_PROTOCOL = 8
+/** From this version on, leaders understand a multi with parts. */
+export const PARTS_PROTOCOL = 10
 
 /** The versions that a member supports. */
 export type Versions = Pick<Member, 'protocol' | 'oldestProtocol'>

@@ -64,6 +64,19 @@ export type Operation = CreateOperation | DeleteOperation | SetDataOperation | C
 export interface MultiOperation {
   readonly kind: 'multi'
   readonly operations: readonly Operation[]
+  readonly parts?: Parts | undefined
+}
+
+/**
+ * Divides a multi into parts, of which each is applied wholly or not at all. The multi itself always succeeds. Its txn has
+ * one check for each part that has failed, and the other parts without their checks. A leader up to 0.3.0 gets an empty multi instead.
+ */
+export interface Parts {
+  /** The number of operations in each part. */
+  readonly sizes: readonly number[]
+  /** The parts from this index on are choices. The leader stops when `wanted` of them have succeeded. */
+  readonly firstChoice: number
+  readonly wanted: number
 }
 
 /** Sets the ACL of a znode. Not allowed in a multi. `version` is that of the ACL, which has its own counter. */

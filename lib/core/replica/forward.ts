@@ -6,6 +6,7 @@ import { PROPOSAL_BYTES_MAX } from '../base/limits.js'
 import {
   LISTED_OBSERVERS_PROTOCOL,
   MEMBER_CHANGES_PROTOCOL,
+  PARTS_PROTOCOL,
   PROTOCOL_VERSION,
   ZXID_CHECK_PROTOCOL,
 } from '../protocol/member.js'
@@ -69,6 +70,8 @@ export class Forwards {
 function forOlderLeader(request: Request, leader: number): Request {
   if (request.kind === 'createSession') return request
   const { body } = request
+  if (body.kind === 'multi' && body.parts !== undefined && leader < PARTS_PROTOCOL)
+    return { ...request, body: { kind: 'multi', operations: [] } }
   if (body.kind === 'multi' && leader < ZXID_CHECK_PROTOCOL) {
     const operations = body.operations.map((one) =>
       one.kind === 'check' ? { ...one, zxid: undefined } : one,

@@ -7,9 +7,9 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 /** These bytes of a request are left for an ACL and a client's receipt, but at most a quarter of it. */
 const SPARE_BYTES = 32 * 1024
 /** A client adds up to this many operations for its receipt. */
-const RECEIPT_OPERATIONS = 2
+export const RECEIPT_OPERATIONS = 2
 /** More than the bytes of an operation without its path and data. */
-const OPERATION_BYTES = 64
+export const OPERATION_BYTES = 64
 
 /** The bytes of data and paths that surely fit into one request, and into one znode. */
 export function roomBytesOf(session: Coordinator): number {

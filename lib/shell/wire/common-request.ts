@@ -17,6 +17,7 @@ import {
   CREATE,
   DELETE,
   MULTI,
+  MULTI_IN_PARTS,
   REQUEST,
   SESSION_REQUEST,
   SET_DATA,
@@ -24,7 +25,9 @@ import {
   copyData,
   decodeBody,
   decodeOperation,
+  decodeParts,
   encodeBody,
+  encodeParts,
 } from './request.js'
 import type { Writer } from './writer.js'
 
@@ -67,9 +70,11 @@ function writeBody(writer: Writer, body: RequestBody | Operation): void {
     writer.boolean(body.sequential)
     writeProperties(writer, body)
   } else if (body.kind === 'multi') {
-    writer.variant(MULTI, 2)
+    if (body.parts === undefined) writer.variant(MULTI, 2)
+    else writer.variant(MULTI_IN_PARTS, 3)
     writer.array(body.operations.length)
     for (const operation of body.operations) writeBody(writer, operation)
+    if (body.parts !== undefined) writer.value(encodeParts(body.parts))
   } else writer.value(encodeBody(body))
 }
 
@@ -89,7 +94,12 @@ function readRequest(reader: Reader): Request {
 }
 
 function readOther(reader: Reader): RequestBody {
-  if (!reader.takesVariant(MULTI, 2)) return decodeBody(reader.value())
+  if (reader.takesVariant(MULTI, 2)) return { kind: 'multi', operations: readOperations(reader) }
+  if (!reader.takesVariant(MULTI_IN_PARTS, 3)) return decodeBody(reader.value())
+  return { kind: 'multi', operations: readOperations(reader), parts: decodeParts(reader.value()) }
+}
+
+function readOperations(reader: Reader): Operation[] {
   const count = checkCount(reader.array(), MULTI_OPERATIONS_MAX)
   const operations: Operation[] = []
   while (operations.length < count) {
@@ -100,7 +110,7 @@ function readOther(reader: Reader): RequestBody {
       operations.push({ kind: 'check', path, version, zxid: zxidOf(reader.number()) })
     } else operations.push(readPlain(reader) ?? decodeOperation(reader.value()))
   }
-  return { kind: 'multi', operations }
+  return operations
 }
 
 function readPlain(reader: Reader): (Operation & RequestBody) | undefined {

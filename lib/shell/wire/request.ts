@@ -10,6 +10,7 @@ import type {
   Attachment,
   CreateOperation,
   Operation,
+  Parts,
   ReconfigureOperation,
   Request,
   RequestBody,
@@ -148,11 +149,13 @@ const SYNC = 6
 const CLOSE_SESSION = 7
 const SET_ACL = 8
 const RECONFIGURE = 9
+export const MULTI_IN_PARTS = 10
 
 export function encodeBody(body: RequestBody): Packable {
   switch (body.kind) {
     case 'multi':
-      return [MULTI, body.operations.map(encodeOperation)]
+      if (body.parts === undefined) return [MULTI, body.operations.map(encodeOperation)]
+      return [MULTI_IN_PARTS, body.operations.map(encodeOperation), encodeParts(body.parts)]
     case 'sync':
       return [SYNC]
     case 'closeSession':
@@ -192,6 +195,11 @@ export function decodeBody(value: unknown): RequestBody {
       const fields = fieldsOf(value, 2)
       return { kind: 'multi', operations: listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation) }
     }
+    case MULTI_IN_PARTS: {
+      const fields = fieldsOf(value, 3)
+      const operations = listOf(fields[1], MULTI_OPERATIONS_MAX, decodeOperation)
+      return { kind: 'multi', operations, parts: decodeParts(fields[2]) }
+    }
     case SYNC:
       fieldsOf(value, 1)
       return { kind: 'sync' }
@@ -213,6 +221,16 @@ export function decodeBody(value: unknown): RequestBody {
       return operation
     }
   }
+}
+
+export function encodeParts({ sizes, firstChoice, wanted }: Parts): Packable {
+  return [[...sizes], firstChoice, wanted]
+}
+
+export function decodeParts(value: unknown): Parts {
+  const fields = fieldsOf(value, 3)
+  const sizes = listOf(fields[0], MULTI_OPERATIONS_MAX, uint32Of)
+  return { sizes, firstChoice: uint32Of(fields[1]), wanted: uint32Of(fields[2]) }
 }
 
 function encodeReconfigure({ add, remove, version }: ReconfigureOperation): Packable {

@@ -11,6 +11,8 @@ import type { TxnErrorCode } from '../../protocol/error-code.js'
 import type {
   CreateSessionRequest,
   MultiOperation,
+  Operation,
+  Parts,
   Request,
   SessionId,
   SessionRequest,
@@ -203,7 +205,10 @@ function prepareBody(overlay: Overlay, request: SessionRequest, zxid: Zxid, wall
       return set
     }
     case 'multi':
-      return prepareMulti(overlay, request, body, zxid, wall)
+      if (body.parts === undefined) return prepareMulti(overlay, request, body, zxid, wall)
+      return prepareParts(body.operations, body.parts, (operations) =>
+        prepareMulti(overlay, request, { kind: 'multi', operations }, zxid, wall),
+      )
     case 'sync':
       return SYNC
     case 'closeSession': {
@@ -217,6 +222,27 @@ function prepareBody(overlay: Overlay, request: SessionRequest, zxid: Zxid, wall
     default:
       return unreachable(body)
   }
+}
+
+function prepareParts(
+  asked: readonly Operation[],
+  { sizes, firstChoice, wanted }: Parts,
+  preparePart: (operations: readonly Operation[]) => TxnBody,
+): TxnBody {
+  const operations: OperationTxn[] = []
+  let [at, chosen] = [0, 0]
+  for (const [index, size] of sizes.entries()) {
+    const isChoice = index >= firstChoice
+    if (isChoice && chosen === wanted) break
+    const part = preparePart(asked.slice(at, (at += size)))
+    if (part.kind !== 'multi') operations.push({ kind: 'check' })
+    else {
+      for (const operation of part.operations)
+        if (operation.kind !== 'check') operations.push(operation)
+      if (isChoice) chosen += 1
+    }
+  }
+  return { kind: 'multi', operations }
 }
 
 /** Prepares all operations of a multi. If one fails, all of them are undone. */

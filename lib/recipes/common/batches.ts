@@ -1,0 +1,133 @@
+/**
+ * Sends many small multis as one request, in which each can fail alone (`Parts` in core/protocol/request.ts). Apache
+ * ZooKeeper, gateways and leaders up to 0.3.0 lack that request. They get whole multis, and the parts of one that fails.
+ */
+import { MULTI_OPERATIONS_MAX } from '../../core/base/limits.js'
+import type { OperationResult } from '../../core/protocol/request.js'
+import { epochOf } from '../../core/protocol/zxid.js'
+import type { Op } from '../../app/api/op.js'
+import { resultsFrom } from '../../app/api/outcome.js'
+import { multiBody } from '../../app/api/request-body.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { OPERATION_BYTES, RECEIPT_OPERATIONS, roomBytesOf } from './multis.js'
+
+export type Results = readonly OperationResult<Coordinator['id']>[]
+
+export interface Part {
+  /** At least one is not a check. */
+  readonly ops: readonly Op[]
+  /** Gets the results of the operations that are not checks. */
+  onApplied(results: Results): void
+  /** Sends the part as a request of its own, which tells why it fails. Must not reject. */
+  sendAlone(): Promise<void>
+}
+
+/** For each replica, the latest epoch whose leader has lacked the request. */
+const lackingEpochs = new WeakMap<object, number>()
+
+/**
+ * Applies all `writes`, and then the first `wanted` of the `choices` that succeed. Each write that fails is sent alone. So
+ * are the first `wanted` choices, if none has succeeded. Never rejects.
+ *
+ * @param session A session that does not resume.
+ */
+export async function sendBatch(
+  session: Coordinator,
+  writes: readonly Part[],
+  choices: readonly Part[] = [],
+  wanted: number = 0,
+): Promise<void> {
+  const { state } = session.scope
+  const hasParts = session.hasWholeTree && lackingEpochs.get(state) !== epochOf(state.lastZxid)
+  const requests = divide(session, writes)
+  if (!hasParts || writes.length + choices.length === 1) {
+    requests.push(...divide(session, choices.slice(0, wanted)))
+    return void (await Promise.all(requests.map((parts) => sendWhole(session, parts))))
+  }
+  const [offered = []] = divide(session, choices)
+  const isShared = divide(session, [...(requests.at(-1) ?? []), ...offered]).length === 1
+  const last = (isShared && requests.pop()) || []
+  const sending = requests.map((parts) => sendParts(session, parts, [], 0))
+  if (last.length + offered.length > 0) sending.push(sendParts(session, last, offered, wanted))
+  await Promise.all(sending)
+}
+
+async function sendParts(
+  session: Coordinator,
+  writes: readonly Part[],
+  choices: readonly Part[],
+  wanted: number,
+): Promise<void> {
+  const { scope } = session.patient
+  const all = [...writes, ...choices]
+  const parts = { sizes: all.map(({ ops }) => ops.length), firstChoice: writes.length, wanted }
+  let results: Results = []
+  try {
+    const body = { ...multiBody(scope, opsOf(all)), parts }
+    results = await scope.submit(body, undefined, resultsFrom(scope))
+    if (results.length === 0) lackingEpochs.set(scope.state, epochOf(scope.state.lastZxid))
+  } catch {
+    // The session has ended, or a path is too long. The parts find that out alone.
+  }
+  const applied = distribute(all, results)
+  const failed = writes.filter((part) => !applied.has(part))
+  if (!choices.some((part) => applied.has(part))) failed.push(...choices.slice(0, wanted))
+  if (failed.length > 0) await Promise.all(failed.map((part) => part.sendAlone()))
+}
+
+async function sendWhole(session: Coordinator, parts: readonly Part[]): Promise<void> {
+  const results =
+    parts.length > 1 ? await session.patient.multi(opsOf(parts)).catch(() => undefined) : undefined
+  if (results === undefined) await Promise.all(parts.map((part) => part.sendAlone()))
+  else distribute(parts, withoutChecks(results))
+}
+
+export function withoutChecks<T extends { readonly kind: string }>(all: readonly T[]): T[] {
+  return all.filter(({ kind }) => kind !== 'check')
+}
+
+/** Gives each applied part its results, and returns those parts. */
+function distribute(parts: readonly Part[], results: Results): Set<Part> {
+  const applied = new Set<Part>()
+  let at = 0
+  for (const part of parts) {
+    if ((results[at]?.kind ?? 'check') === 'check') at += 1
+    else {
+      part.onApplied(results.slice(at, (at += withoutChecks(part.ops).length)))
+      applied.add(part)
+    }
+  }
+  return applied
+}
+
+function opsOf(parts: readonly Part[]): Op[] {
+  const all: Op[] = []
+  for (const { ops } of parts) all.push(...ops)
+  return all
+}
+
+/** Divides the parts into requests that a server accepts. */
+function divide(session: Coordinator, parts: readonly Part[]): Part[][] {
+  if (parts.length < 2) return parts.map((part) => [part])
+  const { prefix } = session.scope
+  const roomBytes = roomBytesOf(session)
+  const requests: Part[][] = []
+  let [count, bytes] = [Infinity, 0]
+  for (const part of parts) {
+    let ownBytes = 0
+    // A code unit takes up to three bytes.
+    for (const op of part.ops) {
+      const dataBytes = 'data' in op && op.data ? Buffer.byteLength(op.data) : 0
+      ownBytes += OPERATION_BYTES + 3 * (prefix.length + op.path.length) + dataBytes
+    }
+    count += part.ops.length
+    bytes += ownBytes
+    if (count > MULTI_OPERATIONS_MAX - RECEIPT_OPERATIONS || bytes > roomBytes) {
+      requests.push([])
+      count = part.ops.length
+      bytes = ownBytes
+    }
+    requests.at(-1)!.push(part)
+  }
+  return requests
+}
