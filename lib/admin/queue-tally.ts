@@ -2,10 +2,19 @@
 import type { ReplicaHandle } from '../app/session/session.js'
 import { viewOf } from '../app/view/gateway-sessions.js'
 import type { WholeState, ZnodeEntry } from '../app/view/whole-state.js'
-import { ITEM_START, LOCKS, folderOf, parseItemName } from '../recipes/common/znode-names.js'
-import { stateOf } from '../recipes/queue/queue-counts.js'
+import {
+  ITEM_START,
+  LOCKS,
+  RETRIES,
+  dueAtOf,
+  folderOf,
+  parseDeadLetter,
+  parseItemName,
+  parseNotice,
+  stateOf,
+} from '../recipes/queue/queue-format.js'
 import type { QueueCounts } from '../recipes/queue/queue-counts.js'
-import { parseDeadLetter } from './console/recipe-znodes.js'
+import { joinPath } from '../core/protocol/path.js'
 import { inSlices } from './slices.js'
 
 export interface QueueFigures {
@@ -34,6 +43,7 @@ export class QueueTally {
   readonly #znodes: WholeState['znodes']
   readonly #now: number
   readonly #queues = new Map<string, Tally>()
+  readonly #retryDelaysMs = new Map<string, number>()
 
   constructor(znodes: WholeState['znodes'], now: number) {
     this.#znodes = znodes
@@ -62,12 +72,23 @@ export class QueueTally {
     if (!path.endsWith(folder, slash)) return
     const queue = path.slice(0, slash - folder.length)
     const tally = this.#tallyOf(queue || '/')
-    const lock = this.#znodes.get(`${queue}/${LOCKS}/${item.name}`)?.stat
+    const lock = this.#znodes.get(`${queue}/${LOCKS}/${item.name}`)
     const ageMs = this.#now - znode.ctime
-    const state = stateOf(item, lock, ageMs)
+    const retryDelayMs = znode.version === 0 ? 0 : this.retryDelayMsOf(tally.path)
+    const state = stateOf(lock, dueAtOf(item, znode, retryDelayMs), this.#now)
     tally.counts[state] += 1
-    if (state === 'delayed' && lock === undefined) return
+    if (state === 'delayed' && item.delayMs > 0) return
     tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)
+  }
+
+  retryDelayMsOf(queue: string): number {
+    let delayMs = this.#retryDelaysMs.get(queue)
+    if (delayMs === undefined) {
+      const names = this.#znodes.get(joinPath(queue, RETRIES))?.childNames ?? []
+      delayMs = names.reduce((most, name) => Math.max(most, parseNotice(name) ?? 0), 0)
+      this.#retryDelaysMs.set(queue, delayMs)
+    }
+    return delayMs
   }
 
   #tallyOf(path: string): Tally {

@@ -8,11 +8,10 @@ import type { KeysKind } from '../../recipes/sharing/key-znodes.js'
 import { keptPath } from '../../recipes/sharing/topic-messages.js'
 import { SettledTimes } from '../../recipes/jobs/settled-times.js'
 import { MESSAGES } from '../../recipes/common/znode-names.js'
-import type { Tags } from '../../recipes/common/znode-names.js'
-import { decodeName } from '../../app/api/names.js'
+import { failurePath, parseDeadLetter, textIn } from '../../recipes/queue/queue-format.js'
+import type { Tags } from '../../recipes/queue/queue-format.js'
 import type { Session } from '../../app/session/session.js'
 import type { OwnerReport, Processes } from './processes.js'
-import { parseDeadLetter } from './recipe-znodes.js'
 import type { Contender } from './recipe-znodes.js'
 
 const DATA_UNITS_MAX = 200
@@ -151,7 +150,7 @@ export function shardsOf(session: Session, path: string, processes: Processes): 
 }
 
 export function deadLetterOf(session: Session, { znode, ctime }: Contender): DeadLetterReport {
-  const { error, attempts } = fieldsOf(session, `${znode}/failure`)
+  const { error, attempts } = fieldsOf(session, failurePath(znode))
   return {
     znode,
     since: ctime,
@@ -163,17 +162,7 @@ export function deadLetterOf(session: Session, { znode, ctime }: Contender): Dea
 }
 
 export function idAndKeyOf({ idTag, keyTag }: Tags): IdAndKey {
-  return { id: idTag && textIn(idTag), key: keyTag && textIn(keyTag) }
-}
-
-/** Reverses `tagText` of znode-names.ts. A hash stays as it is. */
-function textIn(tag: string): string {
-  const name = tag.slice(tag.indexOf('=') + 1, tag.indexOf(','))
-  try {
-    return decodeName(name.replaceAll('%2C', ',').replaceAll('%40', '@'))
-  } catch {
-    return name
-  }
+  return { id: idTag && textIn(idTag).text, key: keyTag && textIn(keyTag).text }
 }
 
 export function rateOf(session: Session, path: string): RateReport | undefined {

@@ -3,8 +3,7 @@
  * with the most waiters come first. The search visits all znodes, and yields to the event loop every few ms.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { parseItemName, folderOf } from '../../recipes/common/znode-names.js'
-import { pathIn } from '../../recipes/queue/queue-folders.js'
+import { dueAtOf, itemPath, parseItemName } from '../../recipes/queue/queue-format.js'
 import type { QueueCounts } from '../../recipes/queue/queue-counts.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
@@ -226,7 +225,7 @@ function reportOf(
   const toReport = (contender: Contender, isHolder: boolean): ContenderReport => ({
     ...contenderReport(processes, contender),
     ...(kind === 'queue'
-      ? itemReport(session, path, contender)
+      ? itemReport(session, path, contender, isHolder ? 0 : queues.retryDelayMsOf(path))
       : isHolder && payloadOf(session, contender.znode)),
   })
   return {
@@ -270,18 +269,20 @@ function itemReport(
   session: Session,
   queue: string,
   { name, ctime }: Contender,
+  retryDelayMs: number,
 ): Omit<ContenderReport, 'znode' | 'token' | 'since'> {
   const parsed = parseItemName(name)
   if (parsed === undefined) return {}
-  const item = pathIn(queue, folderOf(parsed), name)
+  const item = itemPath(queue, parsed)
   const payload = payloadOf(session, item)
-  // Each failure writes the item's data again (retries.ts).
-  const failures = payload.bytes === undefined ? 0 : (session.existsSync(item)?.version ?? 0)
+  const stat = payload.bytes === undefined ? null : session.existsSync(item)
+  const failures = stat?.version ?? 0
+  const dueAt = dueAtOf(parsed, stat ?? { czxid: 0, ctime, mtime: ctime, version: 0 }, retryDelayMs)
   return {
     item,
     ...idAndKeyOf(parsed),
     ...payload,
     failures,
-    ...(parsed.delayMs > 0 && { dueAt: ctime + parsed.delayMs }),
+    ...(dueAt !== undefined && { dueAt }),
   }
 }

@@ -2,18 +2,16 @@
 import { parseContender } from '../../recipes/common/contenders.js'
 import { parseKeysName } from '../../recipes/sharing/key-znodes.js'
 import { LOGS } from '../../recipes/limits/permit-znodes.js'
+import { KAZOO_LABEL, LABEL, MESSAGES } from '../../recipes/common/znode-names.js'
 import {
-  DEAD_LETTERS,
   ITEM_START,
-  KAZOO_LABEL,
-  LABEL,
   LOCKS,
-  MESSAGES,
-  TEMPORARY_ITEMS,
   folderOf,
+  isAnchorOrNotice,
+  parseDeadLetter,
   parseItemName,
-} from '../../recipes/common/znode-names.js'
-import type { ItemName } from '../../recipes/common/znode-names.js'
+} from '../../recipes/queue/queue-format.js'
+import type { ItemName } from '../../recipes/queue/queue-format.js'
 import type { ZnodeEntry } from '../../app/view/whole-state.js'
 
 export type RecipeKind =
@@ -68,10 +66,6 @@ const DELAYED_PRIORITY = 10_000
 const SCHEDULE = /^(.*\/schedules\/[^/]+)$/
 const TURN = new RegExp(`^(.*/schedules/[^/]+)/turns/[^/]*${LABEL.candidate}\\d{10,}$`)
 const SHARD = new RegExp(`^(.*/shards/[^/]+)/(?:owners/(\\d+)|members/${LABEL.member}\\d{10,})$`)
-/** The name of a dead letter is that of its item, a hyphen and the item's token. */
-const DEAD_LETTER = new RegExp(`^(.*)/${DEAD_LETTERS}/(${ITEM_START}[^/]+)-\\d+$`, 's')
-/** A producer keeps this ephemeral in a queue while it puts items (queue-puts.ts). */
-const ANCHOR = new RegExp(`/${TEMPORARY_ITEMS}/anchor(?:-\\d+){2,}$`)
 
 const TOPIC_END = `/${MESSAGES}`
 
@@ -106,7 +100,7 @@ export function placeOf(path: string, znode: ZnodeEntry): RecipeZnode | undefine
   const item = parseItemName(name)
   if (item !== undefined) return itemOf(parent, item, common)
   if (session === 0) return stateOf(path)
-  if (ANCHOR.test(path)) return undefined
+  if (isAnchorOrNotice(path)) return undefined
   const numbered = parseContender(parent, name)
   const contender = { ...common, sequence: numbered?.sequence ?? czxid }
   return (
@@ -133,15 +127,6 @@ export function placesOfKazooLock(
   ]
   const found = places.filter(({ kind }) => isThere(kind))
   return found.length === 0 ? [place] : found
-}
-
-/** @returns `undefined` if the path is not that of a dead letter. */
-export function parseDeadLetter(
-  path: string,
-): { readonly queue: string; readonly item: ItemName } | undefined {
-  const [, queue = '', name = ''] = DEAD_LETTER.exec(path) ?? []
-  const item = parseItemName(name)
-  return item && { queue: queue || '/', item }
 }
 
 /** Recognizes the persistent znode of a schedule, the messages of a topic, and the log of a rate limiter. */

@@ -1,6 +1,6 @@
 /** The writes of the console: they create, change or delete one znode, or settle a dead letter. */
 import type { IncomingMessage } from 'node:http'
-import { DeadLetter } from '../../recipes/queue/dead-letter.js'
+import { fetchDeadLetter } from '../../recipes/queue/dead-letter.js'
 import { abortable } from '../../recipes/common/requests.js'
 import { argumentError, badArguments } from '../../app/api/arguments.js'
 import { outcomeUnknown } from '../../app/api/refusal.js'
@@ -9,7 +9,8 @@ import { timeoutSignal } from '../../shell/time/real-time.js'
 import { json } from '../answer.js'
 import type { Answer } from '../answer.js'
 import { Query } from './query.js'
-import { parseDeadLetter } from './recipe-znodes.js'
+import { parseDeadLetter } from '../../recipes/queue/queue-format.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
 
 /** The greatest size of a znode's data. */
 const DATA_BYTES_MAX = 1024 * 1024
@@ -56,8 +57,8 @@ export async function writeDeadLetter(session: Session, request: IncomingMessage
   const queue = parseDeadLetter(path)?.queue
   if (queue === undefined)
     throw badArguments(`${JSON.stringify(path)} is not the path of a dead letter`)
-  const znodes = [session.getDataSync(path), session.getDataSync(`${path}/failure`)] as const
-  const letter = new DeadLetter(session, path, queue, znodes)
+  const letter = await fetchDeadLetter(session, queue, path)
+  if (letter === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
   const signal = timeoutSignal(WAIT_MS)
   try {
     await abortable(request.method === 'POST' ? letter.retry() : letter.delete(), signal)

@@ -89,7 +89,14 @@ export class Namespace implements WatchOwner, Requester {
   /** Looks into the tree of a replica, without checking the ACL or the session. `created` counts all children ever. */
   peek(
     path: string,
-  ): Readonly<Pick<Znode, 'stat' | 'acl' | 'created' | 'czxid' | 'aversion'>> | undefined {
+  ):
+    | Readonly<
+        Pick<
+          Znode,
+          'stat' | 'acl' | 'created' | 'czxid' | 'aversion' | 'version' | 'ctime' | 'mtime'
+        >
+      >
+    | undefined {
     return this.core.localState.tree.get(this.toTreePath(path))
   }
 

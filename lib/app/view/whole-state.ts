@@ -28,6 +28,9 @@ export interface ZnodeEntry {
   readonly owner: SessionId
   readonly czxid: Zxid
   readonly ctime: number
+  readonly mtime: number
+  readonly version: number
+  readonly childNames: readonly string[]
   readonly stat: Stat
   /** `undefined` if the znode has no data (null in ZooKeeper). */
   readonly data: Uint8Array | undefined

@@ -1,25 +1,26 @@
-/**
- * Dead letters: queue items whose processing has failed for good. `<queue>/dead/<name>` has the original data of the
- * item. Its child `failure` has the error as JSON.
- */
+/** Dead letters: queue items whose processing has failed for good. */
 import { assert } from '../../core/base/assert.js'
 import { codeOf } from '../../core/base/kind.js'
-import { explain } from '../../core/base/explanation.js'
-import { joinPath, nameOf } from '../../core/protocol/path.js'
+import { joinPath } from '../../core/protocol/path.js'
 import { op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
-import { itemCreation, multiInFolders, pathIn, tagCreations } from './queue-folders.js'
+import { multiInFolders } from './queue-folders.js'
 import { fetchChildren, fetchZnode, withZnode } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { dateOf } from '../common/date.js'
-import { DEAD_LETTERS, keyStartIn, parseItemName } from '../common/znode-names.js'
-
-interface Failure {
-  readonly error: string
-  readonly attempts: number
-}
+import { inSlices } from '../common/slices.js'
+import {
+  DEAD_LETTERS,
+  failurePath,
+  itemCreation,
+  keyStartIn,
+  parseDeadLetter,
+  parseFailure,
+  pathIn,
+  tagCreations,
+} from './queue-format.js'
 
 /** An item that has failed for good. */
 export class DeadLetter {
@@ -33,15 +34,17 @@ export class DeadLetter {
   readonly path: string
   readonly #session: Coordinator
   readonly #queue: string
+  readonly #hasChild: boolean
 
   /** Called only by `Queue`, with the znode and its child. */
   constructor(
     session: Coordinator,
     path: string,
     queue: string,
-    [{ data, stat }, failure]: readonly [Znode, Znode],
+    [{ data, stat }, failure]: readonly [Znode, Znode | undefined],
   ) {
-    const { error, attempts } = JSON.parse(String(failure.data)) as Failure
+    const { error, attempts } = parseFailure(path, failure?.data)
+    this.#hasChild = failure !== undefined
     this.data = data
     this.error = error
     this.attempts = attempts
@@ -59,8 +62,7 @@ export class DeadLetter {
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
   async retry(): Promise<void> {
-    // The name of a dead letter is that of its item, a hyphen and the item's token.
-    const item = parseItemName(nameOf(this.path).replace(/-\d+$/, ''))
+    const item = parseDeadLetter(this.path)?.item
     assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
     const { path } = this
     await withZnode(this.#session, path, undefined, (found) => {
@@ -71,7 +73,7 @@ export class DeadLetter {
       const ops = [
         ...this.#removal(),
         ...tagCreations(this.#queue, anew),
-        itemCreation(this.#queue, anew, found.data, czxid),
+        itemCreation(this.#queue, anew, found.data, `${czxid}.0`),
       ]
       return multiInFolders(this.#session, ops, item.isTemporary)
     }).catch((error: unknown) => {
@@ -87,14 +89,23 @@ export class DeadLetter {
   }
 
   #removal(): Op[] {
-    return [op.delete(`${this.path}/failure`), op.delete(this.path)]
+    const child = this.#hasChild ? [op.delete(failurePath(this.path))] : []
+    return [...child, op.delete(this.path)]
   }
 }
 
-/** Returns the operations that create the dead letter. */
-export function deadLetterOps(path: string, data: Buffer, error: unknown, attempts: number): Op[] {
-  const failure: Failure = { error: explain(error), attempts }
-  return [op.create(path, data), op.create(`${path}/failure`, JSON.stringify(failure))]
+/** @returns `undefined` if the dead letter is gone. */
+export async function fetchDeadLetter(
+  session: Coordinator,
+  queue: string,
+  path: string,
+  signal?: AbortSignal,
+): Promise<DeadLetter | undefined> {
+  const [failure, letter] = await Promise.all([
+    fetchZnode(session, failurePath(path), signal),
+    fetchZnode(session, path, signal),
+  ])
+  return letter && new DeadLetter(session, path, queue, [letter, failure])
 }
 
 /** Returns the oldest first. Leaves out the dead letters that other processes remove meanwhile. */
@@ -104,14 +115,11 @@ export async function deadLettersOf(
   signal: AbortSignal | undefined,
 ): Promise<DeadLetter[]> {
   const names = await fetchChildren(session, joinPath(queue, DEAD_LETTERS), signal)
-  const fetching = names.map(async (name) => {
+  const letters: DeadLetter[] = []
+  await inSlices(session, names, async (name) => {
     const path = pathIn(queue, DEAD_LETTERS, name)
-    const [letter, failure] = await Promise.all([
-      fetchZnode(session, path, signal),
-      fetchZnode(session, `${path}/failure`, signal),
-    ])
-    return letter && failure ? [new DeadLetter(session, path, queue, [letter, failure])] : []
+    const letter = parseDeadLetter(path) && (await fetchDeadLetter(session, queue, path, signal))
+    if (letter !== undefined) letters.push(letter)
   })
-  const letters = (await Promise.all(fetching)).flat()
   return letters.sort((left, right) => left.time.getTime() - right.time.getTime())
 }

@@ -8,9 +8,10 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { isLostWithSession } from '../common/session-life.js'
 import { withTimeout } from '../common/timeouts.js'
-import { multiInFolders, tagDeletions } from './queue-folders.js'
+import { fetchZnode, unlessGone } from '../common/reads.js'
+import { multiInFolders } from './queue-folders.js'
+import { tagDeletions, unlockedCheck } from './queue-format.js'
 import type { LockedPlace } from './queue-item.js'
-import { noteSurvival } from './queue-mark.js'
 
 /** Other processes finish most of the remembered items, and this one does not learn of that. */
 const SUCCESSES_MAX = 1000
@@ -34,14 +35,18 @@ export class LateResults {
   onSuccess(place: LockedPlace): Promise<void> {
     return this.#write(place, async (session) => {
       if (!(await removeUnlessTaken(session, place))) this.#remember(place.czxid)
-      if (place.mark.wasSet) await leave(session, place.mark.path)
+      if (place.mark !== undefined) await leave(session, place.mark)
     })
   }
 
   /** The consumer may not have done its work, but its process has not died either. Never rejects. */
   async onFailure(place: LockedPlace): Promise<void> {
-    if (place.mark.wasSet)
-      await this.#write(place, (session) => noteSurvival(session, place.mark.path))
+    const { mark } = place
+    if (mark === undefined) return
+    await this.#write(place, async (session) => {
+      const found = await fetchZnode(session, mark)
+      if (found !== undefined) await session.patient.setData(mark, found.data).catch(unlessGone)
+    })
   }
 
   #remember(czxid: number): void {
@@ -56,7 +61,7 @@ export class LateResults {
     write: (session: Coordinator) => Promise<void>,
   ): Promise<void> {
     const given = this.#given
-    const endJob = given.jobs.begin({ name: `the item ${claim.item.path}` })
+    const endJob = given.jobs.begin({ name: `the item ${claim.path}` })
     try {
       await write(given)
     } catch (error) {
@@ -87,13 +92,12 @@ async function inOwnSession(
 /** @returns false if another process holds the item, or has failed with it. */
 async function removeUnlessTaken(
   session: Coordinator,
-  { claim: { queue, item }, lock, czxid, failures }: LockedPlace,
+  { claim: { queue, item, path }, czxid, failures }: LockedPlace,
 ): Promise<boolean> {
   const ops = [
-    checkSameZnode(item.path, czxid),
-    op.create(lock, '', { ephemeral: true }),
-    op.delete(lock),
-    op.delete(item.path, failures),
+    checkSameZnode(path, czxid),
+    ...unlockedCheck(queue, item),
+    op.delete(path, failures),
     ...tagDeletions(queue, item),
   ]
   try {

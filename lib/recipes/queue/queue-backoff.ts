@@ -15,7 +15,6 @@ export class Backoff {
   readonly #random: Random
   readonly #onOver: () => void
   #longestMs = 0
-  #attemptAt = 0
   #attemptMs = 0
   #timer: TimerHandle
 
@@ -29,12 +28,8 @@ export class Backoff {
     return this.#longestMs > 0
   }
 
-  onAttempt(): void {
-    this.#attemptAt = this.#clock.mono()
-  }
-
-  report(hasWon: boolean): void {
-    this.#attemptMs = Math.min(this.#clock.mono() - this.#attemptAt, WAIT_MS_MAX)
+  report(hasWon: boolean, begunAt: number): void {
+    this.#attemptMs = Math.min(this.#clock.mono() - begunAt, WAIT_MS_MAX)
     this.#longestMs = hasWon ? 0 : Math.min(Math.max(2 * this.#longestMs, WAIT_MS_MIN), WAIT_MS_MAX)
     if (hasWon) this.cancel()
   }

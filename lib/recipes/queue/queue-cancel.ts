@@ -7,19 +7,28 @@ import type { Coordinator } from '../../app/session/coordinator.js'
 import { PerPath, Users } from '../common/per-path.js'
 import { fetchChildren, fetchStat } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
-import { LOCKS, MARKS, TEMPORARY_ITEMS, folderOf, parseItemName } from '../common/znode-names.js'
-import type { ItemName } from '../common/znode-names.js'
 import { forgetDelay } from './queue-delays.js'
-import { createFolder, fetchItems, multiInFolders, pathIn, tagPathsOf } from './queue-folders.js'
-import { followNames } from './queue-names.js'
-import { isKept } from './retries.js'
+import { createFolder, forEachItem, multiInFolders } from './queue-folders.js'
+import {
+  ITEMS,
+  LOCKS,
+  MARKS,
+  RETRIES,
+  TEMPORARY_ITEMS,
+  isKept,
+  itemOf,
+  itemPath,
+  parseItemName,
+  pathIn,
+  tagPathsOf,
+  unlockedCheck,
+} from './queue-format.js'
+import type { ItemName } from './queue-format.js'
+import { knownIndex } from './queue-index.js'
+import { followNames, idleMsOf } from './queue-names.js'
+import type { Following } from './queue-names.js'
 import { leave } from '../common/entry.js'
-import { markedItem } from './queue-mark.js'
-
-/** An unused list of the ids is closed after this time. */
-const IDLE_MS = 5000
-/** Another process has changed the item or its lock since they were read. */
-const RACES: readonly unknown[] = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION']
+import { RACES } from './queue-taking.js'
 
 const all = new PerPath<ItemsById>('namespace')
 
@@ -54,7 +63,7 @@ export function releaseIds(session: Coordinator, queue: string): void {
 /** A process that has died on the item has left its mark. If this fails, the next taker removes it. */
 async function removeMarks(session: Coordinator, queue: string, item: ItemName): Promise<void> {
   const marks = await fetchChildren(session, joinPath(queue, MARKS))
-  const own = marks.filter((mark) => markedItem(mark) === item.name)
+  const own = marks.filter((mark) => itemOf(mark) === item.name)
   await Promise.all(own.map((mark) => leave(session, pathIn(queue, MARKS, mark))))
 }
 
@@ -65,10 +74,14 @@ async function findItem(
 ): Promise<ItemName | undefined> {
   if ((await fetchStat(session, pathIn(queue, TEMPORARY_ITEMS, idTag))) === null) return undefined
   session.scope.checkOpen()
-  const known = all.ensure(session, queue, (forget) => new ItemsById(session, queue, forget))
-  const item = await known.find(idTag)
+  const make = (forget: () => void): ItemsById => new ItemsById(session, queue, forget)
+  const index = knownIndex(session.current, queue)
+  const name = await (index ?? all.ensure(session, queue, make)).nameOfId(idTag)
+  let item = name === undefined ? undefined : parseItemName(name)
   // A client's copy can lack an item that is changing its name.
-  return item ?? (await fetchItems(session, queue)).find((each) => each.idTag === idTag)
+  if (item === undefined)
+    await forEachItem(session, queue, (each) => void (each.idTag === idTag && (item = each)))
+  return item
 }
 
 /** @returns `undefined` if the item is running. */
@@ -78,60 +91,53 @@ async function removalOf(
   item: ItemName,
 ): Promise<Op[] | undefined> {
   const lock = pathIn(queue, LOCKS, item.name)
-  const tags = tagPathsOf(queue, item)
-  const [folderStat, stat, ...tagStats] = await Promise.all(
-    [parentOf(lock), lock, ...tags].map((one) => fetchStat(session, one)),
+  const others = [...tagPathsOf(queue, item), pathIn(queue, RETRIES, item.name)]
+  const [folderStat, stat, ...stats] = await Promise.all(
+    [parentOf(lock), lock, ...others].map((one) => fetchStat(session, one)),
   )
-  const paths = [pathIn(queue, folderOf(item), item.name), ...tags.filter((_, at) => tagStats[at])]
+  const paths = [itemPath(queue, item), ...others.filter((_, at) => stats[at])]
   const deletions = paths.map((path) => op.delete(path))
   if (stat) return isKept(stat) ? [...deletions, op.delete(lock, stat.version)] : undefined
   if (item.delayMs > 0) return deletions
   // Each refused write of a client costs a round trip, also if many were sent together.
   if (!folderStat) await Promise.all(createFolder(session, parentOf(lock), item.isTemporary))
-  // The create fails if a taker has locked the item meanwhile.
-  return [...deletions, op.create(lock, '', { ephemeral: true }), op.delete(lock)]
+  return [...deletions, ...unlockedCheck(queue, item)]
 }
 
-/** The items of a queue that have an id. Events keep them up to date, so that many calls share one listing. */
+/** For a session that takes no items: the names of those that have an id. Many calls share one listing. */
 class ItemsById {
-  readonly #items = new Map<string, ItemName>()
+  readonly #names = new Map<string, string>()
   readonly #users: Users
-  readonly #loading: Promise<void>
+  readonly #following: Following
 
   constructor(session: Coordinator, queue: string, forget: () => void) {
-    let onLoad = (): void => undefined
-    this.#loading = new Promise((resolve) => (onLoad = resolve))
     this.#users = new Users(session, () => {
       forget()
-      stop()
-      this.#items.clear()
-      onLoad()
+      this.#following.stop()
     })
-    const stop = followNames(session, queue, {
-      onName: (folder, name, czxid) => this.#record(folder, name, czxid !== undefined),
-      known: () => Array.from(this.#items.values(), (item) => [folderOf(item), item.name] as const),
-      onUpdate: () => onLoad(),
+    this.#following = followNames(session, queue, {
+      folders: [ITEMS, TEMPORARY_ITEMS],
+      onItem: ({ name, idTag }, isThere) => {
+        if (idTag === undefined) return
+        if (isThere) this.#names.set(idTag, name)
+        else if (this.#names.get(idTag) === name) this.#names.delete(idTag)
+      },
+      known: () => this.#names.values(),
       onEnd: () => this.#users.end(),
     })
   }
 
-  async find(idTag: string): Promise<ItemName | undefined> {
-    this.#users.lingerMs = IDLE_MS
+  async nameOfId(idTag: string): Promise<string | undefined> {
     const endUse = this.#users.add()
-    await this.#loading
+    this.#users.lingerMs = idleMsOf(0)
+    await this.#following.caughtUp()
+    this.#users.lingerMs &&= idleMsOf(this.#names.size)
     endUse()
-    return this.#items.get(idTag)
+    return this.#names.get(idTag)
   }
 
   release(): void {
     this.#users.lingerMs = 0
     if (this.#users.count === 0) this.#users.end()
-  }
-
-  #record(folder: string, name: string, isThere: boolean): void {
-    const item = parseItemName(name)
-    if (item?.idTag === undefined || folderOf(item) !== folder) return
-    if (isThere) this.#items.set(item.idTag, item)
-    else if (this.#items.get(item.idTag)?.name === name) this.#items.delete(item.idTag)
   }
 }

@@ -1,43 +1,40 @@
-/** One `consume` call in one session. It claims items while it has room, locks each, and gives it to the consumer. */
+/**
+ * One `consume` call in one session. Whenever jobs have ended or items are free, it sends a batch: the results so far, and
+ * the locks of as many items as it has room for.
+ */
 import { codeOf } from '../../core/base/kind.js'
 import { onAbort } from '../../app/api/abort.js'
-import { handled } from '../../app/api/deferred.js'
+import { microtask } from '../../app/api/microtask.js'
+import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
-import { PerPath, Users } from '../common/per-path.js'
+import { sendBatch, withoutChecks } from '../common/batches.js'
+import type { Part, Results } from '../common/batches.js'
 import { abortable } from '../common/requests.js'
+import { Admission, RunningItems } from './admission.js'
+import { compareEntries } from './index-entry.js'
+import type { Entry } from './index-entry.js'
 import type { LateResults } from './late-results.js'
-import { claimItem } from './queue-index.js'
-import type { Claim } from './queue-index.js'
+import { Claim, indexOf } from './queue-index.js'
+import type { QueueIndex, Waiter } from './queue-index.js'
+import { completionOf } from './queue-item.js'
 import type { QueueItem } from './queue-item.js'
-import { lockItem } from './queue-taking.js'
-import { Retries } from './retries.js'
-import type { RetryRules, Step } from './retries.js'
+import { lockItems } from './queue-taking.js'
+import { fetchVerdict, isLastChance, mustRunAlone, storeFailure } from './retries.js'
+import type { RetryRules } from './retries.js'
+
+/** The locks of one batch. With more, one process would take a short queue from all others. */
+const WANTED_MAX = 50
+/** The items that a batch offers besides the wanted ones, in case that other processes lock those first. */
+const SPARE_MAX = 200
+/** The share of the spare items that the next batch still offers, if this one has needed none. */
+const SPARE_DECAY = 0.9
 
 /** Processes an item. The item is removed when the returned promise has resolved. */
 export type Consumer<S extends Coordinator = DefaultSession> = (
   data: Buffer,
   item: QueueItem<S>,
 ) => Promise<void> | void
-
-/** Counts the running items of one `consume` call, in all its sessions. Only one caller may wait at a time. */
-export class RunningItems {
-  #count = 0
-  #onEnd: (() => void) | undefined
-
-  begin(): void {
-    this.#count += 1
-  }
-
-  end(): void {
-    this.#count -= 1
-    this.#onEnd?.()
-  }
-
-  async fewerThan(count: number): Promise<void> {
-    while (this.#count >= count) await new Promise<void>((resolve) => (this.#onEnd = resolve))
-  }
-}
 
 /** The checked arguments of `consume`. */
 export interface ConsumePlan {
@@ -55,71 +52,88 @@ export interface ConsumePlan {
   readonly signals: readonly AbortSignal[]
 }
 
-/** An item whose lock was requested. */
-interface Taking {
-  readonly claim: Claim
-  readonly isAlone: boolean
-  readonly locking: Promise<QueueItem<Coordinator> | undefined>
-}
+type Item = QueueItem<Coordinator>
 
 export class ConsumeLoop {
   readonly #session: Coordinator
   readonly #plan: ConsumePlan
+  readonly #index: QueueIndex
+  /** The items of the call, in all its sessions. Each counts from the request for its lock until its result is sent. */
   readonly #running: RunningItems
-  readonly #retries: Retries | undefined
+  readonly #admission: Admission
+  /** The batches and items that the end of this loop waits for. */
+  readonly #tasks = new RunningItems()
   readonly #ending = new AbortController()
+  readonly #waiter: Waiter = {
+    onFree: () => this.#send(),
+    onEnd: (error) => this.#ending.abort(error),
+  }
+  /** For the next batch: the results, the items that they remove, and the number of jobs that have ended. */
+  #writes: Part[] = []
+  #leaving: Entry[] = []
+  #ended = 0
+  #isSendDue = false
+  #batches = 0
+  #spare = 0
+  /** Below `concurrency` after the state has had no room for further locks. */
+  #runningMax = Infinity
   /** The first error of an item. A consumer can throw `undefined`, so it is wrapped. */
   #failure: { readonly error: unknown } | undefined
 
   /** @param session A session that does not resume. */
   constructor(session: Coordinator, plan: ConsumePlan, running: RunningItems) {
+    for (const signal of plan.signals) signal.throwIfAborted()
     this.#session = session
     this.#plan = plan
     this.#running = running
-    this.#retries = plan.rules && new Retries(session, plan.rules, plan.onError)
+    this.#index = indexOf(session, plan.queue)
+    this.#admission = Admission.of(session, plan.queue)
   }
 
   /** Rejects after the running items have ended, unless the call goes on in the next session. */
   async run(): Promise<never> {
-    const { queue, signals, concurrency, resumes } = this.#plan
-    for (const signal of signals) signal.throwIfAborted()
-    const stops = signals.map((signal) => onAbort(signal, () => this.#ending.abort(signal.reason)))
-    const admission = admissions.ensure(
-      this.#session,
-      queue,
-      (forget) => new Admission(this.#session, forget),
-    )
-    stops.push(admission.users.add())
-    try {
-      for (;;) {
-        await this.#running.fewerThan(concurrency)
-        await this.#begin(await claimItem(this.#session, queue, [this.#ending.signal]), admission)
-      }
-    } catch (error) {
-      if (!resumes || this.#session.state !== 'expired') await this.#running.fewerThan(1)
-      throw this.#failure === undefined ? error : this.#failure.error
-    } finally {
-      for (const stop of stops) stop()
-      this.#retries?.end()
-    }
+    const { queue, signals, rules, resumes } = this.#plan
+    const [session, index, ending] = [this.#session, this.#index, this.#ending]
+    const onClose = (): void => void sendBatch(session, this.#writes.splice(0))
+    const stops = [
+      ...signals.map((signal) => onAbort(signal, () => ending.abort(signal.reason))),
+      ...(rules ? [index.retries.addConsumer(rules.delayMs)] : []),
+      session.jobs.begin({ name: `the consumer of ${queue}`, onClose }),
+      this.#admission.calls.add(),
+      index.use(),
+    ]
+    const counters = [this.#running, this.#admission]
+    for (const { listeners } of counters) listeners.add(this.#wait)
+    await new Promise<void>((resolve) => {
+      onAbort(ending.signal, resolve)
+      this.#wait()
+    })
+    index.stopWaiting(this.#waiter)
+    for (const { listeners } of counters) listeners.delete(this.#wait)
+    if (!resumes || session.state !== 'expired') await this.#tasks.none()
+    for (const stop of stops) stop()
+    throw this.#failure === undefined ? ending.signal.reason : this.#failure.error
   }
 
-  /** Resolves when the item has begun. */
-  async #begin(claim: Claim, admission: Admission): Promise<void> {
-    const { signal } = this.#ending
-    const step = this.#retries?.stepBeforeLock(claim)
-    const end = await admission.admit(step === 'runAlone', signal).catch((reason: unknown) => {
-      claim.giveBack()
-      throw reason
-    })
-    this.#running.begin()
-    void this.#work(this.#lock(claim, step, admission), admission)
-      .catch((error: unknown) => this.#fail(error))
-      .finally(() => {
-        end()
-        this.#running.end()
-      })
+  /** The number of further items that may begin. */
+  get #room(): number {
+    if (this.#ending.signal.aborted || this.#admission.isReserved) return 0
+    return Math.min(this.#plan.concurrency, this.#runningMax) - this.#running.count
   }
+
+  readonly #wait = (): void => {
+    if (this.#room > 0) this.#index.wait(this.#waiter)
+  }
+
+  #start(task: Promise<unknown>): void {
+    this.#tasks.count += 1
+    task.then(this.#endTask, (error: unknown) => {
+      this.#fail(error)
+      this.#endTask()
+    })
+  }
+
+  readonly #endTask = (): void => this.#tasks.end(1)
 
   #fail(error: unknown): void {
     const { signal } = this.#ending
@@ -127,79 +141,169 @@ export class ConsumeLoop {
     this.#ending.abort()
   }
 
-  /**
-   * Processes one item after the other, while items are free. The removal of an item and the lock of the next one share a
-   * round trip. They are two requests, because the removal must not fail if another process locks that item first.
-   */
-  async #work(first: Taking, admission: Admission): Promise<void> {
-    for (let taking: Taking | undefined = first; taking !== undefined;) {
-      const item = await taking.locking
-      const isProcessed = item !== undefined && (await this.#process(item, taking.isAlone))
-      const removal = isProcessed && item.held ? item.done() : undefined
-      taking = this.#lockNext(taking.claim, removal !== undefined, admission)
-      try {
-        await removal
-      } catch (error) {
-        // NO_NODE: another client has deleted the item.
-        if (codeOf(error) === 'NO_NODE') continue
-        this.#fail(error)
-        await (await taking?.locking)?.requeue()
-        return
-      }
-      // A write before the removal may have put a more urgent item. `run` claims that one.
-      if (taking?.claim.isOvertaken() === true) {
-        const next = await taking.locking
-        return void next?.requeue().catch((error: unknown) => this.#fail(error))
-      }
+  /** Adds a write to the next batch. */
+  readonly #write = (ops: readonly Op[]): Promise<Results> =>
+    new Promise((resolve, reject) => {
+      const sendAlone = (): Promise<void> =>
+        this.#session.patient.multi(ops).then(withoutChecks).then(resolve, reject)
+      this.#writes.push({ ops, onApplied: resolve, sendAlone })
+      this.#sendSoon()
+    })
+
+  /** While a batch is on its way, the jobs that end in one turn of the event loop share the next. */
+  #sendSoon(): void {
+    if (this.#isSendDue) return
+    this.#isSendDue = true
+    const send = (): void => {
+      this.#isSendDue = false
+      this.#send()
+    }
+    if (this.#batches === 0) microtask(send)
+    else this.#session.clock.afterTurn(send)
+  }
+
+  #send(): void {
+    const [writes, leaving, ended] = [this.#writes.splice(0), this.#leaving.splice(0), this.#ended]
+    this.#ended = 0
+    this.#runningMax += Math.sign(ended)
+    if (ended > 0) this.#free(ended)
+    this.#index.stopWaiting(this.#waiter)
+    const room = Math.min(this.#room, this.#index.share, WANTED_MAX)
+    const spare = Math.min(Math.round(this.#spare), 4 * room + 8)
+    const entries = room > 0 ? this.#index.firstFree(room + spare, leaving) : []
+    const claims = entries.map((entry) => new Claim(this.#index, entry))
+    const { rules } = this.#plan
+    const at = rules ? claims.findIndex((claim) => mustRunAlone(rules, claim)) : -1
+    const [lastChance] = at < 0 ? [] : claims.splice(at)
+    if (claims.length > 0) this.#start(this.#lock(claims, Math.min(room, claims.length), writes))
+    else {
+      if (writes.length > 0) void sendBatch(this.#session, writes)
+      if (lastChance !== undefined) this.#start(this.#runAlone(lastChance.keep()))
+    }
+    this.#wait()
+  }
+
+  #free(count: number): void {
+    this.#running.end(count)
+    this.#admission.end(count)
+  }
+
+  async #runAlone(claim: Claim): Promise<void> {
+    const admission = this.#admission
+    const { signal } = this.#ending
+    admission.isReserved = true
+    try {
+      await abortable(admission.none(), signal)
+      await this.#lock([claim], 1, [], true)
+      await admission.none()
+    } finally {
+      claim.giveBack()
+      admission.isReserved = false
+      admission.end(0)
     }
   }
 
-  #lockNext(last: Claim, isLeaving: boolean, admission: Admission): Taking | undefined {
-    if (this.#ending.signal.aborted || admission.isReserved) return undefined
-    const claim = last.next(isLeaving)
-    if (claim === undefined) return undefined
-    const step = this.#retries?.stepBeforeLock(claim)
-    if (step !== 'runAlone') return this.#lock(claim, step, admission)
-    // `run` claims it again, and waits until the other items have ended.
-    claim.giveBack()
-    return undefined
+  async #lock(claims: Claim[], wanted: number, writes: Part[], isReserved = false): Promise<void> {
+    const { concurrency, rules } = this.#plan
+    const { signal } = this.#ending
+    const isAlone = isReserved || (concurrency === 1 && this.#admission.calls.count === 1)
+    this.#running.count += wanted
+    this.#admission.count += wanted
+    this.#batches += 1
+    let items: Item[] = []
+    try {
+      items = await lockItems(claims, { wanted, writes, marking: rules && { isAlone }, signal })
+    } catch (error) {
+      // In a full state, the running items make room for further locks.
+      this.#runningMax = this.#running.count - wanted
+      if (codeOf(error) !== 'QUOTA_EXCEEDED' || this.#runningMax === 0) this.#fail(error)
+    }
+    this.#batches -= 1
+    const needed = items.length < wanted ? 2 * claims.length : items.at(-1)!.place.position + 1
+    if (this.#session.hasWholeTree)
+      this.#spare = Math.min(
+        Math.max(SPARE_DECAY * this.#spare, 1.5 * (needed - wanted)),
+        SPARE_MAX,
+      )
+    const kept = signal.aborted
+      ? 0
+      : items.length - (writes.length > 0 ? this.#overtaken(items) : 0)
+    for (const item of items.splice(kept)) this.#start(item.requeue())
+    if (kept < wanted) this.#free(wanted - kept)
+    for (const item of items) this.#start(this.#work(item, isAlone))
   }
 
-  #lock(claim: Claim, step: Step | undefined, admission: Admission): Taking {
-    const isAlone =
-      step === 'runAlone' || (this.#plan.concurrency === 1 && admission.users.count === 1)
-    const marking = step === 'run' || step === 'runAlone' ? { isAlone } : undefined
-    return { claim, isAlone, locking: handled(lockItem(claim, this.#ending.signal, marking)) }
+  /** Counts the last items that give way, because a write before the batch has brought more urgent ones. */
+  #overtaken(items: readonly Item[]): number {
+    // Beside other jobs or processes, older items become free all the time.
+    const isStrict = this.#plan.concurrency === 1 && this.#spare < 0.5 && this.#session.hasWholeTree
+    const overtakes = (free: Entry, at: number): boolean => {
+      const { entry } = items.at(-1 - at)!.place.claim
+      return isStrict ? compareEntries(free, entry) < 0 : free.rank < entry.rank
+    }
+    if (items.length === 0 || !this.#index.firstFree(1).some(overtakes)) return 0
+    return this.#index.firstFree(items.length).filter(overtakes).length
   }
 
-  /** @returns true if the consumer has resolved. */
-  async #process(item: QueueItem<Coordinator>, isAlone: boolean): Promise<boolean> {
-    const retries = this.#retries
-    const { late } = this.#plan
-    if (late.takeSuccess(item.place)) return true
-    if (retries !== undefined && !(await retries.prepare(item, isAlone))) return false
-    if (!item.held) return false
+  /** The item's room is free as soon as its result is in a batch. So the next lock shares that round trip. */
+  async #work(item: Item, isAlone: boolean): Promise<void> {
+    let storing: Promise<unknown> | undefined
+    try {
+      const { rules, late } = this.#plan
+      const isDone = late.takeSuccess(item.place)
+      if (!isDone && rules && isLastChance(rules, item.place.claim.deaths))
+        await this.#judge(item, rules, isAlone)
+      const failure = isDone || !item.held ? undefined : await this.#process(item)
+      if (item.held) storing = this.#store(item, failure).catch(this.#unlessHarmless)
+    } finally {
+      this.#ended += 1
+      this.#sendSoon()
+    }
+    await storing
+  }
+
+  /** Buries an item that has killed too many processes, or gives one back that must run alone. */
+  async #judge(item: Item, rules: RetryRules, isAlone: boolean): Promise<void> {
+    const reason = await fetchVerdict(rules, item.place.claim)
+    if (reason !== undefined && item.held) {
+      const report = (): void => this.#plan.onError(new Error(reason), item)
+      await item.bury(reason).then(report, this.#unlessHarmless)
+    } else if (!isAlone) await item.requeue().catch(this.#unlessHarmless)
+  }
+
+  #store(item: Item, failure: { readonly error: unknown } | undefined): Promise<unknown> {
+    if (failure === undefined) {
+      this.#leaving.push(item.place.claim.entry)
+      return item.settle(() => this.#write(completionOf(item.place)))
+    }
+    const { rules } = this.#plan
+    if (rules === undefined) return item.requeue()
+    if (item.attempt >= rules.attempts) return item.bury(failure.error)
+    return storeFailure(item, failure.error, this.#write)
+  }
+
+  /** NO_NODE: another client has deleted the item. CONNECTION_LOSS: the replica has diverged, and refuses reads. */
+  readonly #unlessHarmless = (error: unknown): void => {
+    if (codeOf(error) !== 'NO_NODE' && codeOf(error) !== 'CONNECTION_LOSS') this.#fail(error)
+  }
+
+  /** @returns `undefined` if the consumer has resolved. */
+  async #process(item: Item): Promise<{ readonly error: unknown } | undefined> {
+    const { late, rules, resumes } = this.#plan
     try {
       await this.#callConsumer(item)
       const lapse = item.lapse()
       if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place))
       // A consumer that stops at a loss may just return.
       if (lapse === 'noticeable') await this.#unlessEnding(late.onFailure(item.place))
-      return true
+      return undefined
     } catch (error) {
       const hasLapsed = item.lapse() !== undefined
       this.#plan.onError(error, item)
       if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))
-      if (retries !== undefined) {
-        await retries.fail(item, error)
-        return false
-      }
       // To throw is a normal way to stop the work on a lost item.
-      if (this.#plan.resumes && !item.held && item.lost.aborted) return false
-      // This `consume` must not claim the item that it gives back.
-      this.#ending.abort()
-      await item.requeue()
-      throw error
+      if (rules === undefined && !(resumes && !item.held && item.lost.aborted)) this.#fail(error)
+      return { error }
     }
   }
 
@@ -209,7 +313,7 @@ export class ConsumeLoop {
   }
 
   /** After the timeout it rejects without waiting for the consumer, because that may never end. */
-  #callConsumer(item: QueueItem<Coordinator>): Promise<void> | void {
+  #callConsumer(item: Item): Promise<void> | void {
     const { consumer, timeoutMs } = this.#plan
     if (timeoutMs === undefined) return consumer(item.data, item)
     const { clock } = this.#session
@@ -234,56 +338,4 @@ export class ConsumeLoop {
 function timeoutError(timeoutMs: number): Error {
   const error = new Error(`the consumer has not finished within its timeout of ${timeoutMs} ms`)
   return Object.assign(error, { name: 'TimeoutError', code: 'ETIMEDOUT' })
-}
-
-const admissions = new PerPath<Admission>()
-
-/**
- * Decides which items of a queue one session may process at the same time, in all its `consume` calls. Any number may run
- * together, but an item can ask to run alone. If the process then dies, no other item was the cause.
- */
-class Admission {
-  /** The `consume` calls. */
-  readonly users: Users
-  #running = 0
-  #isReserved = false
-  readonly #wakers: (() => void)[] = []
-
-  constructor(session: Coordinator, forget: () => void) {
-    this.users = new Users(session, forget)
-  }
-
-  /** True while an item runs alone or waits for that. No other item may begin then. */
-  get isReserved(): boolean {
-    return this.#isReserved
-  }
-
-  /**
-   * Waits until an item may begin.
-   *
-   * @returns The function to call when the item has ended.
-   * @throws `signal.reason` if the signal is aborted.
-   */
-  async admit(isAlone: boolean, signal: AbortSignal): Promise<() => void> {
-    while (this.#isReserved) await this.#change(signal)
-    this.#isReserved = isAlone
-    this.#running += 1
-    const end = (): void => {
-      this.#running -= 1
-      if (isAlone) this.#isReserved = false
-      for (const wake of this.#wakers.splice(0)) wake()
-    }
-    try {
-      while (isAlone && this.#running > 1) await this.#change(signal)
-    } catch (reason) {
-      end()
-      throw reason
-    }
-    return end
-  }
-
-  #change(signal: AbortSignal): Promise<void> {
-    const change = new Promise<void>((resolve) => this.#wakers.push(resolve))
-    return abortable(change, signal)
-  }
 }

@@ -1,12 +1,22 @@
-/** Tells in which state a queue's items are, and counts them. */
+/** Counts a queue's items by their states. */
 import { joinPath } from '../../core/protocol/path.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { fetchListings, fetchStat } from '../common/reads.js'
-import { DEAD_LETTERS, ITEMS, LOCKS, TEMPORARY_ITEMS } from '../common/znode-names.js'
-import { folderOf, parseItemName } from '../common/znode-names.js'
-import type { ItemName } from '../common/znode-names.js'
-import { fetchItems, pathIn } from './queue-folders.js'
-import { isKept } from './retries.js'
+import { fetchListings } from '../common/reads.js'
+import { inSlices } from '../common/slices.js'
+import { forEachItem, forEachItemIn, withFacts } from './queue-folders.js'
+import {
+  DEAD_LETTERS,
+  ITEMS,
+  LOCKS,
+  RETRIES,
+  TEMPORARY_ITEMS,
+  dueAtOf,
+  itemPath,
+  parseNotice,
+  pathIn,
+  stateOf,
+} from './queue-format.js'
+import type { ItemName } from './queue-format.js'
 
 export interface QueueCounts {
   /** The items that are due and not running, also those behind another of their key. */
@@ -18,43 +28,33 @@ export interface QueueCounts {
   readonly dead: number
 }
 
-export type ItemState = 'waiting' | 'running' | 'delayed'
+const FOLDERS = [LOCKS, DEAD_LETTERS, RETRIES, ITEMS, TEMPORARY_ITEMS]
 
-/**
- * @param lock The stat of the item's lock, if it has one.
- * @param ageMs The age of the item's znode. It matters only for an item with a delay.
- */
-export function stateOf(
-  { delayMs }: ItemName,
-  lock: { readonly version: number } | null | undefined,
-  ageMs: number,
-): ItemState {
-  if (lock) return isKept(lock) ? 'delayed' : 'running'
-  return delayMs > 0 && ageMs < delayMs ? 'delayed' : 'waiting'
-}
-
-/** A client lists the names, and then reads the stat of each lock and of each item with a delay. */
+/** A client lists the names, and then reads the stat of each lock, and of each item with a delay or a note. */
 export async function fetchCounts(session: Coordinator, queue: string): Promise<QueueCounts> {
-  const folders = [LOCKS, DEAD_LETTERS, ITEMS, TEMPORARY_ITEMS].map((one) => joinPath(queue, one))
-  const [locks, dead, ...listings] = await fetchListings(session, folders)
-  const locked = new Set(locks)
-  const counts = { waiting: 0, running: 0, delayed: 0, dead: dead?.length ?? 0 }
+  const folders = FOLDERS.map((folder) => joinPath(queue, folder))
+  const [locks, dead = [], retries = [], ...listings] = await fetchListings(session, folders)
   const now = session.clock.wall()
-  const reads: Promise<unknown>[] = []
-  const count = async (item: ItemName, folder: string): Promise<void> => {
-    const stat = await fetchStat(session, pathIn(queue, folder, item.name))
-    // A znode that has gone since the listing: that lock's item was running, and that delay is over.
-    const lock = folder === LOCKS ? (stat ?? { version: 0 }) : undefined
-    counts[stateOf(item, lock, now - (stat?.ctime ?? -Infinity))] += 1
-  }
-  for (const name of listings.flat()) {
-    const item = parseItemName(name)
-    if (item === undefined) continue
-    if (locked.has(name)) reads.push(count(item, LOCKS))
-    else if (item.delayMs > 0) reads.push(count(item, folderOf(item)))
-    else counts.waiting += 1
-  }
-  await Promise.all(reads)
+  const [locked, noted] = [new Set(locks), new Set<string>()]
+  let retryDelayMs = 0
+  await inSlices(session, retries, (name) => {
+    retryDelayMs = Math.max(retryDelayMs, parseNotice(name) ?? 0)
+    if (!session.hasWholeTree) noted.add(name)
+  })
+  const counts = { waiting: 0, running: 0, delayed: 0, dead: dead.length }
+  // If a znode has gone since the listing, that lock's item was running, and that delay is over.
+  await forEachItemIn(session, listings, (item) => {
+    if (locked.has(item.name)) {
+      return withFacts(session, pathIn(queue, LOCKS, item.name), (lock) => {
+        counts[stateOf(lock ?? { version: 0 }, undefined, now)] += 1
+      })
+    }
+    const mayAwaitRetry = retryDelayMs > 0 && (session.hasWholeTree || noted.has(item.name))
+    if (item.delayMs === 0 && !mayAwaitRetry) return void (counts.waiting += 1)
+    return withFacts(session, itemPath(queue, item), (facts) => {
+      counts[stateOf(undefined, facts && dueAtOf(item, facts, retryDelayMs), now)] += 1
+    })
+  })
   return counts
 }
 
@@ -65,18 +65,17 @@ export async function fetchOldestAgeMs(
 ): Promise<number | undefined> {
   // The number in a name tells the age only among the lasting items, and among the temporary ones with one zxid.
   const oldest = new Map<string, { readonly item: ItemName; readonly number: number }>()
-  for (const item of await fetchItems(session, queue)) {
+  await forEachItem(session, queue, (item) => {
     const [, zxid = '', count] = item.isTemporary ? /(\d+)\.(\d+)$/.exec(item.name)! : []
     const [group, number] = [item.delayMs > 0 ? item.name : zxid, item.sequence ?? Number(count)]
     if (number < (oldest.get(group)?.number ?? Infinity)) oldest.set(group, { item, number })
-  }
+  })
   const now = session.clock.wall()
   let ageMs = -Infinity
-  const reads = Array.from(oldest.values(), async ({ item }) => {
-    const stat = await fetchStat(session, pathIn(queue, folderOf(item), item.name))
-    const ownMs = stat === null ? -Infinity : Math.max(now - stat.ctime, 0) - item.delayMs
-    ageMs = Math.max(ageMs, ownMs)
-  })
-  await Promise.all(reads)
+  await inSlices(session, oldest.values(), ({ item }) =>
+    withFacts(session, itemPath(queue, item), (facts) => {
+      if (facts) ageMs = Math.max(ageMs, Math.max(now - facts.ctime, 0) - item.delayMs)
+    }),
+  )
   return ageMs < 0 ? undefined : ageMs
 }

@@ -2,34 +2,38 @@
  * Ends the delays of a queue's items. No taker accepts the name of a delayed item. When the item is due, one transaction
  * replaces it by an ordinary item, which the takers of every release accept.
  *
- * The process that has put the item tries that, and so does every process that takes from the queue. Each needs one
- * timer for all items. The leader's clock decides whether an item is due.
+ * The process that has put the item tries that, and so does every process that takes from the queue. The leader's clock
+ * decides whether an item is due.
  */
 import { explain } from '../../core/base/explanation.js'
 import { codeOf } from '../../core/base/kind.js'
-import { SortedSet } from '../../core/base/sorted-set.js'
+import { SlotHeap } from '../../core/base/slot-heap.js'
+import type { Slotted } from '../../core/base/slot-heap.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
-import type { TimerHandle } from '../../app/session/port.js'
+import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
+import type { Results } from '../common/batches.js'
 import { PerPath } from '../common/per-path.js'
-import { itemCreation, pathIn } from './queue-folders.js'
-import { fetchStat, fetchZnode, isThere, unlessGone } from '../common/reads.js'
-import type { Stat } from '../common/persistent-watch.js'
-import { folderOf } from '../common/znode-names.js'
-import type { ItemName } from '../common/znode-names.js'
+import { fetchZnode, isThere, unlessGone } from '../common/reads.js'
+import { inSlices } from '../common/slices.js'
+import { withReserve } from '../common/reserve.js'
+import { sleep } from '../common/wait-for.js'
+import { DueTimer, TICK_MS } from './due-timer.js'
+import { withFacts } from './queue-folders.js'
+import { itemCreation, itemPath, parseItemName } from './queue-format.js'
+import type { Facts, ItemName } from './queue-format.js'
 
 /** Ten years. */
 export const DELAY_MS_MAX: number = 3650 * 86_400_000
 /** At most this many items are replaced at once. The next batch leaves out those that other processes have replaced. */
 const BATCH_MAX = 200
-/** A timer of Node.js cannot wait longer than 24 days. */
-const TIMER_MS_MAX = 86_400_000
 const RETRY_MS = 1000
+/** At each tick, at least so many items are looked up. Other processes may have cancelled them. */
+const LOOKUPS_MIN = 20
 
-interface Delayed {
-  readonly item: ItemName
-  readonly path: string
+interface Delayed extends Slotted {
+  readonly name: string
   readonly czxid: number
   /** In ms since 1970, by the leader's clock. */
   readonly dueAt: number
@@ -37,15 +41,24 @@ interface Delayed {
 
 const all = new PerPath<Delays>('namespace')
 
+/** Returns the option `delay`, which may still be invalid. A time that has passed means now. */
+export function delayOf({ delay = 0 }: { readonly delay?: number | undefined }): number {
+  return typeof delay === 'number' && delay < 0 ? 0 : delay
+}
+
 /** Ends the item's delay when it is due. Does nothing if the item does not exist or the session cannot read. */
-export function awaitDelay(session: Coordinator, queue: string, item: ItemName): void {
-  const path = pathIn(queue, folderOf(item), item.name)
-  const add = (stat: Stat | null): void => {
-    if (stat === null || session.endReason !== undefined) return
-    const delayed = { item, path, czxid: stat.czxid, dueAt: stat.ctime + item.delayMs }
-    all.ensure(session, queue, (forget) => new Delays(session, queue, forget)).add(delayed)
+export function awaitDelay(
+  session: Coordinator,
+  queue: string,
+  item: ItemName,
+  known?: Facts,
+): void {
+  const add = (facts: Facts | undefined): void => {
+    if (facts === undefined || session.endReason !== undefined) return
+    all.ensure(session, queue, (forget) => new Delays(session, queue, forget)).add(item, facts)
   }
-  fetchStat(session, path).then(add, () => undefined)
+  if (known !== undefined) add(known)
+  else withFacts(session, itemPath(queue, item), add)?.catch(() => undefined)
 }
 
 /** Call it when a delayed item was deleted. */
@@ -57,35 +70,34 @@ class Delays {
   readonly #session: Coordinator
   readonly #queue: string
   readonly #forget: () => void
+  /** The item that was looked up longest ago comes first. */
   readonly #byName = new Map<string, Delayed>()
-  readonly #inOrder = new SortedSet<Delayed>(compare)
-  /** An estimate of the leader's clock minus this process's monotonic clock. */
-  #offsetMs: number
-  #timer: TimerHandle
-  /** The item for which the timer is set. */
-  #next: Delayed | undefined
+  readonly #inOrder = new SlotHeap<Delayed>(compare)
+  readonly #timer: DueTimer
+  #lookups = LOOKUPS_MIN
+  #lookedAt: number
   /** True while requests are unanswered, and during the pause after a failure. */
   #isBusy = false
   #hasWarned = false
-  #isOver = false
 
   constructor(session: Coordinator, queue: string, forget: () => void) {
     this.#session = session
     this.#queue = queue
     this.#forget = forget
-    this.#offsetMs = session.clock.wall() - session.clock.mono()
-    session.on('state', this.#onState)
+    this.#timer = new DueTimer(session.clock, () => void this.#wake())
+    this.#lookedAt = session.clock.mono()
+    session.on('state', this.#schedule)
   }
 
-  add(delayed: Delayed): void {
-    const { item, dueAt, czxid } = delayed
-    const known = this.#byName.get(item.name)
+  add({ name, delayMs }: ItemName, { czxid, ctime }: Facts): void {
+    const known = this.#byName.get(name)
     if (known?.czxid === czxid) return
     if (known !== undefined) this.#inOrder.delete(known)
-    this.#byName.set(item.name, delayed)
+    const delayed = { name, czxid, dueAt: ctime + delayMs, slot: -1 }
+    this.#byName.set(name, delayed)
     this.#inOrder.add(delayed)
-    // The leader's clock has passed the time at which the item was created.
-    this.#offsetMs = Math.max(this.#offsetMs, dueAt - item.delayMs - this.#session.clock.mono())
+    this.#lookups += 1
+    this.#timer.advance(ctime)
     this.#schedule()
   }
 
@@ -97,84 +109,85 @@ class Delays {
     this.#schedule()
   }
 
-  readonly #onState = (): void => {
-    if (this.#session.endReason !== undefined) this.#end()
-  }
-
-  #schedule(): void {
-    if (this.#isBusy || this.#isOver) return
-    const first = this.#inOrder.first()
-    if (first === undefined) return this.#end()
-    if (first === this.#next) return
-    this.#next = first
-    const restMs = first.dueAt - this.#offsetMs - this.#session.clock.mono()
-    this.#setTimer(Math.min(Math.max(Math.ceil(restMs), 0), TIMER_MS_MAX))
-  }
-
-  #setTimer(ms: number): void {
-    const { clock } = this.#session
-    if (this.#timer !== undefined) clock.clearTimer(this.#timer)
-    this.#timer = clock.setTimer(ms, () => void this.#wake())
+  readonly #schedule = (): void => {
+    if (this.#isBusy) return
+    const { first } = this.#inOrder
+    if (first !== undefined && this.#session.endReason === undefined)
+      return this.#timer.fireBy(first.dueAt)
+    this.#timer.cancel()
+    this.#session.off('state', this.#schedule)
+    this.#forget()
   }
 
   async #wake(): Promise<void> {
+    const session = this.#session
+    if (session.clock.mono() - this.#lookedAt >= TICK_MS - RETRY_MS)
+      this.#forgetGone().catch(() => undefined)
     this.#isBusy = true
-    this.#next = undefined
     try {
       const now = await this.#leaderTime()
       if (now !== undefined) await this.#replaceUntil(now)
     } catch (error) {
-      if (this.#session.endReason !== undefined) return this.#end()
-      this.#setTimer(RETRY_MS)
-      if (this.#hasWarned || codeOf(error) === 'CONNECTION_LOSS') return
-      this.#hasWarned = true
-      return warn(`the delayed items of ${this.#queue} cannot be made ready: ${explain(error)}`)
+      if (
+        !this.#hasWarned &&
+        session.endReason === undefined &&
+        codeOf(error) !== 'CONNECTION_LOSS'
+      ) {
+        this.#hasWarned = true
+        warn(`the delayed items of ${this.#queue} cannot be made ready: ${explain(error)}`)
+      }
+      await sleep(session, RETRY_MS, undefined).catch(() => undefined)
     }
     this.#isBusy = false
     this.#schedule()
   }
 
-  /**
-   * Writes the first item's data again, because the answer has the leader's time. A quota never refuses that write.
-   *
-   * @returns `undefined` if the item is gone.
-   */
-  async #leaderTime(): Promise<number | undefined> {
-    const first = this.#dropGone()
-    if (first === undefined) return undefined
-    const data = await this.#fetch(first)
-    if (data === undefined) {
-      this.delete(first.item.name)
-      return undefined
+  /** A producer has no watch. So it looks up one item for each that it has put, and goes on while many are gone. */
+  async #forgetGone(): Promise<void> {
+    this.#lookedAt = this.#session.clock.mono()
+    let count = this.#lookups
+    this.#lookups = LOOKUPS_MIN
+    for (let rest = this.#byName.size; count > 0 && rest > 0;) {
+      const some: Delayed[] = []
+      for (const delayed of this.#byName.values()) if (some.push(delayed) === count) break
+      rest -= count
+      count = 0
+      await inSlices(this.#session, some, (delayed) =>
+        withFacts(this.#session, this.#pathOf(delayed), (facts) => {
+          const { name } = delayed
+          if (this.#byName.get(name) !== delayed) return
+          if (facts === undefined) {
+            count += 4
+            this.delete(name)
+          } else if (this.#byName.delete(name)) this.#byName.set(name, delayed)
+        }),
+      )
     }
-    const ops = [checkSameZnode(first.path, first.czxid), op.setData(first.path, data)]
-    const result = (await this.#session.patient.multi(ops).catch(unlessGone))?.[1]
-    if (result?.kind !== 'setData') return undefined
-    this.#offsetMs = result.stat.mtime - this.#session.clock.mono()
-    return result.stat.mtime
   }
 
   /**
-   * Forgets the first items as far as other processes have replaced them.
+   * Writes the first item's data again, because the answer has the leader's time. A quota never refuses that write.
    *
-   * @returns The first item that is left; `undefined` if it is not the one for which the timer was set.
+   * @returns `undefined` if no item seems due, or if the first is gone.
    */
-  #dropGone(): Delayed | undefined {
-    const awaited = this.#inOrder.first()
-    let first = awaited
-    while (first !== undefined && !isThere(this.#session, first.path, first.czxid)) {
-      this.delete(first.item.name)
-      first = this.#inOrder.first()
+  async #leaderTime(): Promise<number | undefined> {
+    let { first } = this.#inOrder
+    while (first !== undefined && !isThere(this.#session, this.#pathOf(first), first.czxid)) {
+      this.delete(first.name)
+      first = this.#inOrder.first
     }
-    return first === awaited ? first : undefined
+    if (first === undefined || first.dueAt > this.#timer.now) return undefined
+    const result = (await this.#write(first, (path, data) => [op.setData(path, data)]))?.[1]
+    if (result?.kind !== 'setData') return void this.delete(first.name)
+    this.#timer.correct(result.stat.mtime)
+    return result.stat.mtime
   }
 
   async #replaceUntil(now: number): Promise<void> {
     for (;;) {
       const batch: Delayed[] = []
-      while (batch.length < BATCH_MAX && (this.#inOrder.first()?.dueAt ?? Infinity) <= now) {
-        batch.push(this.#inOrder.shift() as Delayed)
-      }
+      while (batch.length < BATCH_MAX && (this.#inOrder.first?.dueAt ?? Infinity) <= now)
+        batch.push(this.#inOrder.shift()!)
       if (batch.length === 0) return
       const results = await Promise.allSettled(batch.map((delayed) => this.#replace(delayed)))
       for (const result of results) if (result.status === 'rejected') throw result.reason
@@ -182,36 +195,35 @@ class Delays {
   }
 
   async #replace(delayed: Delayed): Promise<void> {
-    const { item, path, czxid } = delayed
+    const { name, czxid } = delayed
     try {
-      const data = await this.#fetch(delayed)
-      if (data !== undefined) {
-        const ops = [
-          checkSameZnode(path, czxid),
-          op.delete(path),
-          itemCreation(this.#queue, item, data, czxid),
-        ]
-        await this.#session.patient.multi(ops).catch(unlessGone)
-      }
-      this.delete(item.name)
+      await this.#write(delayed, (path, data) => [
+        op.delete(path),
+        itemCreation(this.#queue, parseItemName(name)!, data, `${czxid}.0`),
+      ])
+      this.delete(name)
     } catch (error) {
-      if (this.#byName.get(item.name) === delayed) this.#inOrder.add(delayed)
+      if (this.#byName.get(name) === delayed) this.#inOrder.add(delayed)
       throw error
     }
   }
 
   /** @returns `undefined` if the item is gone. */
-  async #fetch({ path, czxid }: Delayed): Promise<Buffer | undefined> {
+  async #write(
+    delayed: Delayed,
+    opsOf: (path: string, data: Buffer) => Op[],
+  ): Promise<Results | undefined> {
+    const path = this.#pathOf(delayed)
     const found = await fetchZnode(this.#session, path)
-    return found?.stat.czxid === czxid ? found.data : undefined
+    if (found?.stat.czxid !== delayed.czxid) return undefined
+    const ops = [checkSameZnode(path, delayed.czxid), ...opsOf(path, found.data)]
+    return withReserve(this.#queue, (reserving) =>
+      this.#session.patient.multi([...ops, ...reserving]),
+    ).catch(unlessGone)
   }
 
-  #end(): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    if (this.#timer !== undefined) this.#session.clock.clearTimer(this.#timer)
-    this.#session.off('state', this.#onState)
-    this.#forget()
+  #pathOf({ name }: Delayed): string {
+    return itemPath(this.#queue, parseItemName(name)!)
   }
 }
 

@@ -1,73 +1,61 @@
-/**
- * The folders of a queue are the children of its znode (znode-names.ts). This file creates them and the items in them.
- *
- * A taker deletes or locks an item by its name, and its request can be late. So no name may be used twice. The folder
- * `items` would begin its sequence numbers again if it were deleted, so it stays. The name of a temporary item contains
- * a zxid instead. So the folders that are created for such items can go away when they are empty.
- */
+/** Reads and creates the folders of a queue, which are the children of its znode. */
 import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import type { OperationResult } from '../../core/protocol/request.js'
 import { handled } from '../../app/api/deferred.js'
-import { op } from '../../app/api/op.js'
+import { mayDo } from '../../core/tree/access.js'
+import { OPEN_ACL, PERMS } from '../../core/protocol/acl.js'
 import type { Op } from '../../app/api/op.js'
-import type { Coordinator, Data } from '../../app/session/coordinator.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
 import { failedOp } from '../common/multis.js'
 import { createParent, prepareParents, withParents } from '../common/parents.js'
-import {
-  ITEMS,
-  TEMPORARY_ITEMS,
-  folderOf,
-  itemLabel,
-  parseItemName,
-  tagsOf,
-} from '../common/znode-names.js'
-import type { ItemName, Tags } from '../common/znode-names.js'
 import { fetchListings } from '../common/reads.js'
-
-/** Returns the path of a znode in a folder of the queue. */
-export function pathIn(queue: string, folder: string, name: string): string {
-  return `${joinPath(queue, folder)}/${name}`
-}
+import { inSlices } from '../common/slices.js'
+import { ITEMS, RETRIES, TEMPORARY_ITEMS, parseItemName } from './queue-format.js'
+import type { Facts, ItemName } from './queue-format.js'
 
 /**
- * Returns the operation that puts an item again, behind all others of its priority. It keeps its tags.
+ * Looks into a replica's tree. `existsSync` would leave a stat of 200 bytes at each znode.
  *
- * @param zxid The czxid of a znode that the same transaction deletes. So no other item gets a name from it.
+ * @returns `undefined` if the znode is missing or hidden. Do not keep the result, because later txns change it.
  */
-export function itemCreation(
-  queue: string,
-  item: ItemName,
-  data: Data,
-  zxid: number,
-  delayMs: number = 0,
-): Op {
-  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, delayMs, item))
-  if (item.isTemporary) return op.create(`${stem}${zxid}.0`, data)
-  return op.create(stem, data, { sequential: true })
+export function peekFacts({ scope }: Coordinator, path: string): Facts | undefined {
+  const znode = scope.peek(path)
+  if (znode === undefined || znode.acl === OPEN_ACL) return znode
+  return mayDo(znode.acl, PERMS.READ, scope.auth) ? znode : undefined
 }
 
-export function tagPathsOf(queue: string, tags: Tags): string[] {
-  return tagsOf(tags).map((tag) => pathIn(queue, TEMPORARY_ITEMS, tag))
+/** Like `peekFacts`, for any session. A replica calls `use` at once. */
+export function withFacts(
+  session: Coordinator,
+  path: string,
+  use: (facts: Facts | undefined) => void,
+): Promise<void> | void {
+  if (session.hasWholeTree) return use(peekFacts(session, path))
+  return session.patient.exists(path).then((stat) => use(stat ?? undefined))
 }
 
-export function tagCreations(queue: string, tags: Tags): Op[] {
-  return tagPathsOf(queue, tags).map((path) => op.create(path, ''))
-}
-
-export function tagDeletions(queue: string, tags: Tags): Op[] {
-  return tagPathsOf(queue, tags).map((path) => op.delete(path))
-}
-
-/** Lists the items of both folders, as of one moment. */
-export async function fetchItems(
+/** Visits the items of both folders, as of one moment. */
+export async function forEachItem(
   session: Coordinator,
   queue: string,
-  signal?: AbortSignal,
-): Promise<ItemName[]> {
+  visit: (item: ItemName) => Promise<void> | void,
+): Promise<void> {
   const folders = [ITEMS, TEMPORARY_ITEMS].map((folder) => joinPath(queue, folder))
-  const listings = await fetchListings(session, folders, signal)
-  return listings.flat().flatMap((name) => parseItemName(name) ?? [])
+  await forEachItemIn(session, await fetchListings(session, folders), visit)
+}
+
+export async function forEachItemIn(
+  session: Coordinator,
+  listings: readonly (readonly string[])[],
+  visit: (item: ItemName) => Promise<void> | void,
+): Promise<void> {
+  for (const names of listings) {
+    await inSlices(session, names, (name) => {
+      const item = parseItemName(name)
+      return item && visit(item)
+    })
+  }
 }
 
 /** Sends a multi, and creates the folders that it needs. */
@@ -91,7 +79,7 @@ export function createFolder(
   path: string,
   isTemporary: boolean,
 ): Promise<unknown>[] {
-  const isScaffold = isTemporary || nameOf(path) === TEMPORARY_ITEMS
+  const isScaffold = isTemporary || [TEMPORARY_ITEMS, RETRIES].includes(nameOf(path))
   return (isScaffold ? createParent : createLasting)(session, path)
 }
 

@@ -1,360 +1,399 @@
 /**
- * The items of a queue as one session sees them: which exist, which are locked, which this session is using, and their
- * order. An item behind another of its key is not free (queue-tags.ts). The list of items may be long, so it is read once, and events keep it up to date (queue-names.ts). A client waits after it has lost a race for an item (queue-backoff.ts).
+ * The items of a queue as one session sees them, and the order of the *free* ones. An item is free if it is due, unlocked,
+ * the first of its key, and not claimed by a call of this session.
  *
  * All `Queue` objects of a session and path share one index. It closes itself when nobody has used it for a while. So a
  * dropped `Queue` leaves nothing behind.
  */
+import { SlotHeap } from '../../core/base/slot-heap.js'
 import { SortedSet } from '../../core/base/sorted-set.js'
-import { nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { leave } from '../common/entry.js'
+import { heapBudget } from '../common/budgets.js'
 import { PerPath, Users } from '../common/per-path.js'
-import { fetchStat } from '../common/reads.js'
+import { inSlices } from '../common/slices.js'
+import { Attachments } from './attachments.js'
+import { DELAYED, compareEntries } from './index-entry.js'
+import type { Entry } from './index-entry.js'
 import { Backoff } from './queue-backoff.js'
 import { awaitDelay, forgetDelay } from './queue-delays.js'
-import { pathIn } from './queue-folders.js'
-import { markedItem } from './queue-mark.js'
+import { withFacts } from './queue-folders.js'
 import {
   ITEMS,
+  ITEM_START,
   LOCKS,
   MARKS,
+  RETRIES,
   TEMPORARY_ITEMS,
-  folderOf,
   isTag,
+  itemPath,
+  markPath,
   parseItemName,
-} from '../common/znode-names.js'
-import type { ItemName } from '../common/znode-names.js'
-import { followNames, UNKNOWN } from './queue-names.js'
+  pathIn,
+  rankOf,
+} from './queue-format.js'
+import type { Facts, ItemName } from './queue-format.js'
+import { followNames, idleMsOf } from './queue-names.js'
+import type { Following } from './queue-names.js'
 import { QueueTags } from './queue-tags.js'
+import { RetryWaits } from './retry-waits.js'
 
-/** An unused index is closed after this time. */
-const IDLE_MS = 5000
+/** The heap for an item, a tag or a note. A client also has the name, which a replica shares with its tree. */
+const NAME_BYTES = 180
+const CLIENT_NAME_BYTES = 330
 
-/** An item of the queue. Items are taken by `priority`, then by `order`, lower numbers first. */
-export interface Item extends ItemName {
-  readonly path: string
-  /** The sequence number; for a temporary item the czxid. */
-  readonly order: number
-  /** True while a client asks for the czxid. Until then, `order` is less than it. */
-  readonly isEstimate?: boolean
-}
-
-/** An item that no other call of this session gets. */
-export interface Claim {
-  readonly session: Coordinator
-  /** The path of the queue. */
-  readonly queue: string
-  readonly item: Item
-  /** Returns the paths of the item's marks (queue-mark.ts). */
-  readonly marks: () => string[]
-  /** Tells whether this session has got the item. Otherwise another process was faster. */
-  readonly report: (hasWon: boolean) => void
-  /** Ends the claim. Call it once, also if the item was processed or could not be locked. */
-  readonly giveBack: () => void
-  /** False if an item of its key comes before this one. A claim can be early, so ask before the item is given out. */
-  readonly hasTurn: () => boolean
-  /**
-   * Claims another item, if one is free at once.
-   *
-   * @param isLeaving The removal of this item was sent. So the next item of its key counts as free.
-   */
-  readonly next: (isLeaving: boolean) => Claim | undefined
-  /** True if a free item comes before this one by now. */
-  readonly isOvertaken: () => boolean
-}
-
-interface Waiter {
-  readonly take: (claim: Claim) => void
-  readonly fail: (error: unknown) => void
+export interface Waiter {
+  /** Called once, when an item is free. */
+  readonly onFree: () => void
+  readonly onEnd: (error: unknown) => void
 }
 
 const all = new PerPath<QueueIndex>('namespace')
 
 /**
- * Resolves with the first free item as soon as there is one.
+ * Add a user at once, or the index stays for ever.
  *
  * @param session A session that does not resume.
- * @throws The reason of the first signal that is aborted.
  * @throws The error that ended the session.
  */
-export function claimItem(
-  session: Coordinator,
-  queue: string,
-  signals: readonly (AbortSignal | undefined)[],
-): Promise<Claim> {
-  const given = signals.filter((signal) => signal !== undefined)
-  for (const signal of given) signal.throwIfAborted()
+export function indexOf(session: Coordinator, queue: string): QueueIndex {
   const end = session.endReason
   if (end !== undefined) throw end
-  return all.ensure(session, queue, (forget) => new QueueIndex(session, queue, forget)).claim(given)
+  return all.ensure(session, queue, (forget) => new QueueIndex(session, queue, forget))
 }
 
-/** Closes the index as soon as it has no claims, unless a new one is made before. */
-export function releaseIndex(session: Coordinator, queue: string): void {
-  all.get(session, queue)?.release()
+export function knownIndex(session: Coordinator, queue: string): QueueIndex | undefined {
+  return all.get(session, queue)
 }
 
-class QueueIndex {
-  readonly #session: Coordinator
-  readonly #queue: string
-  /** The claims, and the calls that wait for one. */
-  readonly #users: Users
-  /** The items that exist, by name. */
-  readonly #existing = new Map<string, Item>()
+export class QueueIndex {
+  readonly session: Coordinator
+  readonly queue: string
+  readonly users: Users
+  readonly tags: QueueTags
+  readonly retries: RetryWaits
+  readonly attachments: Attachments
+  /** The estimate that the thread's budget has of this index. */
+  heapBytes = 0
+  readonly #entries = new Map<string, Entry>()
   readonly #locked = new Set<string>()
-  readonly #claimed = new Set<string>()
-  /** The names of the marks, by the name of their item. */
-  readonly #marks = new Map<string, Set<string>>()
-  readonly #free = new SortedSet<Item>(compare)
-  readonly #tags: QueueTags
+  readonly #free = new SlotHeap<Entry>(compareEntries)
   /** In the order of the calls. */
   readonly #waiters = new SortedSet<Waiter>(() => 0)
+  readonly #following: Following
   /** Only a client has one. */
   readonly #backoff: Backoff | undefined
-  /** The marks that may have lost their item. The taker of an item removes only its own mark. */
-  readonly #doubtful = new Set<string>()
-  /** On a client: the greatest czxid of an item that it has asked for. */
-  #lastCzxid = 0
+  #hasWaited = false
+  /** The items that may have failed in another process. A client gets no event for that. */
+  readonly #suspects = new Set<Entry>()
+  #endReason: Error | undefined
 
   constructor(session: Coordinator, queue: string, forget: () => void) {
-    const { hasWholeTree } = session
-    this.#session = session
-    this.#queue = queue
-    this.#backoff = hasWholeTree ? undefined : new Backoff(session, () => this.#serve(true))
-    this.#tags = new QueueTags(session, queue, {
-      onItem: (name) => this.#place(name),
-      onUpdate: () => this.#serve(),
+    this.session = session
+    this.queue = queue
+    this.#backoff = session.hasWholeTree ? undefined : new Backoff(session, () => this.#serve(true))
+    this.tags = new QueueTags(session, queue, this.place)
+    this.attachments = new Attachments(session, queue, this.#entries)
+    this.retries = new RetryWaits(session, queue, {
+      onDue: this.place,
+      onShorter: () => void inSlices(session, this.#entries.values(), this.place),
     })
-    this.#users = new Users(session, () => {
+    this.users = new Users(session, () => {
       forget()
-      stop()
-      this.#tags.close()
+      this.#following.stop()
+      this.tags.close()
+      this.retries.close()
       this.#backoff?.cancel()
+      this.#entries.clear()
+      heapBudget.usedBytes -= this.heapBytes
     })
-    const stop = followNames(session, queue, {
-      onName: (folder, name, czxid) => this.#record(folder, name, czxid),
-      known: () => [
-        ...Array.from(this.#existing.values(), (item) => [folderOf(item), item.name] as const),
-        ...this.#tags.known(),
-        ...Array.from(this.#locked, (name) => [LOCKS, name] as const),
-        ...[...this.#marks.values()].flatMap((names) =>
-          Array.from(names, (name) => [MARKS, name] as const),
-        ),
-      ],
+    this.#following = followNames(session, queue, {
+      folders: [LOCKS, MARKS, RETRIES, ITEMS, TEMPORARY_ITEMS],
+      onItem: (item, isThere, facts) =>
+        isThere ? this.#add(item, facts) : this.#remove(item.name),
+      onName: (folder, name, isThere, facts) => this.#onName(folder, name, isThere, facts),
+      needsFacts: ({ name, isTemporary, delayMs }) =>
+        isTemporary || delayMs > 0 || this.attachments.notes.has(name),
+      known: (folder) => this.#known(folder),
       onUpdate: () => this.#onUpdate(),
       onEnd: (error) => {
-        this.#users.end()
-        while (this.#waiters.size > 0) this.#waiters.shift()?.fail(error)
+        this.#endReason = error
+        this.users.end()
+        while (this.#waiters.size > 0) this.#waiters.shift()?.onEnd(error)
       },
     })
   }
 
-  claim(signals: readonly AbortSignal[]): Promise<Claim> {
-    this.#users.lingerMs = IDLE_MS
+  /** The number of free items that one call may take, so that the other waiting calls get some too. */
+  get share(): number {
+    return this.#waiters.size === 0
+      ? Infinity
+      : Math.ceil(this.#free.size / (this.#waiters.size + 1)) || 1
+  }
+
+  /** @returns The function that removes the user. */
+  use(): () => void {
+    this.users.lingerMs = idleMsOf(this.#entries.size)
+    return this.users.add()
+  }
+
+  /** Closes the index as soon as it has no users, unless a new one comes before. */
+  release(): void {
+    this.users.lingerMs = 0
+    if (this.users.count === 0) this.users.end()
+  }
+
+  wait(waiter: Waiter): void {
+    if (this.#endReason !== undefined) return waiter.onEnd(this.#endReason)
+    this.#waiters.add(waiter)
+    if (this.#free.size > 0) this.#following.update()
+  }
+
+  stopWaiting(waiter: Waiter): void {
+    this.#waiters.delete(waiter)
+  }
+
+  /**
+   * Resolves with the first free item as soon as there is one.
+   *
+   * @throws The reason of the first signal that is aborted, or the error that ends the session.
+   */
+  claimFirst(signals: readonly AbortSignal[]): Promise<Claim> {
     return new Promise((resolve, reject) => {
-      const abort = ({ reason }: AbortSignal): void => {
-        this.#waiters.delete(waiter)
-        waiter.fail(reason)
+      const end = (): void => {
+        this.stopWaiting(waiter)
+        for (const stop of stops) stop()
       }
-      const stops = [
-        this.#users.add(),
-        ...signals.map((signal) => onAbort(signal, () => abort(signal))),
-      ]
       const waiter: Waiter = {
-        take: (claim) => {
-          for (const stop of stops) stop()
-          resolve(claim)
+        onFree: () => {
+          resolve(new Claim(this, this.#free.first!).keep())
+          end()
         },
-        fail: (error) => {
-          for (const stop of stops) stop()
+        onEnd: (error) => {
           reject(error)
+          end()
         },
       }
-      this.#waiters.add(waiter)
-      this.#serve()
+      const stops = signals.map((signal) => onAbort(signal, () => waiter.onEnd(signal.reason)))
+      stops.push(this.use())
+      this.wait(waiter)
     })
   }
 
-  release(): void {
-    this.#users.lingerMs = 0
-    if (this.#users.count === 0) this.#users.end()
+  /**
+   * Returns the first free items, and leaves them free.
+   *
+   * @param leaving The items whose removal is sent first. The next item of each one's key counts as free.
+   */
+  firstFree(count: number, leaving: readonly Entry[] = []): Entry[] {
+    if (this.users.isOver || (this.#backoff?.isNeeded === true && !this.#hasWaited)) return []
+    const successors = leaving.flatMap((entry) => this.tags.successorOf(entry) ?? [])
+    for (const entry of successors)
+      if (entry.claims === 0 && this.isOpen(entry)) this.#free.add(entry)
+    const entries: Entry[] = []
+    while (entries.length < count && this.#hasFree()) entries.push(this.#free.shift()!)
+    for (const entry of entries) this.#free.add(entry)
+    for (const entry of successors) this.#free.delete(entry)
+    return entries
   }
 
-  /** @param czxid `undefined` if the znode does not exist. */
-  #record(folder: string, name: string, czxid: number | undefined): void {
-    if (folder === LOCKS) this.#setLocked(name, czxid !== undefined)
-    else if (folder === MARKS) this.#setMarked(name, czxid !== undefined)
-    else if (folder !== ITEMS && folder !== TEMPORARY_ITEMS) return
-    else if (folder === TEMPORARY_ITEMS && isTag(name)) this.#tags.onTag(name, czxid)
-    else if (czxid === undefined) this.#remove(name)
-    else if (!this.#existing.has(name)) this.#add(folder, name, czxid)
+  has(entry: Entry): boolean {
+    return this.#entries.get(entry.name) === entry
   }
 
-  #add(folder: string, name: string, czxid: number): void {
-    const item = parseItemName(name)
-    if (item === undefined || folderOf(item) !== folder) return
-    this.#tags.onItem(item, true)
-    if (item.delayMs > 0) return awaitDelay(this.#session, this.#queue, item)
-    const path = pathIn(this.#queue, folder, name)
-    const added = Object.assign(item, { path, order: item.sequence ?? czxid })
-    this.#existing.set(name, item.isTemporary && czxid === UNKNOWN ? this.#estimate(added) : added)
-    this.#place(name)
-  }
-
-  /** Asks the server for the czxid. The item is newer than all whose czxid is known, so it need not hold those up. */
-  #estimate(item: Item): Item {
-    const estimate = { ...item, order: this.#lastCzxid + 0.5, isEstimate: true }
-    const replace = (order: number): void => {
-      if (this.#users.isOver || this.#existing.get(item.name) !== estimate) return
-      this.#lastCzxid = Math.max(this.#lastCzxid, order)
-      this.#free.delete(estimate)
-      this.#existing.set(item.name, { ...item, order })
-      this.#place(item.name)
-      this.#serve()
-    }
-    // The attempt to take the item reports an error, or that it is gone.
-    const keep = (): void => replace(estimate.order)
-    this.#session.patient
-      .exists(item.path)
-      .then((stat) => (stat ? replace(stat.czxid) : keep()), keep)
-    return estimate
-  }
-
-  #onUpdate(): void {
-    for (const mark of this.#doubtful) {
-      const name = markedItem(nameOf(mark))
-      if (!this.#existing.has(name) && this.#marks.get(name)?.has(nameOf(mark)) === true)
-        sweep(this.#session, this.#queue, mark).catch(() => undefined)
-    }
-    this.#doubtful.clear()
-    this.#tags.onUpdate()
-    this.#serve()
-  }
-
-  #remove(name: string): void {
-    const item = this.#existing.get(name)
-    const parsed = item ?? parseItemName(name)
-    if (parsed !== undefined) this.#tags.onItem(parsed, false)
-    if (item === undefined) return forgetDelay(this.#session, this.#queue, name)
-    this.#existing.delete(name)
-    this.#free.delete(item)
-    for (const mark of this.#marksOf(name)) this.#doubtful.add(mark)
-  }
-
-  #setLocked(name: string, isLocked: boolean): void {
-    if (isLocked) this.#locked.add(name)
-    else this.#locked.delete(name)
-    this.#place(name)
-  }
-
-  #setMarked(name: string, isThere: boolean): void {
-    const item = parseItemName(markedItem(name))
-    if (item === undefined) return
-    const names = this.#marks.get(item.name) ?? new Set<string>()
-    if (isThere) names.add(name)
-    else names.delete(name)
-    if (names.size > 0) this.#marks.set(item.name, names)
-    else this.#marks.delete(item.name)
-    if (isThere) this.#doubtful.add(pathIn(this.#queue, MARKS, name))
-  }
-
-  #marksOf(item: string): string[] {
-    return [...(this.#marks.get(item) ?? [])].map((name) => pathIn(this.#queue, MARKS, name))
+  /** True if the item exists, and has neither a delay nor a lock. */
+  isOpen(entry: Entry): boolean {
+    return entry.rank !== DELAYED && this.has(entry) && !this.#locked.has(entry.name)
   }
 
   /** Adds the item to the free ones, or takes it out of them. */
-  #place(name: string): void {
-    const item = this.#existing.get(name)
-    if (item === undefined) return
-    const mayBeFirst = this.#tags.admits(item) || this.#tags.isUndecided(item)
-    if (mayBeFirst && !this.#isInUse(name)) this.#free.add(item)
-    else this.#free.delete(item)
+  readonly place = (entry: Entry): void => {
+    const isReady = entry.claims === 0 && this.tags.admits(entry) && this.isOpen(entry)
+    if (!isReady || this.retries.holdsBack(entry)) return this.#free.delete(entry)
+    this.#free.add(entry)
+    if (this.#waiters.size > 0) this.#following.update()
   }
 
-  #isInUse(name: string): boolean {
-    return this.#locked.has(name) || this.#claimed.has(name)
+  /** Takes an item's failures from a stat. A replica has newer ones from its events. */
+  learn(entry: Entry, facts: Facts): void {
+    if (!this.session.hasWholeTree && this.has(entry)) this.retries.onFacts(entry, facts)
   }
 
-  /** Gives the first free items to the waiting claims. The claim that has waited longest comes first. */
+  /** Reads an item again. It is not free meanwhile. Never rejects. */
+  async reread(entry: Entry): Promise<void> {
+    if (!this.isOpen(entry)) return
+    const claim = new Claim(this, entry).keep()
+    await withFacts(this.session, claim.path, (facts) => {
+      if (!this.has(entry)) return
+      if (facts === undefined) this.#remove(entry.name)
+      else this.retries.onFacts(entry, facts)
+    })?.catch(() => undefined)
+    claim.giveBack()
+  }
+
+  /** Tells whether an attempt that began at that monotonic time has got an item. Otherwise another process was faster. */
+  report(hasWon: boolean, begunAt: number): void {
+    this.#backoff?.report(hasWon, begunAt)
+    if (this.#waiters.size > 0) this.#following.update()
+  }
+
+  async nameOfId(idTag: string): Promise<string | undefined> {
+    await this.#following.caughtUp()
+    return this.tags.byName.get(idTag)?.entry?.name
+  }
+
+  #add(item: ItemName, facts: Facts | undefined): void {
+    const { name, delayMs, sequence } = item
+    let entry = this.#entries.get(name)
+    if (entry === undefined) {
+      const [rank, order] = [delayMs > 0 ? DELAYED : rankOf(item), sequence ?? facts?.czxid ?? 0]
+      entry = {
+        name,
+        rank,
+        order,
+        slot: -1,
+        claims: 0,
+        id: undefined,
+        key: undefined,
+        retry: undefined,
+      }
+      if (delayMs > 0) awaitDelay(this.session, this.queue, item, facts)
+      if (delayMs > 0 && (item.idTag ?? item.keyTag) === undefined) return
+      this.#entries.set(name, entry)
+      this.tags.link(entry, item)
+    }
+    if (facts !== undefined && delayMs === 0) this.retries.onFacts(entry, facts)
+    this.place(entry)
+  }
+
+  #remove(name: string): void {
+    const entry = this.#entries.get(name)
+    if ((entry?.rank ?? DELAYED) === DELAYED) forgetDelay(this.session, this.queue, name)
+    if (entry !== undefined) {
+      this.#entries.delete(name)
+      this.#free.delete(entry)
+      this.tags.unlink(entry)
+      this.retries.forget(entry)
+    }
+    // The holder of a lock removes its own mark.
+    if (!this.#locked.has(name)) this.attachments.doubt(name)
+  }
+
+  #onName(folder: string, name: string, isThere: boolean, facts: Facts | undefined): void {
+    if (folder === MARKS) this.attachments.onMark(name, isThere)
+    else if (folder === TEMPORARY_ITEMS && isTag(name))
+      this.tags.onTag(name, isThere ? (facts?.czxid ?? 0) : undefined)
+    else if (folder === RETRIES && !name.startsWith(ITEM_START))
+      this.retries.onNotice(name, isThere)
+    else if (folder === RETRIES || folder === LOCKS) {
+      if (folder === RETRIES) this.attachments.onNote(name, isThere)
+      else if (isThere) this.#locked.add(name)
+      else this.#locked.delete(name)
+      const entry = this.#entries.get(name)
+      if (entry === undefined) return this.attachments.doubt(name)
+      this.place(entry)
+      const isSuspect = !this.session.hasWholeTree && entry.claims === 0
+      if (isSuspect && this.attachments.notes.has(name)) this.#suspects.add(entry)
+    }
+  }
+
+  *#known(folder: string): Iterable<string> {
+    if (folder === LOCKS) yield* this.#locked
+    else if (folder === MARKS) yield* [...this.attachments.marks.values()].flat()
+    else if (folder === RETRIES) yield* [...this.retries.notices.keys(), ...this.attachments.notes]
+    else yield* this.#entries.keys()
+    if (folder === TEMPORARY_ITEMS) yield* this.tags.byName.keys()
+  }
+
+  #onUpdate(): void {
+    for (const entry of this.#suspects) void this.reread(entry)
+    if (this.#suspects.size > 0) this.#suspects.clear()
+    this.attachments.onUpdate()
+    this.tags.onUpdate(this.#entries)
+    const names = this.#entries.size + this.tags.byName.size + this.attachments.notes.size
+    const heapBytes = names * (this.session.hasWholeTree ? NAME_BYTES : CLIENT_NAME_BYTES)
+    heapBudget.usedBytes += heapBytes - this.heapBytes
+    this.heapBytes = heapBytes
+    this.users.lingerMs &&= idleMsOf(this.#entries.size)
+    this.#serve()
+  }
+
+  /** The retry delay may have grown since an item became free. */
+  #hasFree(): boolean {
+    const free = this.#free
+    while (free.first !== undefined && this.retries.holdsBack(free.first)) free.shift()
+    return free.first !== undefined && this.#following.isSure(free.first.rank)
+  }
+
+  /** The call that has waited longest comes first. */
   #serve(hasWaited = false): void {
     if (this.#backoff?.isNeeded === true && !hasWaited) {
       if (this.#waiters.size > 0 && this.#free.size > 0) this.#backoff.begin()
       else this.#backoff.cancel()
       return
     }
-    while (this.#waiters.size > 0) {
-      const claim = this.#claimFirst()
-      if (claim === undefined) return
-      this.#waiters.shift()?.take(claim)
-    }
-  }
-
-  #claimFirst(): Claim | undefined {
-    const item = this.#free.first()
-    // A client waits until its server has told the item's place.
-    if (item === undefined || item.isEstimate === true || !this.#tags.admits(item)) return undefined
-    this.#free.shift()
-    return this.#claim(item)
-  }
-
-  #claim(item: Item): Claim {
-    this.#claimed.add(item.name)
-    this.#backoff?.onAttempt()
-    const release = this.#users.add()
-    return {
-      session: this.#session,
-      queue: this.#queue,
-      item,
-      marks: () => this.#marksOf(item.name),
-      report: this.#report,
-      giveBack: () => {
-        this.#claimed.delete(item.name)
-        this.#place(item.name)
-        this.#serve()
-        release()
-      },
-      hasTurn: () => this.#tags.admits(item),
-      next: (isLeaving) => this.#next(isLeaving ? item : undefined),
-      isOvertaken: () => this.#isOvertaken(item),
-    }
-  }
-
-  #isOvertaken(item: Item): boolean {
-    const first = this.#free.first()
-    if (first === undefined) return false
-    // A client's copy may still show an older item as free that another process has taken.
-    return this.#backoff === undefined ? compare(first, item) < 0 : first.priority < item.priority
-  }
-
-  /** This takes no item from a waiting call, because calls wait only while no item is free. */
-  #next(leaving: Item | undefined): Claim | undefined {
-    if (this.#users.isOver || this.#backoff?.isNeeded === true) return undefined
-    const name = leaving && this.#tags.successorOf(leaving)
-    const successor =
-      name === undefined || this.#isInUse(name) ? undefined : this.#existing.get(name)
-    if (successor === undefined || successor.isEstimate === true) return this.#claimFirst()
-    const first = this.#free.first()
-    return first && compare(first, successor) <= 0 ? this.#claimFirst() : this.#claim(successor)
-  }
-
-  readonly #report = (hasWon: boolean): void => {
-    if (this.#backoff === undefined) return
-    this.#backoff.report(hasWon)
-    if (hasWon) this.#serve()
+    this.#hasWaited = hasWaited
+    while (this.#waiters.size > 0 && this.#hasFree()) this.#waiters.shift()!.onFree()
+    this.#hasWaited = false
   }
 }
 
-/** Deletes a mark whose item is gone. It reads both again, because an index can get a mark before its item. */
-async function sweep(session: Coordinator, queue: string, mark: string): Promise<void> {
-  const item = parseItemName(markedItem(nameOf(mark)))
-  if (item === undefined) return
-  const paths = [pathIn(queue, folderOf(item), item.name), mark]
-  const [itemStat, markStat] = await Promise.all(paths.map((path) => fetchStat(session, path)))
-  if (itemStat === null && markStat !== null) await leave(session, mark)
-}
+/** An item that a call tries to take. After `keep`, it is not free for other calls of the session. */
+export class Claim {
+  readonly index: QueueIndex
+  readonly entry: Entry
+  readonly session: Coordinator
+  /** The path of the queue. */
+  readonly queue: string
+  readonly item: ItemName
+  readonly path: string
+  #endUse: (() => void) | undefined
 
-function compare(left: Item, right: Item): number {
-  return left.priority - right.priority || left.order - right.order
+  constructor(index: QueueIndex, entry: Entry) {
+    this.index = index
+    this.entry = entry
+    this.session = index.session
+    this.queue = index.queue
+    this.item = parseItemName(entry.name)!
+    this.path = itemPath(this.queue, this.item)
+  }
+
+  /** False if an item of its key comes before this one. A claim can be early, so ask before the item is given out. */
+  get hasTurn(): boolean {
+    return this.index.tags.admits(this.entry)
+  }
+
+  get hasNote(): boolean {
+    return this.index.attachments.notes.has(this.entry.name)
+  }
+
+  get notePath(): string {
+    return pathIn(this.queue, RETRIES, this.entry.name)
+  }
+
+  /** The paths of the marks that other sessions have left. */
+  get deaths(): string[] {
+    const { session, queue, entry } = this
+    const names = this.index.attachments.marks.get(entry.name)
+    if (names === undefined) return []
+    const own = markPath(session, queue, entry.name)
+    return names.map((name) => pathIn(queue, MARKS, name)).filter((path) => path !== own)
+  }
+
+  /** Idempotent, like `giveBack`. */
+  keep(): this {
+    if (this.#endUse !== undefined) return this
+    this.#endUse = this.index.users.add()
+    this.entry.claims += 1
+    this.index.place(this.entry)
+    return this
+  }
+
+  giveBack(): void {
+    if (this.#endUse === undefined) return
+    this.entry.claims -= 1
+    this.index.place(this.entry)
+    this.#endUse()
+    this.#endUse = undefined
+  }
 }

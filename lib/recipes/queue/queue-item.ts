@@ -1,22 +1,32 @@
 /** A queue item that is locked for this process. It stays in the queue until `done`. */
-import { nameOf } from '../../core/protocol/path.js'
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath, nameOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { DefaultSession } from '../../app/session/any-session.js'
-import { peekStat } from '../common/reads.js'
-import { deadLetterOps } from './dead-letter.js'
+import { fetchStat, peekStat } from '../common/reads.js'
 import { leave } from '../common/entry.js'
 import { Ownership } from '../common/ownership.js'
-import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
-import { itemCreation, multiInFolders, pathIn, tagDeletions } from './queue-folders.js'
 import type { Claim } from './queue-index.js'
-import type { Mark } from './queue-mark.js'
-import { DEAD_LETTERS, parseItemName } from '../common/znode-names.js'
+import { awaitDelay, DELAY_MS_MAX, delayOf } from './queue-delays.js'
+import { multiInFolders } from './queue-folders.js'
+import {
+  DEAD_LETTERS,
+  briefly,
+  deadLetterCreation,
+  failureOf,
+  itemCreation,
+  parseItemName,
+  tagDeletions,
+} from './queue-format.js'
 import { withReserve } from '../common/reserve.js'
 import { describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
+
+/** So many dead letters may keep their errors in the reserve of a full state. They take about a third of it. */
+const RESERVED_LETTERS = 300
 
 /** A locked item with its lock, its mark and its earlier failures. */
 export interface LockedPlace {
@@ -24,13 +34,14 @@ export interface LockedPlace {
   readonly lock: string
   /** The czxid of the lock. */
   readonly token: number
-  readonly mark: Mark
+  /** Distinguishes the locks that share the token. */
+  readonly position: number
+  /** The path of the mark, if deaths are counted. */
+  readonly mark: string | undefined
   /** The czxid of the item. */
   readonly czxid: number
   /** The number of times that a consumer has failed with the item. */
   readonly failures: number
-  /** The time in ms between the latest failure and the moment when this process locked the item. */
-  readonly idleMs: number
   /** The item's data. The consumer gets a copy, which it may change. */
   readonly stored: Buffer
 }
@@ -46,24 +57,30 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /** True if the consumer could learn of a loss: by `held`, by a write through `session`, or by a refused `token`. */
   #mayKnow = false
   #hasSignal = false
+  #isSettling = false
+  readonly #endJob: () => void
 
   /** Called only by `Queue`. */
-  constructor(place: LockedPlace, onEnd: () => void) {
+  constructor(place: LockedPlace) {
     this.data = Buffer.from(place.stored)
     this.place = place
-    const { claim, lock, token, mark } = place
+    const { claim, lock, token } = place
+    // `close` is an orderly end, and no death.
+    const onClose = (): void => (this.#isSettling ? undefined : removeMark(place))
+    this.#endJob = claim.session.jobs.begin({ name: `the item ${this.path}`, onClose })
     this.#ownership = new Ownership(claim.session, { path: lock, czxid: token }, () => {
       if (!claim.session.alive) this.#lapse = claim.session.scope.wasBlocked ? 'block' : 'outage'
-      mark.remove()
+      if (this.#isSettling) return
+      removeMark(place)
       claim.giveBack()
-      onEnd()
+      this.#endJob()
     })
     this.#ownership.check()
   }
 
   /** The path of the item's znode. */
   get path(): string {
-    return this.place.claim.item.path
+    return this.place.claim.path
   }
 
   /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
@@ -72,7 +89,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.place.claim.session as S
   }
 
-  /** Fencing token. If another process locks the item later, its token is greater. */
+  /** Fencing token. If another process locks the item later, its token is greater. Items that run at the same time can share one. */
   get token(): number {
     this.#mayKnow = true
     return this.place.token
@@ -134,12 +151,23 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   }
 
   /**
-   * Ends this handle, but leaves the lock. Used only by `Queue`.
+   * Ends this handle, and lets `write` store the item's result. Unlocks the item if that fails. Used only by `Queue`.
    *
-   * @returns false if the handle had ended before.
+   * @throws ZooKeeperError if `held` is false.
    */
-  surrender(): boolean {
-    return this.#ownership.surrender()
+  async settle<T>(write: () => Promise<T>): Promise<T> {
+    if (!this.held) throw this.#ownership.whyNotHeld()
+    this.#isSettling = true
+    this.#ownership.surrender()
+    try {
+      return await write()
+    } catch (error) {
+      void unlock(this.place)
+      throw error
+    } finally {
+      this.place.claim.giveBack()
+      this.#endJob()
+    }
   }
 
   /**
@@ -148,8 +176,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    * @throws ZooKeeperError if `held` is false. If the lock was lost, another process has the item or will get it.
    */
   async done(): Promise<void> {
-    const { queue, item } = this.place.claim
-    await this.#settle(tagDeletions(queue, item))
+    const { place } = this
+    await this.settle(() => place.claim.session.patient.multi(completionOf(place)))
   }
 
   /**
@@ -163,9 +191,19 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#mayKnow = true
     if (options?.atEnd !== true && delayMs === 0) return this.#ownership.release()
     if (!this.held) return
-    const { session, queue, item } = this.place.claim
-    const path = await this.#settle([itemCreation(queue, item, this.data, this.token, delayMs)])
-    const delayed = delayMs === 0 || path === undefined ? undefined : parseItemName(nameOf(path))
+    const { place } = this
+    const { session, queue, item } = place.claim
+    const creation = itemCreation(
+      queue,
+      item,
+      this.data,
+      `${place.token}.${place.position}`,
+      delayMs,
+    )
+    const ops = [...removalOf(place), ...unlockingOf(place), creation]
+    const made = (await this.settle(() => writeInReserve(place, ops)))[ops.length - 1]
+    const delayed =
+      delayMs > 0 && made?.kind === 'create' ? parseItemName(nameOf(made.path)) : undefined
     if (delayed !== undefined) awaitDelay(session, queue, delayed)
   }
 
@@ -176,11 +214,7 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    * @throws ZooKeeperError if `held` is false.
    */
   async bury(error: unknown): Promise<void> {
-    const { queue, item } = this.place.claim
-    if (!this.held) throw this.#ownership.whyNotHeld()
-    const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${this.token}`)
-    const burial = deadLetterOps(path, this.storedData(), error, this.attempt)
-    await this.#settle([...tagDeletions(queue, item), ...burial])
+    await this.settle(() => bury(this.place, this.storedData(), error))
   }
 
   /** Unlocks the item, unless `done` was called. */
@@ -197,40 +231,66 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     this.#stopping = stopping
     return stopping
   }
+}
 
-  /**
-   * Deletes the item, its lock and its mark, and applies `others`, in one transaction.
-   *
-   * @returns The path of the last creation.
-   */
-  async #settle(others: readonly Op[]): Promise<string | undefined> {
-    const { claim, lock, mark } = this.place
-    const { session, item } = claim
-    if (!this.held) throw this.#ownership.whyNotHeld()
-    // The multi may have to be sent again, so a drain must wait for more than its first answer.
-    const endJob = session.jobs.begin({ name: `the item ${item.path}` })
-    try {
-      const results = await mark.removeWith((unmarking) => {
-        const ops = [
-          checkSameZnode(lock, this.token),
-          op.delete(item.path),
-          op.delete(lock),
-          ...unmarking,
-        ]
-        const answer = withReserve(claim.queue, (reserving) =>
-          multiInFolders(session, [...ops, ...reserving, ...others], item.isTemporary),
-        )
-        this.#ownership.surrender()
-        return answer
-      })
-      const last = results.at(-1)
-      return last?.kind === 'create' ? last.path : undefined
-    } catch (error) {
-      leave(session, lock, this.token).catch(() => undefined)
-      throw error
-    } finally {
-      endJob()
-    }
+type OwnLock = Pick<LockedPlace, 'claim' | 'lock' | 'token' | 'mark'>
+
+export function removeMark({ claim, mark }: Pick<OwnLock, 'claim' | 'mark'>): void {
+  if (mark !== undefined) leave(claim.session, mark).catch(() => undefined)
+}
+
+/** The mark goes first, so that the next taker does not count it. Never rejects. */
+export function unlock(own: OwnLock): Promise<void> {
+  removeMark(own)
+  return leave(own.claim.session, own.lock, own.token).catch(() => undefined)
+}
+
+export function unlockingOf({ lock, mark }: OwnLock): Op[] {
+  return mark === undefined ? [op.delete(lock)] : [op.delete(mark), op.delete(lock)]
+}
+
+/** Deletes the item's znode and its note, if the lock is still there. */
+function removalOf({ claim, lock, token }: OwnLock): Op[] {
+  const ops = [checkSameZnode(lock, token), op.delete(claim.path)]
+  return claim.hasNote ? [...ops, op.delete(claim.notePath)] : ops
+}
+
+/** Deletes the item with all its znodes. */
+export function completionOf(own: OwnLock): Op[] {
+  const { queue, item } = own.claim
+  return [...removalOf(own), ...unlockingOf(own), ...tagDeletions(queue, item)]
+}
+
+function writeInReserve({ claim }: OwnLock, ops: readonly Op[]): ReturnType<typeof multiInFolders> {
+  return withReserve(claim.queue, (reserving) =>
+    multiInFolders(claim.session, [...ops, ...reserving], claim.item.isTemporary),
+  )
+}
+
+/**
+ * The leader accepts every multi that does not grow the state. So an error could take the room of the lock and the mark,
+ * until no consumer finds room for those. Therefore only the first dead letters are written together with the unlocking.
+ */
+async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<void> {
+  const { session, queue, item } = place.claim
+  const failure = failureOf(error, place.failures + 1)
+  const folder = joinPath(queue, DEAD_LETTERS)
+  const known = peekStat(session, folder)
+  const isEarly = known !== undefined && (known?.numChildren ?? 0) < RESERVED_LETTERS
+  try {
+    const removal = isEarly
+      ? completionOf(place)
+      : [...removalOf(place), ...tagDeletions(queue, item)]
+    const letter = deadLetterCreation(queue, item, data, place.token, failure)
+    await multiInFolders(session, [...removal, ...letter], item.isTemporary)
+    if (!isEarly) await unlock(place)
+  } catch (refusal) {
+    if (codeOf(refusal) !== 'QUOTA_EXCEEDED') throw refusal
+    const hasRoom = ((await fetchStat(session, folder))?.numChildren ?? 0) < RESERVED_LETTERS
+    const write = (letter: readonly Op[]): Promise<unknown> =>
+      writeInReserve(place, [...completionOf(place), ...letter])
+    if (hasRoom) await write(deadLetterCreation(queue, item, data, place.token, briefly(failure)))
+    else await write(deadLetterCreation(queue, item, data, failure.attempts))
   }
 }
 
@@ -251,7 +311,7 @@ function requeueDelayMs(options: RequeueOptions | undefined): number {
     if (name !== 'atEnd' && name !== 'delay' && value !== undefined)
       ignore(name, "its options are 'atEnd' and 'delay'")
   }
-  const { delay = 0 } = options
+  const delay = delayOf(options)
   if (typeof delay === 'number' && delay >= 0 && delay <= DELAY_MS_MAX) return Math.ceil(delay)
   ignore('delay', `it must be a number of ms from 0 to ${DELAY_MS_MAX}, not ${describe(delay)}`)
   return 0

@@ -1,113 +1,290 @@
 /**
- * Tells an index which names the folders of a queue have. A replica reads them from its tree. A client copies only the
- * names, because items may be large.
+ * Tells a listener which names the folders of a queue have. A replica reads them from its tree. A client copies only the
+ * names, because items may be large, and asks for the stats that decide their order.
  */
-import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
+import { joinPath } from '../../core/protocol/path.js'
 import { codeOf } from '../../core/base/kind.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { observe } from '../common/persistent-watch.js'
 import type { WatchEvent } from '../common/persistent-watch.js'
 import { childrenOf } from '../common/reads.js'
-import { ITEMS, LOCKS, MARKS, TEMPORARY_ITEMS } from '../common/znode-names.js'
-import { pathIn } from './queue-folders.js'
+import { inSlices } from '../common/slices.js'
+import { sleep } from '../common/wait-for.js'
+import { peekFacts, withFacts } from './queue-folders.js'
+import {
+  ITEMS,
+  TEMPORARY_ITEMS,
+  folderOf,
+  isKeyTag,
+  parseItemName,
+  pathIn,
+  rankOf,
+} from './queue-format.js'
+import type { Facts, ItemName } from './queue-format.js'
 
-const FOLDERS = [LOCKS, ITEMS, TEMPORARY_ITEMS, MARKS]
-
-/** Stands for the czxid of a znode of which a client has only the name. */
-export const UNKNOWN = 0
-
-type FolderAndName = readonly [folder: string, name: string]
+/** The time before a client repeats reads that have failed. */
+const RETRY_MS = 100
 
 export interface NamesListener {
-  /** Called for each name that exists at first, and then for each change. A znode that is gone has no czxid. */
-  readonly onName: (folder: string, name: string, czxid: number | undefined) => void
-  /** Returns the names that the listener knows. */
-  readonly known: () => FolderAndName[]
-  /** Called after the names of one change. Their order within it says nothing. */
-  readonly onUpdate: () => void
+  /** The folders of the items come last. */
+  readonly folders: readonly string[]
+  /** Called for each item that exists at first, and then for each change. */
+  readonly onItem: (item: ItemName, isThere: boolean, facts?: Facts) => void
+  /** The same for all other names. The tag of a key has its facts. */
+  readonly onName?: (folder: string, name: string, isThere: boolean, facts?: Facts) => void
+  /** Tells whether a client must read the item's facts. A replica always has them. */
+  readonly needsFacts?: (item: ItemName) => boolean
+  /** Returns the names that the listener has from that folder. For the folders of the items, it may return those of both. */
+  readonly known: (folder: string) => Iterable<string>
+  /** Called after the names of one or more changes, unless further ones are being loaded. */
+  readonly onUpdate?: () => void
   /** The session has ended, or it may not list a folder. */
   readonly onEnd: (error: Error) => void
 }
 
-/** @returns The function that removes the watches. */
+/** The time for which an unused list of so many items stays. It grows with the cost of loading the list again. */
+export function idleMsOf(items: number): number {
+  return Math.min(Math.max(5000, 10 * items), 600_000)
+}
+
+/** Calls the listener only after it has returned. */
 export function followNames(
   session: Coordinator,
   queue: string,
   listener: NamesListener,
-): () => void {
-  return (session.hasWholeTree ? followTree : followCopy)(session, queue, listener)
+): Following {
+  return new (session.hasWholeTree ? TreeFollowing : CopyFollowing)(session, queue, listener)
 }
 
-function followTree(
-  session: Coordinator,
-  queue: string,
-  { onName, known, onUpdate, onEnd }: NamesListener,
-): () => void {
-  const update = (names: Iterable<FolderAndName>): void => {
-    try {
-      for (const [folder, name] of names)
-        onName(folder, name, session.local.existsSync(pathIn(queue, folder, name))?.czxid)
-      onUpdate()
-    } catch {
-      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
-    }
-  }
-  function* allNames(): Iterable<FolderAndName> {
-    yield* known()
-    for (const folder of FOLDERS)
-      for (const name of childrenOf(session, joinPath(queue, folder))) yield [folder, name]
-  }
-  // A snapshot that repairs a diverged replica can change the names without an event.
-  const load = (): void => update(allNames())
-  const onEvent = ({ path }: WatchEvent): void => {
-    const parent = parentOf(path)
-    if (path !== queue && parent !== queue && parentOf(parent) === queue)
-      update([[nameOf(parent), nameOf(path)]])
-  }
-  load()
-  return observe(session, queue, 'subtree', { onEvent, onState: load, onEnd })
-}
+export abstract class Following {
+  protected readonly session: Coordinator
+  protected readonly queue: string
+  protected readonly listener: NamesListener
+  protected readonly stops: (() => void)[] = []
+  protected isOpen = true
+  /** True while the listener has only some of the names. */
+  protected isLoading = true
+  /** The latest work on names that the listener lacks. */
+  protected work: Promise<void> | undefined
+  readonly #onLoad: (() => void)[] = []
+  #isUpdateDue = false
 
-function followCopy(
-  session: Coordinator,
-  queue: string,
-  { onName, onUpdate, onEnd }: NamesListener,
-): () => void {
-  let [isOpen, isLoaded, isUpdateDue] = [true, false, false]
-  const load = (): void => {
-    if (isLoaded || !isOpen) return
-    let listings
-    try {
-      listings = FOLDERS.map((folder) => childrenOf(session, joinPath(queue, folder)))
-    } catch (error) {
-      // CONNECTION_LOSS: a folder is still being loaded.
-      return codeOf(error) === 'CONNECTION_LOSS' ? undefined : onEnd(error as Error)
-    }
-    isLoaded = true
-    for (const [index, folder] of FOLDERS.entries())
-      for (const name of listings[index] ?? []) onName(folder, name, UNKNOWN)
-    onUpdate()
+  constructor(session: Coordinator, queue: string, listener: NamesListener) {
+    this.session = session
+    this.queue = queue
+    this.listener = listener
   }
-  const onEvent = ({ type, path }: WatchEvent): void => {
-    const isName = type === 'NodeCreated' || type === 'NodeDeleted'
-    if (!isLoaded || !isName || parentOf(path) === queue) return
-    onName(nameOf(parentOf(path)), nameOf(path), type === 'NodeCreated' ? UNKNOWN : undefined)
-    if (isUpdateDue) return
-    isUpdateDue = true
+
+  /** False if the listener may lack an item that comes before its own of that rank. */
+  isSure(_rank: number): boolean {
+    return !this.isLoading
+  }
+
+  /** Resolves when the listener has the names that this process knows by now. */
+  async caughtUp(): Promise<void> {
+    await this.work
+    if (this.isLoading && this.isOpen) await new Promise<void>((done) => this.#onLoad.push(done))
+  }
+
+  stop(): void {
+    this.isOpen = false
+    for (const stop of [...this.stops, ...this.#onLoad.splice(0)]) stop()
+  }
+
+  /** Calls `onUpdate` soon. */
+  update(): void {
+    if (this.#isUpdateDue) return
+    this.#isUpdateDue = true
     microtask(() => {
-      isUpdateDue = false
-      if (isOpen) onUpdate()
+      this.#isUpdateDue = false
+      if (!this.isOpen || this.isLoading) return
+      while (this.#onLoad.length > 0) this.#onLoad.pop()!()
+      this.listener.onUpdate?.()
     })
   }
-  const callbacks = { onEvent, onState: load, onEnd }
-  const stops = FOLDERS.map((folder) =>
-    observe(session, joinPath(queue, folder), 'children', callbacks),
-  )
-  // The client may have the copies already.
-  microtask(load)
-  return () => {
-    isOpen = false
-    for (const stop of stops) stop()
+
+  protected report(folder: string, name: string, isThere: boolean, facts?: Facts): void {
+    if (!this.isOpen) return
+    const item = hasItems(folder) ? parseItemName(name) : undefined
+    if (item === undefined) this.listener.onName?.(folder, name, isThere, facts)
+    else if (folderOf(item) === folder) this.listener.onItem(item, isThere, facts)
   }
+
+  protected readonly onEvent = (event: WatchEvent): void => {
+    const { path } = event
+    const start = this.queue === '/' ? 1 : this.queue.length + 1
+    const slash = path.indexOf('/', start)
+    if (slash < 0 || path.includes('/', slash + 1)) return
+    const name = path.slice(start, slash)
+    const folder = this.listener.folders.find((each) => each === name)
+    if (folder === undefined) return
+    this.onChange(folder, path.slice(slash + 1), event)
+    this.update()
+  }
+
+  protected abstract onChange(folder: string, name: string, event: WatchEvent): void
+}
+
+class TreeFollowing extends Following {
+  /** The generation of the tree that was loaded. A snapshot that repairs a diverged replica can change names without an event. */
+  #generation: number | undefined
+
+  constructor(session: Coordinator, queue: string, listener: NamesListener) {
+    super(session, queue, listener)
+    const onState = (): void =>
+      void (this.work = Promise.resolve(this.work).then(() => this.#load()))
+    const { onEnd } = listener
+    this.stops.push(observe(session, queue, 'subtree', { onEvent: this.onEvent, onState, onEnd }))
+    onState()
+  }
+
+  protected onChange(folder: string, name: string, { type, path }: WatchEvent): void {
+    if (!this.session.scope.isReadable) this.#generation = undefined
+    else if (type === 'NodeDeleted') this.report(folder, name, false)
+    else if (hasItems(folder)) this.#read(folder, name, path)
+    else if (type === 'NodeCreated') this.report(folder, name, true)
+  }
+
+  #read(folder: string, name: string, path = pathIn(this.queue, folder, name)): void {
+    const facts = peekFacts(this.session, path)
+    this.report(folder, name, facts !== undefined, facts)
+  }
+
+  /** Each name is read when its slice comes. So events may come between the slices. */
+  async #load(): Promise<void> {
+    const { session, queue, listener } = this
+    if (!this.isOpen || this.#generation === session.scope.state.generation) return
+    this.#generation = session.scope.state.generation
+    this.isLoading = true
+    try {
+      for (const folder of listener.folders) {
+        const read = (name: string): void => this.#read(folder, name)
+        await inSlices(session, listener.known(folder), read)
+        await inSlices(session, childrenOf(session, joinPath(queue, folder)), read)
+      }
+      this.isLoading = false
+      this.update()
+    } catch {
+      // Reads fail while the replica has diverged or the session is ending. A `state` event follows in both cases.
+      this.#generation = undefined
+    }
+  }
+}
+
+/** New items and tags whose stats are read together. The events of one update have no order, so the listener gets all or none. */
+interface Arrivals {
+  readonly names: Map<string, Facts | undefined>
+  rank: number
+}
+
+class CopyFollowing extends Following {
+  #isListed = false
+  #reading: Arrivals | undefined
+  #next: Arrivals | undefined
+  /** While the first listing is worked off: the paths that events have deleted since. */
+  #deleted: Set<string> | undefined = new Set()
+
+  constructor(session: Coordinator, queue: string, listener: NamesListener) {
+    super(session, queue, listener)
+    const callbacks = { onEvent: this.onEvent, onState: () => this.#list(), onEnd: listener.onEnd }
+    for (const folder of listener.folders)
+      this.stops.push(observe(session, joinPath(queue, folder), 'children', callbacks))
+    // The client may have the copies already.
+    microtask(callbacks.onState)
+  }
+
+  override isSure(rank: number): boolean {
+    const unknown = Math.min(this.#reading?.rank ?? Infinity, this.#next?.rank ?? Infinity)
+    return !this.isLoading && rank <= unknown
+  }
+
+  protected onChange(folder: string, name: string, { type, path }: WatchEvent): void {
+    if (!this.#isListed) return
+    if (type === 'NodeCreated') this.#add(folder, name)
+    if (type !== 'NodeDeleted') return
+    this.#deleted?.add(path)
+    if (hasItems(folder)) for (const some of [this.#reading, this.#next]) some?.names.delete(name)
+    this.report(folder, name, false)
+  }
+
+  #list(): void {
+    if (this.#isListed || !this.isOpen) return
+    const { session, queue, listener } = this
+    try {
+      const listings = listener.folders.map((folder) =>
+        childrenOf(session, joinPath(queue, folder)),
+      )
+      this.#isListed = true
+      this.work = Promise.resolve().then(() => this.#load(listings))
+      this.#arrivals()
+    } catch (error) {
+      // CONNECTION_LOSS: a folder is still being loaded.
+      if (codeOf(error) !== 'CONNECTION_LOSS') listener.onEnd(error as Error)
+    }
+  }
+
+  async #load(listings: readonly (readonly string[])[]): Promise<void> {
+    for (const [at, folder] of this.listener.folders.entries()) {
+      await inSlices(this.session, listings[at]!, (name) => {
+        if (!this.#deleted!.has(pathIn(this.queue, folder, name))) this.#add(folder, name)
+      })
+    }
+    this.#deleted = undefined
+  }
+
+  #add(folder: string, name: string): void {
+    if (!hasItems(folder)) return this.report(folder, name, true)
+    const item = parseItemName(name)
+    if (folder !== (item ? folderOf(item) : TEMPORARY_ITEMS)) return
+    const arrivals = this.#arrivals()
+    arrivals.names.set(name, undefined)
+    if (item?.delayMs === 0) arrivals.rank = Math.min(arrivals.rank, rankOf(item))
+  }
+
+  #arrivals(): Arrivals {
+    if (this.#next === undefined) this.work = this.work!.then(() => this.#read())
+    return (this.#next ??= { names: new Map(), rank: Infinity })
+  }
+
+  async #read(): Promise<void> {
+    const { session } = this
+    this.#reading = this.#next!
+    this.#next = undefined
+    const { names } = this.#reading
+    await inSlices(session, names.keys(), (name) => this.#ask(names, name))
+    this.isLoading = true
+    await inSlices(session, names, ([name, facts]) =>
+      this.report(folderOfName(name), name, true, facts),
+    )
+    this.isLoading = false
+    this.#reading = undefined
+    this.update()
+  }
+
+  #ask(names: Arrivals['names'], name: string): Promise<void> | void {
+    const { session, listener } = this
+    const item = parseItemName(name)
+    const isNeeded = item ? listener.needsFacts?.(item) : listener.onName && isKeyTag(name)
+    if (isNeeded !== true || !this.isOpen) return
+    const reading = withFacts(session, pathIn(this.queue, folderOfName(name), name), (stat) => {
+      if (stat === undefined || !names.has(name)) return void names.delete(name)
+      const { czxid, ctime, mtime, version } = stat
+      names.set(name, { czxid, ctime, mtime, version })
+    })
+    return reading?.catch(async (error: unknown) => {
+      // The attempt to take a hidden item reports that error.
+      if (codeOf(error) === 'NO_AUTH') return
+      await sleep(session, RETRY_MS, undefined).catch(() => undefined)
+      if (session.endReason === undefined) await this.#ask(names, name)
+    })
+  }
+}
+
+function hasItems(folder: string): boolean {
+  return folder === ITEMS || folder === TEMPORARY_ITEMS
+}
+
+function folderOfName(name: string): string {
+  return parseItemName(name)?.isTemporary === false ? ITEMS : TEMPORARY_ITEMS
 }

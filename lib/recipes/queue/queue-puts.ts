@@ -19,14 +19,15 @@ import type { Coordinator, Data } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { PerPath, Users } from '../common/per-path.js'
 import { fetchStat, peekStat } from '../common/reads.js'
-import { multiInFolders, pathIn, tagCreations } from './queue-folders.js'
+import { multiInFolders } from './queue-folders.js'
 import {
   ITEMS,
-  TEMPORARY_ITEMS,
   folderOf,
   itemLabel,
+  newAnchorPath,
   parseItemName,
-} from '../common/znode-names.js'
+  tagCreations,
+} from './queue-format.js'
 import { createParent } from '../common/parents.js'
 
 export interface NewItem {
@@ -168,7 +169,7 @@ class Puts {
     try {
       const path = await this.#create(put)
       this.#isFolderKnown ||= isLasting
-      noteSequence(this.#session, this.#folder, path)
+      if (isLasting) noteSequence(this.#session, this.#folder, path)
       put.resolve(path)
     } catch (error) {
       const code = codeOf(error)
@@ -240,11 +241,7 @@ class Puts {
 
   async #createAnchor(): Promise<void> {
     this.#dropAnchor()
-    const path = pathIn(
-      this.#queue,
-      TEMPORARY_ITEMS,
-      `anchor-${this.#session.uniqueId().join('-')}`,
-    )
+    const path = newAnchorPath(this.#session, this.#queue)
     const ops = [op.create(path, '', { ephemeral: true })]
     const [made] = await multiInFolders(this.#session, ops, true)
     if (made?.kind === 'create') this.#anchor = { path: made.path, czxid: made.stat.czxid }

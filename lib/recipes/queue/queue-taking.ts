@@ -1,25 +1,31 @@
-/** The two ways to take a claimed item: to delete it, and to lock it. Both end the claim when it is not needed any more. */
+/** The two ways to take claimed items: to delete one, and to lock some. Both end the claims that are not needed any more. */
 import { codeOf } from '../../core/base/kind.js'
-import type { Coordinator } from '../../app/session/coordinator.js'
-import { failedOp } from '../common/multis.js'
-import type { Stat } from '../common/persistent-watch.js'
+import { joinPath } from '../../core/protocol/path.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
-import { leave } from '../common/entry.js'
-import { multiInFolders, pathIn, tagDeletions } from './queue-folders.js'
-import type { Claim } from './queue-index.js'
-import { QueueItem } from './queue-item.js'
-import { Mark } from './queue-mark.js'
-import { abortable } from '../common/requests.js'
+import type { Op } from '../../app/api/op.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { sendBatch, withoutChecks } from '../common/batches.js'
+import type { Part, Results } from '../common/batches.js'
+import { failedOp } from '../common/multis.js'
 import { fetchZnode, withZnode } from '../common/reads.js'
-import type { Znode } from '../common/reads.js'
-import { historyIn } from './retries.js'
-import { LOCKS } from '../common/znode-names.js'
+import { abortable } from '../common/requests.js'
+import { createFolder, multiInFolders } from './queue-folders.js'
+import {
+  ALONE,
+  LOCKS,
+  MARKS,
+  lockCreation,
+  markPath,
+  pathIn,
+  tagDeletions,
+} from './queue-format.js'
+import type { Facts } from './queue-format.js'
+import type { Claim } from './queue-index.js'
+import { QueueItem, removeMark, unlock } from './queue-item.js'
+import type { LockedPlace } from './queue-item.js'
 
-/** The stat of an item's lock, and the item as it was read afterwards. */
-interface Locked {
-  readonly stat: Stat
-  readonly found: Znode
-}
+/** Another process has changed the item or its lock since they were read. */
+export const RACES: readonly unknown[] = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION']
 
 /**
  * Reads the data before it sends the delete. After a lost connection, the read of a client could otherwise come too late.
@@ -28,117 +34,159 @@ interface Locked {
  * @returns The item's data; `undefined` if another process has taken the item.
  */
 export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buffer | undefined> {
-  const { session, queue, item } = claim
+  const { session, index, queue, item, path } = claim
+  const begunAt = session.clock.mono()
   try {
-    return await withZnode(session, item.path, signal, async (found) => {
-      if (!claim.hasTurn()) return undefined
-      if (found !== undefined)
+    return await withZnode(session, path, signal, async (found) => {
+      if (!claim.hasTurn) return undefined
+      if (found === undefined) void index.reread(claim.entry)
+      else
         await session.patient.multi([
-          checkSameZnode(item.path, found.stat.czxid),
-          op.delete(item.path),
+          checkSameZnode(path, found.stat.czxid),
+          op.delete(path),
           ...tagDeletions(queue, item),
         ])
-      claim.report(found !== undefined)
+      index.report(found !== undefined, begunAt)
       return found?.data
     })
   } catch (error) {
     if (codeOf(error) !== 'NO_NODE') throw error
-    claim.report(false)
+    index.report(false, begunAt)
     return undefined
   } finally {
     claim.giveBack()
   }
 }
 
-/**
- * An aborted call rejects at once, and leaves no lock and no mark behind.
- *
- * @param marking If given, a mark is set with the lock.
- * @returns `undefined` if another process has the item or has already processed it.
- */
+/** @returns `undefined` if another process has the item or has already processed it. */
 export async function lockItem(
   claim: Claim,
-  signal: AbortSignal | undefined,
-  marking?: { readonly isAlone: boolean },
+  signal: AbortSignal,
 ): Promise<QueueItem<Coordinator> | undefined> {
-  const { session, queue, item } = claim
-  let isTaken = false
-  try {
-    signal?.throwIfAborted()
-    const lock = pathIn(queue, LOCKS, item.name)
-    const mark = new Mark(session, queue, item.name)
-    // `close` is an orderly end, also while the lock is on its way.
-    const endJob = session.jobs.begin({
-      name: `the item ${item.path}`,
-      onClose: () => mark.remove(),
-    })
-    const undo = (made: Locked | undefined): void => {
-      mark.remove()
-      if (made !== undefined) leave(session, lock, made.stat.czxid).catch(() => undefined)
-      endJob()
-    }
-    const locking = lockAndFetch(claim, lock, mark, marking)
-    locking.catch(endJob)
-    const made = await abortable(locking, signal, undo)
-    claim.report(made !== undefined)
-    if (made === undefined) {
-      endJob()
-      return undefined
-    }
-    isTaken = true
-    const { stat, found } = made
-    const history = historyIn(found.stat, stat.ctime)
-    const { czxid } = found.stat
-    return new QueueItem(
-      { claim, lock, token: stat.czxid, mark, czxid, stored: found.data, ...history },
-      endJob,
-    )
-  } finally {
-    if (!isTaken) claim.giveBack()
-  }
+  if (!signal.aborted) return (await lockItems([claim], { wanted: 1, writes: [], signal }))[0]
+  claim.giveBack()
+  throw signal.reason
 }
 
-/** Locks the item and then reads it, so that only the winner of a race reads. Removes the lock and the mark if that fails.  */
-async function lockAndFetch(
-  claim: Claim,
-  lock: string,
-  mark: Mark,
-  marking: { readonly isAlone: boolean } | undefined,
-): Promise<Locked | undefined> {
-  const { session, item } = claim
-  const locked = await createLock(claim, lock, mark, marking)
-  if (locked === undefined) return undefined
-  let fetched: Znode | undefined
-  try {
-    const found = await fetchZnode(session, item.path)
-    // An item that is newer than the lock belongs to a queue that was deleted and made anew.
-    const isSame = found !== undefined && found.stat.czxid < locked.stat.czxid
-    fetched = isSame && claim.hasTurn() ? found : undefined
-    return fetched && { stat: locked.stat, found: fetched }
-  } finally {
-    if (fetched === undefined) {
-      mark.remove()
-      leave(session, lock, locked.stat.czxid).catch(() => undefined)
-    }
-  }
+export interface LockPlan {
+  readonly wanted: number
+  /** They share the request, and come first. */
+  readonly writes: readonly Part[]
+  /** If given, a mark is set with each lock. */
+  readonly marking?: { readonly isAlone: boolean } | undefined
+  /** An aborted call rejects at once, and leaves no lock and no mark behind. */
+  readonly signal: AbortSignal
 }
 
-/** @returns `undefined` if the item was taken or locked by another process. */
-async function createLock(
-  { session, item }: Claim,
-  lock: string,
-  mark: Mark,
-  marking: { readonly isAlone: boolean } | undefined,
-): Promise<{ readonly stat: Stat } | undefined> {
-  const locking = [op.check(item.path), op.create(lock, '', { ephemeral: true })]
-  const ops = marking === undefined ? locking : [...locking, mark.set(marking.isAlone)]
-  try {
-    const [, made] = await multiInFolders(session, ops, item.isTemporary)
-    return made?.kind === 'create' ? made : undefined
-  } catch (error) {
-    mark.forget()
-    const isTaken = codeOf(error) === 'NO_NODE' || codeOf(error) === 'NODE_EXISTS'
-    if (isTaken && failedOp(locking, error) !== undefined) return undefined
-    throw error
+/**
+ * Locks the first items that are still free at the leader. The call fails only if it has locked none.
+ *
+ * @param claims At least one.
+ */
+export async function lockItems(
+  claims: readonly Claim[],
+  plan: LockPlan,
+): Promise<QueueItem<Coordinator>[]> {
+  const { session, index, path } = claims[0]!
+  const begunAt = session.clock.mono()
+  for (const claim of claims.slice(0, plan.wanted)) claim.keep()
+  const bids = claims.map((claim, position) => new Bid(claim, position, plan))
+  // `close` is an orderly end, also while the locks are on their way.
+  const onClose = (): void => bids.forEach(removeMark)
+  const endJob = session.jobs.begin({ name: `the item ${path}`, onClose })
+  const places = await abortable(placeBids(bids, plan), plan.signal, (late) => {
+    for (const place of late) void unlock(place).then(() => place.claim.giveBack())
+    endJob()
+  })
+  const items = places.map((place) => new QueueItem(place))
+  endJob()
+  const failure = items.length === 0 ? bids.find((bid) => bid.failure)?.failure : undefined
+  if (failure !== undefined) throw failure.error
+  index.report(items.length > 0, begunAt)
+  return items
+}
+
+/** Never rejects. */
+async function placeBids(bids: readonly Bid[], plan: LockPlan): Promise<LockedPlace[]> {
+  const { session, queue, item } = bids[0]!.claim
+  for (const name of plan.marking ? [LOCKS, MARKS] : [LOCKS]) {
+    const folder = joinPath(queue, name)
+    if (session.hasWholeTree && session.scope.peek(folder) === undefined)
+      void createFolder(session, folder, item.isTemporary)
+  }
+  await sendBatch(session, plan.writes, bids, plan.wanted)
+  for (const bid of bids) if (bid.won === undefined) bid.claim.giveBack()
+  const places = await Promise.all(bids.filter(({ won }) => won).map((bid) => bid.read()))
+  return places.filter((place) => place !== undefined)
+}
+
+/** The attempt to lock one item. */
+class Bid implements Part {
+  readonly claim: Claim
+  readonly mark: string | undefined
+  readonly ops: Op[]
+  /** The stat of the lock. */
+  won: Facts | undefined
+  failure: { readonly error: unknown } | undefined
+  readonly #lock: string
+  readonly #position: number
+  readonly #signal: AbortSignal
+
+  constructor(claim: Claim, position: number, { marking, signal }: LockPlan) {
+    const { session, queue, entry, path } = claim
+    this.claim = claim
+    this.#position = position
+    this.#signal = signal
+    this.#lock = pathIn(queue, LOCKS, entry.name)
+    this.mark = marking && markPath(session, queue, entry.name)
+    this.ops = [op.check(path, entry.retry?.failures ?? 0), lockCreation(this.#lock)]
+    if (marking) this.ops.push(op.create(this.mark!, marking.isAlone ? ALONE : ''))
+  }
+
+  onApplied([made]: Results): void {
+    if (made?.kind === 'create') this.won = made.stat
+    this.claim.keep()
+  }
+
+  async sendAlone(): Promise<void> {
+    const { session, index, entry, item } = this.claim
+    if (!index.isOpen(entry) || this.#signal.aborted) return
+    try {
+      this.onApplied(withoutChecks(await multiInFolders(session, this.ops, item.isTemporary)))
+    } catch (error) {
+      const isRace =
+        RACES.includes(codeOf(error)) && failedOp(this.ops.slice(0, 2), error) !== undefined
+      if (!isRace) this.failure = { error }
+      else if (codeOf(error) !== 'NODE_EXISTS') await index.reread(entry)
+    }
+  }
+
+  /** Only the winner of a race reads the item. Unlocks it if it must not run now. */
+  async read(): Promise<LockedPlace | undefined> {
+    const { claim, mark } = this
+    const { czxid: token, ctime } = this.won!
+    const lock = this.#lock
+    try {
+      const found = await fetchZnode(claim.session, claim.path)
+      // An item that is newer than the lock belongs to a queue that was deleted and made anew.
+      if (found !== undefined && found.stat.czxid < token && claim.hasTurn) {
+        const { czxid, version: failures } = found.stat
+        if (claim.index.retries.isDue(found.stat, ctime))
+          return {
+            claim,
+            lock,
+            token,
+            position: this.#position,
+            mark,
+            czxid,
+            failures,
+            stored: found.data,
+          }
+      }
+    } catch (error) {
+      this.failure = { error }
+    }
+    void unlock({ claim, lock, token, mark }).then(() => claim.giveBack())
+    return undefined
   }
 }

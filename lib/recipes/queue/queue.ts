@@ -1,6 +1,5 @@
 /**
- * A queue with any number of producers and consumers. Items are sequential znodes below `<path>/items`. The lock
- * of an item is an ephemeral znode of the same name below `<path>/locks`. znode-names.ts lists the other znodes.
+ * A queue with any number of producers and consumers. docs/internals/queue.md explains its znodes and its algorithm.
  *
  * @see org.apache.curator.framework.recipes.queue
  */
@@ -27,17 +26,18 @@ import type { DeadLetter } from './dead-letter.js'
 import { checkPlace, endless, quiet, untilDrain, writing } from '../common/endings.js'
 import { inSessions } from '../common/session-life.js'
 import { LateResults } from './late-results.js'
-import { ConsumeLoop, RunningItems } from './queue-consumption.js'
+import { RunningItems } from './admission.js'
+import { ConsumeLoop } from './queue-consumption.js'
 import type { ConsumePlan, Consumer } from './queue-consumption.js'
-import { awaitDelay, DELAY_MS_MAX } from './queue-delays.js'
-import { claimItem, releaseIndex } from './queue-index.js'
+import { awaitDelay, DELAY_MS_MAX, delayOf } from './queue-delays.js'
 import type { Claim } from './queue-index.js'
+import { indexOf, knownIndex } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
 import { putItem } from './queue-puts.js'
 import { deleteItem, lockItem } from './queue-taking.js'
 import { checkCount, retryRules } from './retries.js'
 import type { RetryOptions } from './retries.js'
-import { idTagOf, keyStartOf, parseItemName } from '../common/znode-names.js'
+import { idTagOf, keyStartOf, parseItemName } from './queue-format.js'
 import { checkText } from '../../app/api/short-name.js'
 import { rethrowLater } from '../../app/api/listeners.js'
 import { abortable } from '../common/requests.js'
@@ -72,7 +72,7 @@ export interface QueueOptions {
 export interface PutOptions extends TimeoutOptions {
   /** From 0 to 9,999. Items with lower numbers are taken first. Default: 100. */
   readonly priority?: number | undefined
-  /** The time in ms before the item can be taken. It then goes behind all others of its priority. Default: 0. */
+  /** The time in ms before the item can be taken. It then goes behind all others of its priority. A negative time means now. Default: 0. */
   readonly delay?: number | undefined
   /** Items with one key are taken one at a time, in the order of their `put`. Any string of up to 1,024 characters. */
   readonly key?: string | undefined
@@ -109,11 +109,8 @@ export interface ConsumeOptions extends RequestOptions, RetryOptions {
  * ones of that key have left the queue. An item that is unlocked keeps its place. If
  * two items are taken at the same time, either may be finished first.
  *
- * Each consumer tries to take the first free item that it sees. If several try the same one, one gets it and the others
- * try the next.
- *
  * While a session takes items, one watch keeps their list up to date. Every replica has all items in memory: use the
- * queue for thousands of items, not for millions. A client knows the names of the items, and reads the data only of those
+ * queue for a hundred thousand items, not for millions. A client knows the names of the items, and reads the data only of those
  * that it takes.
  */
 export class Queue<S extends AnySession<S> = DefaultSession> {
@@ -157,7 +154,8 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   }
 
   async #put(data: Data, options: Partial<PutOnceOptions>): Promise<string | undefined> {
-    const { priority = PRIORITY_DEFAULT, delay = 0, id, key, signal } = options
+    const { priority = PRIORITY_DEFAULT, id, key, signal } = options
+    const delay = delayOf(options)
     checkPriority(priority)
     checkDuration('delay', delay, 0, DELAY_MS_MAX)
     if (id !== undefined) checkText("option 'id'", id)
@@ -248,7 +246,9 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
     return untilDrain(this.#session, `a take from ${this.path}`, options?.signal, (stop) =>
       this.#inSessions(stop, async (session) => {
         for (;;) {
-          const claim = await claimItem(session, this.path, [this.#closing.signal, stop])
+          const signals = [this.#closing.signal, stop]
+          for (const signal of signals) signal.throwIfAborted()
+          const claim = await indexOf(session, this.path).claimFirst(signals)
           const taken = await take(claim, stop)
           if (taken !== undefined) return taken
         }
@@ -288,7 +288,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       try {
         return await this.#inSessions(stop, (one) => new ConsumeLoop(one, plan, running).run())
       } finally {
-        await running.fewerThan(1)
+        await running.none()
       }
     })
   }
@@ -339,7 +339,7 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    */
   close(): void {
     this.#closing.abort(refusalError({ code: 'SESSION_CLOSED', message: 'the queue is closed' }))
-    if (this.#taker !== undefined) releaseIndex(this.#taker, this.path)
+    if (this.#taker !== undefined) knownIndex(this.#taker, this.path)?.release()
     this.#taker = undefined
     releaseIds(this.#session, this.path)
   }

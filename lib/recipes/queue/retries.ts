@@ -1,33 +1,26 @@
 /**
- * Repeats the processing of queue items after a failure. An item is tried again after a delay, which doubles with each
- * failure. After the last attempt it becomes a dead letter.
+ * The rules of a consumer with `attempts`: what a failure writes, and when deaths make an item a dead letter.
  *
- * Each failure writes the item's data again. So the item's version is the number of failures, and its mtime is the time
- * of the latest one.
- *
- * During the delay the process keeps the lock of the item, and writes that lock's data once (`isKept`). If the process dies, the next one that locks the item waits
- * for the rest of the delay. A process that runs an earlier release of Vivarium sees an ordinary locked item.
- *
- * An item also becomes a dead letter when too many processes have died on it (queue-mark.ts). A death leaves a mark on
- * every item that was running. So an item has its last chance alone, and only a death alone makes it a dead letter.
+ * A death leaves a mark on every item that was running. So an item has its last chance alone, and only a death alone makes
+ * it a dead letter.
  */
-import { codeOf } from '../../core/base/kind.js'
 import { badArguments, checkDuration, describe } from '../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
-import type { TimerHandle } from '../../app/session/port.js'
+import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { leave } from '../common/entry.js'
-import { fetchStat, peekStat } from '../common/reads.js'
-import { multiInFolders } from './queue-folders.js'
+import type { Results } from '../common/batches.js'
+import { fetchZnode, textOf } from '../common/reads.js'
 import type { Claim } from './queue-index.js'
-import type { QueueItem } from './queue-item.js'
-import { countSurvivors, fetchWasAlone, wasAlone } from './queue-mark.js'
-import type { Stat } from '../common/persistent-watch.js'
-import { withReserve } from '../common/reserve.js'
+import { ALONE, RETRY_DELAY_MS_MAX, briefly, failureOf } from './queue-format.js'
+import { unlockingOf } from './queue-item.js'
+import type { LockedPlace, QueueItem } from './queue-item.js'
 
 const DELAY_MS = 1000
-const DELAY_MS_MAX = 3_600_000
 const DEATHS = 5
+/** In a queue with more notes, each has only the beginning of its error. */
+const WHOLE_NOTES_MAX = 1000
+/** Above this share of its limit, the state keeps its room for items, and gets no further notes. */
+const NOTES_STATE_SHARE = 0.75
 
 export interface RetryOptions {
   /** The number of attempts before an item becomes a dead letter. Default: the first failure ends `consume`. */
@@ -45,24 +38,6 @@ export interface RetryRules {
   readonly deaths: number
 }
 
-/** What must happen next with an item. */
-export type Step = 'run' | 'runAlone' | 'wait' | 'bury'
-
-/** Called when deaths have made an item a dead letter. */
-type OnDeadly = (error: Error, item: QueueItem<Coordinator>) => void
-
-interface KeptLock {
-  readonly path: string
-  readonly czxid: number
-}
-
-interface History {
-  /** The number of earlier failures. */
-  readonly failures: number
-  /** The time in ms since the latest failure. */
-  readonly idleMs: number
-}
-
 /** @returns `undefined` without the option `attempts`. */
 export function retryRules(options: RetryOptions | undefined): RetryRules | undefined {
   const { attempts, retryDelay, deaths } = options ?? {}
@@ -73,13 +48,8 @@ export function retryRules(options: RetryOptions | undefined): RetryRules | unde
   }
   checkCount('attempts', attempts)
   if (deaths !== undefined && deaths !== Infinity) checkCount('deaths', deaths)
-  if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, DELAY_MS_MAX)
+  if (retryDelay !== undefined) checkDuration('retryDelay', retryDelay, 0, RETRY_DELAY_MS_MAX)
   return { attempts, delayMs: retryDelay ?? DELAY_MS, deaths: deaths ?? DEATHS }
-}
-
-/** True for the lock of an item that awaits a retry. The item of any other lock is running. */
-export function isKept(lock: Pick<Stat, 'version'>): boolean {
-  return lock.version > 0
 }
 
 export function checkCount(name: string, value: number): void {
@@ -87,162 +57,62 @@ export function checkCount(name: string, value: number): void {
   throw badArguments(`option '${name}' must be a positive integer, not ${describe(value)}`)
 }
 
-export class Retries {
-  readonly #session: Coordinator
-  readonly #rules: RetryRules
-  readonly #onDeadly: OnDeadly
-  /** The locks of the items that await a retry, each with the timer that deletes it. */
-  readonly #kept = new Map<KeptLock, TimerHandle>()
+/** Counts a failure, and unlocks the item. The item must be held. */
+export function storeFailure(
+  item: QueueItem<Coordinator>,
+  error: unknown,
+  write: (ops: readonly Op[]) => Promise<Results>,
+): Promise<void> {
+  const { place } = item
+  const { claim, lock, token } = place
+  const check = checkSameZnode(lock, token)
+  return item.settle(async () => {
+    const { index, entry } = claim
+    if (index.has(entry)) index.retries.onOwnFailure(entry, item.attempt)
+    const note = noteWrite(place, error)
+    if (note !== undefined) write([check, note]).catch(() => undefined)
+    const counting = op.setData(item.path, item.storedData())
+    const [result] = await write([check, counting, ...unlockingOf(place)])
+    if (result?.kind === 'setData') index.learn(entry, result.stat)
+  })
+}
 
-  constructor(session: Coordinator, rules: RetryRules, onDeadly: OnDeadly) {
-    this.#onDeadly = onDeadly
-    this.#session = session
-    this.#rules = rules
-  }
+function noteWrite({ claim, failures }: LockedPlace, error: unknown): Op | undefined {
+  const { session, index, hasNote, notePath } = claim
+  const isTight = session.scope.state.bytes > NOTES_STATE_SHARE * session.origin.stateLimitBytes()
+  if (isTight && !hasNote) return undefined
+  const failure = failureOf(error, failures + 1)
+  const isBrief = isTight || index.attachments.notes.size > WHOLE_NOTES_MAX
+  const data = JSON.stringify(isBrief ? briefly(failure) : failure)
+  return hasNote ? op.setData(notePath, data) : op.create(notePath, data)
+}
 
-  /**
-   * Estimates the step by this process's state and clock. A client knows only the names of the marks. `prepare` corrects
-   * the estimate.
-   */
-  stepBeforeLock(claim: Claim): Step {
-    const deaths = claim.marks()
-    const session = this.#session
-    const stat = peekStat(session, claim.item.path)
-    const history = stat ? historyIn(stat, session.clock.wall()) : { failures: 0, idleMs: 0 }
-    const isDeadly =
-      deaths.length >= this.#rules.deaths && deaths.some((mark) => wasAlone(session, mark))
-    const step = this.#step(history, deaths, isDeadly)
-    // This clock may be behind the leader's. After the lock it is too late to ask for a run alone.
-    return step === 'wait' && this.#isLastChance(deaths) ? 'runAlone' : step
-  }
+export function isLastChance(rules: RetryRules, deaths: readonly string[]): boolean {
+  return deaths.length >= Math.max(rules.deaths - 1, 1)
+}
 
-  /**
-   * Deals with a locked item that must not run now: it buries the item, keeps it until its delay is over, or gives it
-   * back.
-   *
-   * @returns true if the item can be processed. It then has its mark.
-   */
-  async prepare(item: QueueItem<Coordinator>, isAlone: boolean): Promise<boolean> {
-    if (!item.held) return false
-    const { place } = item
-    const { claim, mark } = place
-    const deaths = claim.marks().filter((path) => path !== mark.path)
-    const isDeadly =
-      deaths.length >= this.#rules.deaths && (await fetchWasAlone(this.#session, deaths))
-    if (!item.held) return false
-    const step = this.#step(place, deaths, isDeadly)
-    if (step === 'run' || (step === 'runAlone' && isAlone)) {
-      if (mark.isSet) return true
-      const ops = [checkSameZnode(place.lock, place.token), mark.set(isAlone)]
-      const marking = withReserve(claim.queue, (reserving) =>
-        multiInFolders(this.#session, [...ops, ...reserving], claim.item.isTemporary),
-      )
-      await this.#orRequeue(item, marking)
-      return true
-    }
-    mark.remove()
-    if (step === 'wait') this.#awaitRest(item)
-    else if (step === 'bury') await this.#buryDeadly(item, deaths)
-    else await item.requeue()
-    return false
+/** False also for an item that a replica is sure to bury, because that need not wait for the others. */
+export function mustRunAlone(rules: RetryRules, { session, deaths }: Claim): boolean {
+  if (!isLastChance(rules, deaths)) return false
+  try {
+    const wasAlone = (mark: string): boolean => textOf(session, mark)?.data === ALONE
+    return deaths.length < rules.deaths || !deaths.some(wasAlone)
+  } catch {
+    // A client has only the names of the marks.
+    return true
   }
+}
 
-  /** Counts a failure. Does nothing if the lock is lost, because another process may have the item by now. */
-  async fail(item: QueueItem<Coordinator>, error: unknown): Promise<void> {
-    if (!item.held) return
-    const isLast = item.attempt >= this.#rules.attempts
-    await this.#orRequeue(item, isLast ? item.bury(error) : this.#count(item))
-  }
-
-  /** Unlocks all items that await a retry. The next process that takes such an item waits for the rest of its delay. */
-  end(): void {
-    const isOpen = this.#session.endReason === undefined
-    for (const [lock, timer] of this.#kept) {
-      this.#session.clock.clearTimer(timer)
-      if (isOpen) void this.#unlock(lock)
-    }
-  }
-
-  async #buryDeadly(item: QueueItem<Coordinator>, marks: readonly string[]): Promise<void> {
-    const survivors = await countSurvivors(this.#session, marks)
-    if (!item.held) return
-    const reason = deadly(marks.length, survivors)
-    const burying = item.bury(reason).then(() => this.#onDeadly(new Error(reason), item))
-    await this.#orRequeue(item, burying)
-  }
-
-  #awaitRest(item: QueueItem<Coordinator>): void {
-    const { lock, token } = item.place
-    const ops = [checkSameZnode(lock, token), op.setData(lock, '')]
-    this.#session.patient.multi(ops).catch(() => undefined)
-    if (item.surrender()) this.#keep(item, this.#restMs(item.place))
-  }
-
-  /** @param deaths The marks that other sessions have left. */
-  #step(history: History, deaths: readonly string[], isDeadly: boolean): Step {
-    if (isDeadly) return 'bury'
-    if (this.#restMs(history) > 0) return 'wait'
-    return this.#isLastChance(deaths) ? 'runAlone' : 'run'
-  }
-
-  #isLastChance(deaths: readonly string[]): boolean {
-    return deaths.length >= Math.max(this.#rules.deaths - 1, 1)
-  }
-
-  #restMs({ failures, idleMs }: History): number {
-    if (failures === 0 || this.#rules.delayMs === 0) return 0
-    return Math.min(this.#rules.delayMs * 2 ** (failures - 1), DELAY_MS_MAX) - idleMs
-  }
-
-  /** The item is not held from the request on, because `cancel` can remove it before the answer is here. */
-  async #count(item: QueueItem<Coordinator>): Promise<void> {
-    const { lock, token, mark } = item.place
-    const data = item.storedData()
-    const endJob = this.#session.jobs.begin({ name: `the item ${item.path}` })
-    try {
-      await mark.removeWith((unmarking) => {
-        const answer = this.#session.patient.multi([
-          checkSameZnode(lock, token),
-          op.setData(item.path, data),
-          op.setData(lock, ''),
-          ...unmarking,
-        ])
-        item.surrender()
-        return answer
-      })
-    } finally {
-      endJob()
-    }
-    this.#keep(item, this.#restMs({ failures: item.attempt, idleMs: 0 }))
-  }
-
-  /** Gives the item back if the write fails. */
-  async #orRequeue(item: QueueItem<Coordinator>, write: Promise<unknown>): Promise<void> {
-    try {
-      await write
-    } catch (failure) {
-      await item.requeue()
-      // Go on if another client has deleted the item (NO_NODE), or if the replica has diverged and refuses reads
-      // (CONNECTION_LOSS).
-      if (codeOf(failure) !== 'NO_NODE' && codeOf(failure) !== 'CONNECTION_LOSS') throw failure
-    }
-  }
-
-  /** Keeps only the lock. Thousands of items may wait, and an ownership for each would make the session's end slow. */
-  #keep(item: QueueItem<Coordinator>, ms: number): void {
-    if (this.#session.endReason !== undefined) return
-    const lock = { path: item.place.lock, czxid: item.place.token }
-    const timer = this.#session.clock.setTimer(ms, () => void this.#unlock(lock))
-    this.#kept.set(lock, timer)
-  }
-
-  /** Reads the lock first, because Apache ZooKeeper cannot check its czxid. Never rejects. */
-  async #unlock(lock: KeptLock): Promise<void> {
-    const { path, czxid } = lock
-    this.#kept.delete(lock)
-    const stat = await fetchStat(this.#session, path).catch(() => ({ czxid }))
-    if (stat?.czxid === czxid) await leave(this.#session, path, czxid).catch(() => undefined)
-  }
+/** Returns why deaths make the item a dead letter; `undefined` if they do not. */
+export async function fetchVerdict(
+  rules: RetryRules,
+  { session, deaths }: Claim,
+): Promise<string | undefined> {
+  if (deaths.length < rules.deaths) return undefined
+  const reads = deaths.map((mark) => fetchZnode(session, mark).catch(() => undefined))
+  const marks = await Promise.all(reads)
+  if (!marks.some((mark) => String(mark?.data) === ALONE)) return undefined
+  return deadly(marks.length, marks.filter((mark) => (mark?.stat.version ?? 0) > 0).length)
 }
 
 function deadly(marks: number, survivors: number): string {
@@ -250,13 +120,4 @@ function deadly(marks: number, survivors: number): string {
     return `${marks === 1 ? '1 process has' : `${marks} processes have`} died while processing this item`
   const sessions = marks === 1 ? '1 session has' : `${marks} sessions have`
   return `${sessions} expired while processing this item. In ${survivors} of these cases the process is known to have lived on: it was blocked or cut off for longer than 'sessionTimeout'`
-}
-
-/**
- * Returns the number of earlier failures of an item, and the time since the latest one.
- *
- * @param now The result is exact for the ctime of the item's new lock, because that is from the leader's clock too.
- */
-export function historyIn({ version, mtime }: Stat, now: number): History {
-  return { failures: version, idleMs: Math.max(now - mtime, 0) }
 }

@@ -142,7 +142,7 @@ test('counting deaths costs no transaction, and the marks go with their item', a
   )
   consuming.catch(() => undefined)
   await world.until(() => tokens.length === 4)
-  t.is(tokens[3]! - tokens[1]!, 4)
+  t.is(tokens[3]! - tokens[1]!, 2)
   await world.kill(1)
   t.is(String(await new Queue(two, '/jobs').take()), 'stuck')
   await two.sync()

@@ -129,7 +129,7 @@ test('wrong options of a queue are refused with their names', async (t) => {
   const queue = new Queue(sessions[0], '/jobs')
   const consumer = (): void => undefined
   for (const [pattern, call] of [
-    [/'delay'.*-1/, () => queue.put('a', { delay: -1 })],
+    [/'delay'.*NaN/, () => queue.put('a', { delay: NaN })],
     [/'concurrency'.*0/, () => queue.consume(consumer, { concurrency: 0 })],
     [/'timeout'.*NaN/, () => queue.consume(consumer, { timeout: Number.NaN })],
     [/'deaths'.*0/, () => queue.consume(consumer, { attempts: 1, deaths: 0 })],

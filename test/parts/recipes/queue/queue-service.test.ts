@@ -62,7 +62,7 @@ test('items that await a retry have no watch, which the end of the session would
   const options = { attempts: 2, retryDelay: 60_000 }
   queue.consume(() => Promise.reject(new Error('no')), options).catch(() => undefined)
   await world.advance(1000)
-  t.is(namesIn(one, '/jobs/locks').length, 10)
+  t.like(await queue.counts(), { delayed: 10 })
   t.is(watchesOf(one), 1)
 })
 

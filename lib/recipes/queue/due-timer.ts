@@ -1,0 +1,60 @@
+/**
+ * One timer for a time of the leader's clock. That clock is estimated from both clocks of this process: the monotonic one
+ * stands while the machine sleeps, and the wall clock can be set back. The later estimate counts, because the leader's answer
+ * corrects an early one.
+ */
+import type { Clock, TimerHandle } from '../../app/session/port.js'
+
+/** The timer fires at least this often, and so notices a step of the clock. */
+export const TICK_MS = 30_000
+
+export class DueTimer {
+  readonly #clock: Clock
+  readonly #onFire: () => void
+  #monoOffsetMs = 0
+  #wallOffsetMs = 0
+  #timer: TimerHandle
+  /** By the monotonic clock. */
+  #firesAt = Infinity
+
+  constructor(clock: Clock, onFire: () => void) {
+    this.#clock = clock
+    this.#onFire = onFire
+    this.correct(clock.wall())
+  }
+
+  get now(): number {
+    const clock = this.#clock
+    return Math.max(clock.mono() + this.#monoOffsetMs, clock.wall() + this.#wallOffsetMs)
+  }
+
+  /** Call it with the time of a txn that was just answered. */
+  correct(leaderTime: number): void {
+    this.#monoOffsetMs = leaderTime - this.#clock.mono()
+    this.#wallOffsetMs = leaderTime - this.#clock.wall()
+  }
+
+  /** Call it with the time of any txn. */
+  advance(leaderTime: number): void {
+    if (leaderTime > this.now) this.correct(leaderTime)
+  }
+
+  /** Lets the timer fire at that time or earlier. */
+  fireBy(dueAt: number): void {
+    const restMs = Math.min(Math.max(Math.ceil(dueAt - this.now), 0), TICK_MS)
+    const firesAt = this.#clock.mono() + restMs
+    if (firesAt >= this.#firesAt - 1) return
+    this.cancel()
+    this.#firesAt = firesAt
+    this.#timer = this.#clock.setTimer(restMs, () => {
+      this.cancel()
+      this.#onFire()
+    })
+  }
+
+  cancel(): void {
+    if (this.#timer !== undefined) this.#clock.clearTimer(this.#timer)
+    this.#timer = undefined
+    this.#firesAt = Infinity
+  }
+}

@@ -1,0 +1,42 @@
+/** What an index keeps of an item and its tags. A backlog has many of these, so they hold nothing that the name tells. */
+import type { Slotted } from '../../core/base/slot-heap.js'
+
+/** Its slot is among the free items. */
+export interface Entry extends Slotted {
+  readonly name: string
+  /** The result of `rankOf`; `DELAYED` for an item with a delay. */
+  readonly rank: number
+  /** The sequence number; for a temporary item the czxid. */
+  readonly order: number
+  /** The calls of this session that are using the item. */
+  claims: number
+  id: Tag | undefined
+  key: Tag | undefined
+  retry: Retry | undefined
+}
+
+export const DELAYED = -1
+
+/** Its slot is in the line of its key. */
+export interface Tag extends Slotted {
+  readonly name: string
+  /** `undefined` while only the item is known. For an id, the number means nothing. */
+  czxid: number | undefined
+  entry: Entry | undefined
+}
+
+/** The failures of an item. Its slot is among the items whose retry is not due. */
+export interface Retry extends Slotted {
+  readonly entry: Entry
+  failures: number
+  /** By the leader's clock. */
+  failedAt: number
+  /** The time from `failedAt` until this session takes the item. */
+  waitMs: number
+  /** The latest attempt that has failed in this session; 0 for none. */
+  ownAttempt: number
+}
+
+export function compareEntries(left: Entry, right: Entry): number {
+  return left.rank - right.rank || left.order - right.order
+}

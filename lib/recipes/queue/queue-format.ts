@@ -1,0 +1,310 @@
+/**
+ * The znodes of a queue: their names, the writes that change an item's state, and the state that they show. All releases
+ * share this format. docs/internals/queue.md draws it.
+ */
+import { explain } from '../../core/base/explanation.js'
+import { isError } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { decodeName } from '../../app/api/names.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import { shortName } from '../../app/api/short-name.js'
+import type { Coordinator, Data } from '../../app/session/coordinator.js'
+
+/** The child of a queue's znode that holds the items. It is never deleted. */
+export const ITEMS = 'items'
+/** Holds the items that were put with the option `temporary`, and the tags of all items. It goes away when it is empty. */
+export const TEMPORARY_ITEMS = 'temporary'
+/** Holds one ephemeral lock per item in use. A lock has the name of its item. */
+export const LOCKS = 'locks'
+/** Holds the marks by which deaths are counted. */
+export const MARKS = 'begun'
+/** Holds the notes of failed items, and the notices of their consumers. It goes away when it is empty. */
+export const RETRIES = 'retries'
+export const DEAD_LETTERS = 'dead'
+
+/** The beginning of an item's name. */
+export const ITEM_START = 'item-'
+
+/**
+ * An item's name is `item-<priority>-<tags><number>`, and `item-<priority>-after-<ms>-<tags><number>` during its delay. The
+ * number is a sequence number, or `<zxid>.<count>` for a temporary item. The tags are `id=<id>,` and
+ * `key=<key>,<zxid>.<count>,`, if the item has an id or a key (queue-tags.ts). A release ignores names with a part that it lacks.
+ */
+const ITEM_NAME =
+  /^item-(\d{1,4})-(?:after-(\d+)-)?(id=[^,@]+,)?(key=[^,@]+,\d+\.\d+,)?(?:(\d{10,})|\d+\.\d+)$/
+/** A longer id or key appears as its hash. */
+const TAG_TEXT_BYTES_MAX = 64
+const TAG_NAME = /^(?:id=[^,@]+|key=[^,@]+,\d+\.\d+),$/
+const NOTICE_NAME = /^delay-([\d.]+)-/
+const DEAD_LETTER_PATH = /^(.*)\/dead\/(item-[^/]+)-(\d+)$/s
+const ANCHOR_OR_NOTICE_PATH = /\/(?:temporary\/anchor|retries\/delay-[\d.]+)(?:--?\d+){2,}$/
+
+/** The data of a mark if its session processed no other item of the queue at the same time. */
+export const ALONE = 'alone'
+export const RETRY_DELAY_MS_MAX = 3_600_000
+const BRIEF_ERROR_UNITS_MAX = 300
+const STACK_UNITS_MAX = 1500
+
+/** An item's tags. Each is also the name of a znode in the folder of the temporary items. */
+export interface Tags {
+  readonly idTag?: string | undefined
+  readonly keyTag?: string | undefined
+}
+
+export interface ItemName extends Tags {
+  readonly name: string
+  readonly priority: number
+  /** The item is due this long after its znode was created. 0 if it can be taken. */
+  readonly delayMs: number
+  /** `undefined` for a temporary item. */
+  readonly sequence: number | undefined
+  readonly isTemporary: boolean
+}
+
+/** Returns the part of an item's name before its number. */
+export function itemLabel(priority: number, delayMs: number, tags: Tags): string {
+  const label = `${ITEM_START}${String(priority).padStart(4, '0')}-`
+  return (delayMs === 0 ? label : `${label}after-${delayMs}-`) + tagsOf(tags).join('')
+}
+
+/** @returns `undefined` if the name is not that of an item. */
+export function parseItemName(name: string): ItemName | undefined {
+  const match = ITEM_NAME.exec(name)
+  if (match === null) return undefined
+  const { 1: priority, 2: delayMs = 0, 3: idTag, 4: keyTag, 5: digits } = match
+  const sequence = digits === undefined ? undefined : Number(digits)
+  const isTemporary = sequence === undefined
+  return {
+    name,
+    priority: Number(priority),
+    delayMs: Number(delayMs),
+    sequence,
+    isTemporary,
+    idTag,
+    keyTag,
+  }
+}
+
+export function tagsOf({ idTag, keyTag }: Tags): string[] {
+  if (idTag === undefined) return keyTag === undefined ? [] : [keyTag]
+  return keyTag === undefined ? [idTag] : [idTag, keyTag]
+}
+
+export function isTag(name: string): boolean {
+  return TAG_NAME.test(name)
+}
+
+export function isKeyTag(name: string): boolean {
+  return name.startsWith('key=')
+}
+
+export function idTagOf(id: string): string {
+  return `id=${tagText(id)},`
+}
+
+/** Returns the beginning that the tags of all items with that key share. */
+export function keyStartOf(key: string): string {
+  return `key=${tagText(key)},`
+}
+
+/** Like `keyStartOf`, for a tag. Returns `undefined` for the tag of an id. */
+export function keyStartIn(tag: string): string | undefined {
+  return isKeyTag(tag) ? tag.slice(0, tag.indexOf(',') + 1) : undefined
+}
+
+/** Returns the id and the key of an item, except for one that is stored as its hash. */
+export function textsIn(tags: Tags): { id?: string; key?: string } {
+  const texts: { id?: string; key?: string } = {}
+  for (const tag of tagsOf(tags)) {
+    const { text, isHash } = textIn(tag)
+    if (!isHash) texts[tag === tags.idTag ? 'id' : 'key'] = text
+  }
+  return texts
+}
+
+export function textIn(tag: string): { readonly text: string; readonly isHash: boolean } {
+  const name = tag.slice(tag.indexOf('=') + 1, tag.indexOf(','))
+  try {
+    return { text: decodeName(name.replaceAll('%2C', ',').replaceAll('%40', '@')), isHash: false }
+  } catch {
+    return { text: name, isHash: true }
+  }
+}
+
+/** A comma ends the text, and an `@` ends the item's name in that of a mark. */
+function tagText(text: string): string {
+  return shortName(text, TAG_TEXT_BYTES_MAX).replaceAll(',', '%2C').replaceAll('@', '%40')
+}
+
+/** Returns the name of the queue's child that holds such an item. */
+export function folderOf({ isTemporary }: Pick<ItemName, 'isTemporary'>): string {
+  return isTemporary ? TEMPORARY_ITEMS : ITEMS
+}
+
+/** Items are taken by this number, and then by their age. */
+export function rankOf({ priority, isTemporary }: ItemName): number {
+  return 2 * priority + Number(isTemporary)
+}
+
+/** Returns the path of a znode in a folder of the queue. */
+export function pathIn(queue: string, folder: string, name: string): string {
+  return `${joinPath(queue, folder)}/${name}`
+}
+
+export function itemPath(queue: string, item: Pick<ItemName, 'name' | 'isTemporary'>): string {
+  return pathIn(queue, folderOf(item), item.name)
+}
+
+export function tagPathsOf(queue: string, tags: Tags): string[] {
+  return tagsOf(tags).map((tag) => pathIn(queue, TEMPORARY_ITEMS, tag))
+}
+
+export function markPath(session: Coordinator, queue: string, item: string): string {
+  return pathIn(queue, MARKS, `${item}@${session.id}`)
+}
+
+/** Returns the name of the item to which the mark or note of that name belongs. */
+export function itemOf(name: string): string {
+  const end = name.indexOf('@')
+  return end < 0 ? name : name.slice(0, end)
+}
+
+export function newAnchorPath(session: Coordinator, queue: string): string {
+  return pathIn(queue, TEMPORARY_ITEMS, `anchor-${session.uniqueId().join('-')}`)
+}
+
+export function newNoticeName(session: Coordinator, retryDelayMs: number): string {
+  return `delay-${Number(retryDelayMs.toFixed(3))}-${session.uniqueId().join('-')}`
+}
+
+/** @returns The retry delay in ms; `undefined` if the name is not that of a notice. */
+export function parseNotice(name: string): number | undefined {
+  const match = NOTICE_NAME.exec(name)
+  return match === null ? undefined : Number(match[1]) || 0
+}
+
+export function isAnchorOrNotice(path: string): boolean {
+  return ANCHOR_OR_NOTICE_PATH.test(path)
+}
+
+/** @returns `undefined` if the path is not that of a dead letter. */
+export function parseDeadLetter(
+  path: string,
+): { readonly queue: string; readonly item: ItemName; readonly number: number } | undefined {
+  const [, queue = '', name = '', number] = DEAD_LETTER_PATH.exec(path) ?? []
+  const item = parseItemName(name)
+  return item && { queue: queue || '/', item, number: Number(number) }
+}
+
+export type ItemState = 'waiting' | 'running' | 'delayed'
+
+/** The fields of a stat that matter to a queue. */
+export interface Facts {
+  readonly czxid: number
+  readonly ctime: number
+  readonly mtime: number
+  readonly version: number
+}
+
+/** The time between the latest of so many failures and the next attempt. */
+export function backoffMs(retryDelayMs: number, failures: number): number {
+  if (failures <= 0 || retryDelayMs === 0) return 0
+  return Math.min(retryDelayMs * 2 ** (failures - 1), RETRY_DELAY_MS_MAX)
+}
+
+/** Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it has neither. */
+export function dueAtOf(item: ItemName, facts: Facts, retryDelayMs: number): number | undefined {
+  if (item.delayMs > 0) return facts.ctime + item.delayMs
+  const waitMs = backoffMs(retryDelayMs, facts.version)
+  return waitMs === 0 ? undefined : facts.mtime + waitMs
+}
+
+/** True for the lock with which a consumer of 0.3.0 keeps an item for a retry. The item of any other lock is running. */
+export function isKept(lock: Pick<Facts, 'version'>): boolean {
+  return lock.version > 0
+}
+
+export function stateOf(
+  lock: Pick<Facts, 'version'> | undefined,
+  dueAt: number | undefined,
+  now: number,
+): ItemState {
+  if (lock !== undefined) return isKept(lock) ? 'delayed' : 'running'
+  return dueAt !== undefined && now < dueAt ? 'delayed' : 'waiting'
+}
+
+/** The data of a note, and of a dead letter's child. */
+export interface Failure {
+  readonly error: string
+  readonly attempts: number
+  readonly stack?: string | undefined
+}
+
+export function failureOf(error: unknown, attempts: number): Failure {
+  const stack = isError(error) && typeof error.stack === 'string' ? error.stack : undefined
+  return { error: explain(error), attempts, stack: stack?.slice(0, STACK_UNITS_MAX) }
+}
+
+export function briefly({ error, attempts }: Failure): Failure {
+  return { error: error.slice(0, BRIEF_ERROR_UNITS_MAX), attempts }
+}
+
+export function failurePath(letter: string): string {
+  return `${letter}/failure`
+}
+
+/** @param data The data of the dead letter's child, if it has one. */
+export function parseFailure(letter: string, data: Buffer | undefined): Failure {
+  if (data !== undefined) return JSON.parse(String(data)) as Failure
+  const attempts = parseDeadLetter(letter)?.number ?? 0
+  return { error: 'the state was full, so the error was not stored', attempts }
+}
+
+/**
+ * Puts an item again, behind all others of its priority. It keeps its tags.
+ *
+ * @param unique `<zxid>.<count>`, from a znode that the same transaction deletes. So no other item gets that name.
+ */
+export function itemCreation(
+  queue: string,
+  item: ItemName,
+  data: Data,
+  unique: string,
+  delayMs: number = 0,
+): Op {
+  const stem = pathIn(queue, folderOf(item), itemLabel(item.priority, delayMs, item))
+  if (item.isTemporary) return op.create(stem + unique, data)
+  return op.create(stem, data, { sequential: true })
+}
+
+export function tagCreations(queue: string, tags: Tags): Op[] {
+  return tagPathsOf(queue, tags).map((path) => op.create(path, ''))
+}
+
+export function tagDeletions(queue: string, tags: Tags): Op[] {
+  return tagPathsOf(queue, tags).map((path) => op.delete(path))
+}
+
+export function lockCreation(lock: string): Op {
+  return op.create(lock, '', { ephemeral: true })
+}
+
+/** These operations leave nothing, and fail if the item has a lock. */
+export function unlockedCheck(queue: string, { name }: ItemName): Op[] {
+  const lock = pathIn(queue, LOCKS, name)
+  return [lockCreation(lock), op.delete(lock)]
+}
+
+/** @param number The token of the item's lock; without `failure`, the number of attempts. */
+export function deadLetterCreation(
+  queue: string,
+  item: ItemName,
+  data: Data,
+  number: number,
+  failure?: Failure,
+): Op[] {
+  const path = pathIn(queue, DEAD_LETTERS, `${item.name}-${number}`)
+  const child = failure === undefined ? [] : [op.create(failurePath(path), JSON.stringify(failure))]
+  return [op.create(path, data), ...child]
+}

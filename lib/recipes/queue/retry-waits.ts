@@ -1,0 +1,194 @@
+/**
+ * Holds an index's failed items back until their retries are due. The delay is the greatest that a consumer of the queue has.
+ * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*.
+ */
+import { SlotHeap } from '../../core/base/slot-heap.js'
+import { parentOf } from '../../core/protocol/path.js'
+import { SCAFFOLD } from '../../core/protocol/retention.js'
+import { op } from '../../app/api/op.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import { leave } from '../common/entry.js'
+import { peekStat } from '../common/reads.js'
+import { SLICE_SIZE } from '../common/slices.js'
+import { DueTimer } from './due-timer.js'
+import type { Entry, Retry } from './index-entry.js'
+import { multiInFolders } from './queue-folders.js'
+import { RETRIES, backoffMs, newNoticeName, parseNotice, pathIn } from './queue-format.js'
+import type { Facts } from './queue-format.js'
+
+/** A session that has failed with an item leaves it to the others for one more delay, within these bounds. */
+const YIELD_MS_MIN = 1000
+const YIELD_MS_MAX = 5000
+/** The interval at which a session looks whether it still needs its notice, or lacks it. */
+const NOTICE_MS = 5000
+
+export interface RetryListener {
+  readonly onDue: (entry: Entry) => void
+  /** The delay has become shorter, so any item may be due. */
+  readonly onShorter: () => void
+}
+
+export class RetryWaits {
+  /** The delays of all notices, by their names. */
+  readonly notices: Map<string, number> = new Map()
+  readonly #session: Coordinator
+  readonly #queue: string
+  readonly #listener: RetryListener
+  readonly #waiting = new SlotHeap<Retry>((left, right) => dueAtOf(left) - dueAtOf(right))
+  readonly #timer: DueTimer
+  /** The delays of this session's consumers. */
+  readonly #ownMs: number[] = []
+  #delayMs = 0
+  #failed = 0
+  #notice: string | undefined
+  #noticeTimer: TimerHandle
+
+  constructor(session: Coordinator, queue: string, listener: RetryListener) {
+    this.#session = session
+    this.#queue = queue
+    this.#listener = listener
+    this.#timer = new DueTimer(session.clock, () => this.#wake())
+  }
+
+  /** @returns The function to call when the consumer has ended. */
+  addConsumer(delayMs: number): () => void {
+    this.#changeOwn(() => this.#ownMs.push(delayMs))
+    return () => this.#changeOwn(() => this.#ownMs.splice(this.#ownMs.indexOf(delayMs), 1))
+  }
+
+  onNotice(name: string, isThere: boolean): void {
+    const delayMs = parseNotice(name)
+    if (isThere && delayMs !== undefined) this.notices.set(name, delayMs)
+    else this.notices.delete(name)
+    this.#updateDelay()
+  }
+
+  onFacts(entry: Entry, { version, mtime }: Facts): void {
+    if (version === (entry.retry?.failures ?? 0)) return
+    const retry = this.#retryOf(entry)
+    this.#waiting.delete(retry)
+    retry.failures = version
+    retry.failedAt = mtime
+    this.#timer.advance(mtime)
+  }
+
+  onOwnFailure(entry: Entry, attempt: number): void {
+    this.#retryOf(entry).ownAttempt = attempt
+  }
+
+  forget(entry: Entry): void {
+    if (entry.retry === undefined) return
+    this.#waiting.delete(entry.retry)
+    entry.retry = undefined
+    this.#failed -= 1
+  }
+
+  /** True if this session must not take the item yet. `onDue` follows then. */
+  holdsBack({ retry }: Entry): boolean {
+    if (retry === undefined) return false
+    this.#waiting.delete(retry)
+    const waitMs = backoffMs(this.#delayMs, retry.failures)
+    const rivals = this.notices.size - Number(this.notices.has(this.#notice ?? ''))
+    const yields =
+      this.#ownMs.length > 0 && retry.ownAttempt > 0 && retry.failures - retry.ownAttempt < rivals
+    const yieldMs = yields ? Math.min(Math.max(waitMs, YIELD_MS_MIN), YIELD_MS_MAX) : 0
+    retry.waitMs = Math.ceil(waitMs + yieldMs)
+    if (retry.waitMs === 0 || dueAtOf(retry) <= this.#timer.now) return false
+    this.#waiting.add(retry)
+    this.#schedule()
+    return true
+  }
+
+  /** Tells by the leader's clock whether a locked item may run. */
+  isDue({ version, mtime }: Facts, lockedAt: number): boolean {
+    if (Math.max(lockedAt - mtime, 0) >= backoffMs(this.#delayMs, version)) return true
+    this.#timer.correct(lockedAt)
+    return false
+  }
+
+  close(): void {
+    this.#timer.cancel()
+    this.#dropNotice()
+  }
+
+  #retryOf(entry: Entry): Retry {
+    if (entry.retry !== undefined) return entry.retry
+    this.#failed += 1
+    this.#giveNotice()
+    return (entry.retry = { entry, failures: 0, failedAt: 0, waitMs: 0, ownAttempt: 0, slot: -1 })
+  }
+
+  #schedule(): void {
+    const { first } = this.#waiting
+    if (first !== undefined) this.#timer.fireBy(dueAtOf(first))
+  }
+
+  #wake(): void {
+    const { now } = this.#timer
+    for (let count = 0; count < SLICE_SIZE; count++) {
+      const { first } = this.#waiting
+      if (first === undefined || dueAtOf(first) > now) break
+      this.#waiting.delete(first)
+      this.#listener.onDue(first.entry)
+    }
+    this.#schedule()
+  }
+
+  #changeOwn(change: () => void): void {
+    const beforeMs = Math.max(...this.#ownMs)
+    change()
+    if (Math.max(...this.#ownMs) === beforeMs) return
+    this.#dropNotice()
+    this.#giveNotice()
+    this.#updateDelay()
+  }
+
+  #updateDelay(): void {
+    const beforeMs = this.#delayMs
+    this.#delayMs = Math.max(0, ...this.#ownMs, ...this.notices.values())
+    if (this.#delayMs < beforeMs && this.#waiting.size > 0) this.#listener.onShorter()
+  }
+
+  /** If an ACL or a quota refuses the notice, this session still keeps its own delay. */
+  #giveNotice(): void {
+    const session = this.#session
+    if (this.#notice !== undefined || this.#failed === 0 || this.#ownMs.length === 0) return
+    if (session.endReason !== undefined) return
+    const name = newNoticeName(session, Math.max(...this.#ownMs))
+    const path = pathIn(this.#queue, RETRIES, name)
+    this.#notice = name
+    // A client would create the folder only after a refusal, and the failure would overtake the notice.
+    if (!session.hasWholeTree && peekStat(session, parentOf(path)) === null)
+      session.patient.create(parentOf(path), '', { ttl: SCAFFOLD }).catch(() => undefined)
+    void multiInFolders(session, [op.create(path, '', { ephemeral: true })], true)
+      .then(([made]) => {
+        if (this.#notice !== name) return leave(session, path)
+        if (made?.kind === 'create') this.#timer.advance(made.stat.ctime)
+        return this.#schedule()
+      })
+      .catch(() => undefined)
+      .then(() => {
+        if (this.#notice === name) this.#review(name)
+      })
+  }
+
+  #review(name: string): void {
+    this.#noticeTimer = this.#session.clock.setTimer(NOTICE_MS, () => {
+      if (this.#failed > 0 && this.notices.has(name)) return this.#review(name)
+      this.#dropNotice()
+      this.#giveNotice()
+    })
+  }
+
+  #dropNotice(): void {
+    if (this.#notice === undefined) return
+    if (this.#noticeTimer !== undefined) this.#session.clock.clearTimer(this.#noticeTimer)
+    leave(this.#session, pathIn(this.#queue, RETRIES, this.#notice)).catch(() => undefined)
+    this.#notice = undefined
+  }
+}
+
+function dueAtOf({ failedAt, waitMs }: Retry): number {
+  return failedAt + waitMs
+}
