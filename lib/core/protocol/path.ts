@@ -10,6 +10,10 @@ const DOT = 0x2e
 
 /** A placeholder for the sequence number (at least ten digits) when a sequential path is validated. */
 const SEQUENCE_DIGITS = '0000000000'
+/** For a longer path, the engine's own functions are faster than a loop. */
+const LOOPED_UNITS_MAX = 40
+/** A valid path in ASCII, of which no component begins with a dot. */
+const USUAL_PATH = /^(?:\/[ -\-0-~][ -.0-~]*)+$/
 
 /**
  * The reason why `path` is invalid, as text; `undefined` if it is valid.
@@ -21,6 +25,8 @@ export function validatePath(path: string): string | undefined {
   if (length === 0) return 'a path must not be empty'
   if (path.charCodeAt(0) !== SLASH) return 'a path must start with /'
   if (length === 1) return undefined
+  if (length > LOOPED_UNITS_MAX && length <= PATH_BYTES_MAX && USUAL_PATH.test(path))
+    return undefined
 
   let start = 1
   let bytes = 1
@@ -51,8 +57,13 @@ export function validateSequentialPath(path: string): string | undefined {
   return validatePath(path + SEQUENCE_DIGITS)
 }
 
-/** The same as `path.lastIndexOf('/')`, but as a loop that V8 can optimize. */
+/** The same as `path.lastIndexOf('/')`, but faster. */
 export function lastSlashOf(path: string): number {
+  if (path.length > LOOPED_UNITS_MAX) {
+    let last = -1
+    for (let at = path.indexOf('/'); at >= 0; at = path.indexOf('/', at + 1)) last = at
+    return last
+  }
   let index = path.length - 1
   while (index >= 0 && path.charCodeAt(index) !== SLASH) index -= 1
   return index

@@ -14,8 +14,8 @@ import type { Part } from './slab.js'
 import * as token from './token.js'
 import { WireError } from './wire-error.js'
 
-/** Longer paths, and paths with non-ASCII characters, are left to msgpackr. */
-const PATH_BYTES_MAX = 128
+/** For a longer path, a call into Node is faster than a loop. Paths with non-ASCII characters are left to msgpackr. */
+const LOOPED_BYTES_MAX = 40
 /** Reused arrays for the character codes of a path: one for each length, because resizing an array is slow. */
 const unitsByLength: number[][] = []
 
@@ -24,6 +24,7 @@ export class Reader {
   /** Offset of the next byte to read. */
   at: number
   readonly #end: number
+  #buffer: Buffer | undefined
 
   constructor(bytes: Uint8Array, begin: number, end: number) {
     this.bytes = bytes
@@ -90,7 +91,14 @@ export class Reader {
     const isShort = first >= token.SHORT_TEXT && first < token.NIL
     const begin = this.at + (isShort ? 1 : 2)
     const length = isShort ? first - token.SHORT_TEXT : (bytes[begin - 1] ?? 0)
-    if ((!isShort && first !== token.TEXT_8) || length > PATH_BYTES_MAX) return pathOf(this.value())
+    if (!isShort && first !== token.TEXT_8) return pathOf(this.value())
+    if (length > LOOPED_BYTES_MAX) {
+      this.#buffer ??= Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+      const text = this.#buffer.toString(undefined, begin, begin + length)
+      if (text.length !== length || text.includes('\ufffd')) return pathOf(this.value())
+      this.#moveTo(begin + length)
+      return text
+    }
     const units = (unitsByLength[length] ??= [])
     for (let index = 0; index < length; index++) {
       const unit = bytes[begin + index] ?? 0

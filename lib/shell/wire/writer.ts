@@ -13,12 +13,15 @@ const FIRST_BYTES = 8192
 const KEPT_BYTES_MAX = 4 * 1024 * 1024
 /** Size of a float 64. No header of an array, a string or a byte string is longer. */
 const NUMBER_BYTES_MAX = 9
+/** For a longer text, a call into Node is faster than a loop. */
+const LOOPED_UNITS_MAX = 40
 
 export class Writer {
   /** Offset of the next byte to write. */
   at = 0
   #bytes = new Uint8Array(FIRST_BYTES)
   #view = new DataView(this.#bytes.buffer)
+  #buffer = Buffer.from(this.#bytes.buffer)
 
   /** Returns the bytes from `begin` to `at`, and starts again at 0. They are valid until the next write. */
   take(begin = 0): Uint8Array {
@@ -63,12 +66,13 @@ export class Writer {
     const { length } = text
     const begin = this.at
     if (length > 0xff) return this.value(text)
-    this.#reserve(NUMBER_BYTES_MAX + length)
+    this.#reserve(NUMBER_BYTES_MAX + 3 * length)
     if (length <= 0x1f) this.#header(token.SHORT_TEXT + length, 0, 0)
     else this.#header(token.TEXT_8, length, 1)
     const bytes = this.#bytes
     const { at } = this
-    for (let index = 0; index < length; index++) {
+    const isWritten = length > LOOPED_UNITS_MAX && this.#buffer.write(text, at) === length
+    for (let index = 0; index < length && !isWritten; index++) {
       const unit = text.charCodeAt(index)
       if (unit > 0x7f) {
         this.at = begin
@@ -120,5 +124,6 @@ export class Writer {
   #replace(length: number): void {
     this.#bytes = new Uint8Array(length)
     this.#view = new DataView(this.#bytes.buffer)
+    this.#buffer = Buffer.from(this.#bytes.buffer)
   }
 }
