@@ -171,7 +171,7 @@ function existing(tree: Tree, path: string, shown: string): Znode {
 }
 
 /** Most znodes share the object `OPEN_ACL`, so a comparison by identity usually avoids checking the ACL entries. */
-export function mayRead(znode: Znode, auth: Auth): boolean {
+export function mayRead(znode: Pick<Znode, 'acl'>, auth: Auth): boolean {
   return znode.acl === OPEN_ACL || mayDo(znode.acl, PERMS.READ, auth)
 }
 

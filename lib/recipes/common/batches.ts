@@ -13,6 +13,9 @@ import { OPERATION_BYTES, RECEIPT_OPERATIONS, roomBytesOf } from './multis.js'
 
 export type Results = readonly OperationResult<Coordinator['id']>[]
 
+/** Adds a part to a batch. Resolves with the results of the operations that are not checks. */
+export type Write = (ops: readonly Op[]) => Promise<Results>
+
 export interface Part {
   /** At least one is not a check. */
   readonly ops: readonly Op[]

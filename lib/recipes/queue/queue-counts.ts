@@ -1,7 +1,7 @@
 /** Counts a queue's items by their states. */
 import { joinPath } from '../../core/protocol/path.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import { fetchListings } from '../common/reads.js'
+import { fetchChildren, fetchListings } from '../common/reads.js'
 import { inSlices } from '../common/slices.js'
 import { forEachItem, forEachItemIn, withFacts } from './queue-folders.js'
 import {
@@ -28,12 +28,15 @@ export interface QueueCounts {
   readonly dead: number
 }
 
-const FOLDERS = [LOCKS, DEAD_LETTERS, RETRIES, ITEMS, TEMPORARY_ITEMS]
+const FOLDERS = [LOCKS, DEAD_LETTERS, ITEMS, TEMPORARY_ITEMS]
 
 /** A client lists the names, and then reads the stat of each lock, and of each item with a delay or a note. */
 export async function fetchCounts(session: Coordinator, queue: string): Promise<QueueCounts> {
   const folders = FOLDERS.map((folder) => joinPath(queue, folder))
-  const [locks, dead = [], retries = [], ...listings] = await fetchListings(session, folders)
+  const [[locks, dead = [], ...listings], retries] = await Promise.all([
+    fetchListings(session, folders),
+    fetchChildren(session, joinPath(queue, RETRIES)),
+  ])
   const now = session.clock.wall()
   const [locked, noted] = [new Set(locks), new Set<string>()]
   let retryDelayMs = 0

@@ -178,9 +178,10 @@ class Delays {
     }
     if (first === undefined || first.dueAt > this.#timer.now) return undefined
     const result = (await this.#write(first, (path, data) => [op.setData(path, data)]))?.[1]
-    if (result?.kind !== 'setData') return void this.delete(first.name)
-    this.#timer.correct(result.stat.mtime)
-    return result.stat.mtime
+    const now = result?.kind === 'setData' ? result.stat.mtime : undefined
+    if (now === undefined) this.delete(first.name)
+    else this.#timer.correct(now)
+    return now
   }
 
   async #replaceUntil(now: number): Promise<void> {

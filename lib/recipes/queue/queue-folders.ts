@@ -3,8 +3,7 @@ import { codeOf } from '../../core/base/kind.js'
 import { joinPath, nameOf, parentOf } from '../../core/protocol/path.js'
 import type { OperationResult } from '../../core/protocol/request.js'
 import { handled } from '../../app/api/deferred.js'
-import { mayDo } from '../../core/tree/access.js'
-import { OPEN_ACL, PERMS } from '../../core/protocol/acl.js'
+import { mayRead } from '../../app/session/permitted-reads.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { failedOp } from '../common/multis.js'
@@ -21,8 +20,7 @@ import type { Facts, ItemName } from './queue-format.js'
  */
 export function peekFacts({ scope }: Coordinator, path: string): Facts | undefined {
   const znode = scope.peek(path)
-  if (znode === undefined || znode.acl === OPEN_ACL) return znode
-  return mayDo(znode.acl, PERMS.READ, scope.auth) ? znode : undefined
+  return znode && mayRead(znode, scope.auth) ? znode : undefined
 }
 
 /** Like `peekFacts`, for any session. A replica calls `use` at once. */

@@ -139,9 +139,10 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
    * had no reason to stop its work. `noticeable`: any other such loss, as in an outage. Call it as soon as the consumer has ended. Used only by `Queue`.
    */
   lapse(): 'unnoticed' | 'noticeable' | undefined {
-    const { lost } = this.#ownership
-    const mayKnow = this.#mayKnow || (this.#hasSignal && lost.aborted)
-    if (this.#ownership.held || !lost.aborted || this.#lapse === undefined) return undefined
+    // Node makes the signal at its first use, which most jobs can do without.
+    const ownership = this.#ownership
+    const mayKnow = this.#mayKnow || (this.#hasSignal && ownership.lost.aborted)
+    if (ownership.held || !ownership.lost.aborted || this.#lapse === undefined) return undefined
     return this.#lapse === 'block' && !mayKnow ? 'unnoticed' : 'noticeable'
   }
 

@@ -28,6 +28,7 @@ import {
   parseItemName,
   tagCreations,
 } from './queue-format.js'
+import { checkRoom, countPut } from './queue-room.js'
 import { createParent } from '../common/parents.js'
 
 export interface NewItem {
@@ -68,6 +69,7 @@ export function putItem(
   item: NewItem,
 ): Promise<string | undefined> {
   item.signal?.throwIfAborted()
+  checkRoom(session, queue)
   const isTemporary = item.isTemporary || isUsedUp(session, joinPath(queue, ITEMS))
   const make = (forget: () => void): Puts => new Puts(session, queue, forget)
   return all.ensure(session, queue, make).add({ ...item, isTemporary })
@@ -170,6 +172,7 @@ class Puts {
       const path = await this.#create(put)
       this.#isFolderKnown ||= isLasting
       if (isLasting) noteSequence(this.#session, this.#folder, path)
+      countPut(this.#session, this.#queue, path)
       put.resolve(path)
     } catch (error) {
       const code = codeOf(error)

@@ -8,7 +8,7 @@ import { badArguments, checkDuration, describe } from '../../app/api/arguments.j
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { Results } from '../common/batches.js'
+import type { Write } from '../common/batches.js'
 import { fetchZnode, textOf } from '../common/reads.js'
 import type { Claim } from './queue-index.js'
 import { ALONE, RETRY_DELAY_MS_MAX, briefly, failureOf } from './queue-format.js'
@@ -61,14 +61,14 @@ export function checkCount(name: string, value: number): void {
 export function storeFailure(
   item: QueueItem<Coordinator>,
   error: unknown,
-  write: (ops: readonly Op[]) => Promise<Results>,
+  write: Write,
 ): Promise<void> {
   const { place } = item
   const { claim, lock, token } = place
   const check = checkSameZnode(lock, token)
   return item.settle(async () => {
     const { index, entry } = claim
-    if (index.has(entry)) index.retries.onOwnFailure(entry, item.attempt)
+    if (index.has(entry)) index.retries.onOwnFailure(entry, item.attempt, write)
     const note = noteWrite(place, error)
     if (note !== undefined) write([check, note]).catch(() => undefined)
     const counting = op.setData(item.path, item.storedData())

@@ -8,6 +8,7 @@ import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { TimerHandle } from '../../app/session/port.js'
+import type { Results, Write } from '../common/batches.js'
 import { leave } from '../common/entry.js'
 import { peekStat } from '../common/reads.js'
 import { SLICE_SIZE } from '../common/slices.js'
@@ -73,8 +74,9 @@ export class RetryWaits {
     this.#timer.advance(mtime)
   }
 
-  onOwnFailure(entry: Entry, attempt: number): void {
-    this.#retryOf(entry).ownAttempt = attempt
+  /** @param write Adds the notice to the batch of the failure, which must not overtake it. */
+  onOwnFailure(entry: Entry, attempt: number, write: Write): void {
+    this.#retryOf(entry, write).ownAttempt = attempt
   }
 
   forget(entry: Entry): void {
@@ -112,10 +114,10 @@ export class RetryWaits {
     this.#dropNotice()
   }
 
-  #retryOf(entry: Entry): Retry {
+  #retryOf(entry: Entry, write?: Write): Retry {
     if (entry.retry !== undefined) return entry.retry
     this.#failed += 1
-    this.#giveNotice()
+    this.#giveNotice(write)
     return (entry.retry = { entry, failures: 0, failedAt: 0, waitMs: 0, ownAttempt: 0, slot: -1 })
   }
 
@@ -151,17 +153,18 @@ export class RetryWaits {
   }
 
   /** If an ACL or a quota refuses the notice, this session still keeps its own delay. */
-  #giveNotice(): void {
+  #giveNotice(write?: Write): void {
     const session = this.#session
     if (this.#notice !== undefined || this.#failed === 0 || this.#ownMs.length === 0) return
     if (session.endReason !== undefined) return
     const name = newNoticeName(session, Math.max(...this.#ownMs))
     const path = pathIn(this.#queue, RETRIES, name)
     this.#notice = name
-    // A client would create the folder only after a refusal, and the failure would overtake the notice.
-    if (!session.hasWholeTree && peekStat(session, parentOf(path)) === null)
-      session.patient.create(parentOf(path), '', { ttl: SCAFFOLD }).catch(() => undefined)
-    void multiInFolders(session, [op.create(path, '', { ephemeral: true })], true)
+    const ops = [op.create(path, '', { ephemeral: true })]
+    const sendAlone = (): Promise<Results> => multiInFolders(session, ops, true)
+    if (write !== undefined && peekStat(session, parentOf(path)) === null)
+      write([op.create(parentOf(path), '', { ttl: SCAFFOLD })]).catch(() => undefined)
+    void (write?.(ops).catch(sendAlone) ?? sendAlone())
       .then(([made]) => {
         if (this.#notice !== name) return leave(session, path)
         if (made?.kind === 'create') this.#timer.advance(made.stat.ctime)

@@ -112,3 +112,22 @@ for (const kind of ['replica', 'client']) {
     await eventually('the parents are gone', async () => (await count()) === before, 45_000)
   })
 }
+
+test('a full queue drains although all its jobs fail, with more consumers than the reserve has room for', async (t) => {
+  const options = { maxStateBytes: 2 ** 21, timeout: 60_000, onError: nothing }
+  await using shared = await open({ dir: temporaryDirectory(t), ...options })
+  const queue = shared.queue('mails')
+  await Promise.allSettled(Array.from({ length: 3500 }, () => queue.put('a mail')))
+  const { waiting } = await queue.counts()
+  t.true(waiting > 2500 && waiting < 3500)
+  queue.work(() => Promise.reject(LONG_ERROR), { attempts: 2, retryDelay: 1, concurrency: 1000 })
+  await eventually('all are buried', async () => (await queue.counts()).dead === waiting, 100_000)
+  const letters = await queue.deadLetters()
+  t.true(letters.some(({ error }) => error.startsWith('long long')))
+  t.like(letters.at(-1), {
+    value: 'a mail',
+    attempts: 2,
+    error: 'the state was full, so the error was not stored',
+  })
+  t.is(await shared.lock('a', () => 'held'), 'held')
+})

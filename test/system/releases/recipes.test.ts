@@ -148,3 +148,67 @@ test('0.1.0 puts a dead letter back without its id and its key', async (t) => {
   t.is(String(await old.take()), 'tagged')
   t.deepEqual(await queue.counts(), { waiting: 1, running: 0, delayed: 0, dead: 0 })
 })
+
+for (const builds of [
+  [LAST, TODAY],
+  [TODAY, LAST],
+] as const) {
+  const startBoth = async (t: ExecutionContext) => {
+    const base = temporaryDirectory(t)
+    const users = []
+    for (const [index, build] of builds.entries()) {
+      const { Queue } = (await import(`${build.library}recipes/index.js`)) as typeof recipes
+      const zk = await start(t, build, base, index + 1)
+      users.push({ zk, queue: new Queue(zk, '/jobs', { temporary: index === 0 }) })
+    }
+    return users
+  }
+
+  test(`a consumer of ${builds[1].name} shares failing items with its leader ${builds[0].name}`, async (t) => {
+    const users = await startBoth(t)
+    const numbers = [...Array(300).keys()]
+    for (const n of numbers) await users[n % 2]!.queue.put(`${n}`, { id: `${n}`, key: `${n % 30}` })
+    const [done, running, workers] = [[] as number[], new Set<number>(), new Set<unknown>()]
+    for (const { queue } of users) {
+      const job: recipes.Consumer = async (data, { attempt }) => {
+        const key = Number(data) % 30
+        t.false(running.has(key))
+        running.add(key)
+        workers.add(queue)
+        await new Promise((resolve) => setTimeout(resolve, 2))
+        running.delete(key)
+        if (attempt < 3) throw new Error('not yet')
+        done.push(Number(data))
+      }
+      void queue.consume(job, { attempts: 3, retryDelay: 5, concurrency: 8 })
+    }
+    await eventually('all are done', () => done.length >= numbers.length, HANG_MS)
+    const byKey = (left: number, right: number): number => (left % 30) - (right % 30)
+    t.deepEqual([done.toSorted(byKey), workers.size], [numbers.toSorted(byKey), 2])
+  })
+
+  test(`${builds[0].name} runs the items that ${builds[1].name} has left in every state`, async (t) => {
+    const [next, first] = await startBoth(t)
+    const ids = ['dead', 'failed', 'running', 'waiting', 'delayed']
+    for (const id of ids)
+      await first!.queue.put(id, { id, key: id, delay: id === 'delayed' ? 1000 : 0 })
+    await new Promise((resolve) => {
+      const job: recipes.Consumer = (data, item) => {
+        if (String(data) === 'dead') return item.bury('broken')
+        if (String(data) === 'failed') throw new Error('not yet')
+        return new Promise(resolve)
+      }
+      void first!.queue.consume(job, { attempts: 2, retryDelay: 3_600_000 })
+    })
+    await first!.zk.close()
+    await (await next!.queue.deadLetters())[0]!.retry()
+    const runs: string[] = []
+    const options = { attempts: 2, retryDelay: 1 }
+    void next!.queue.consume(
+      (data, { attempt }) => void runs.push(`${String(data)} ${attempt}`),
+      options,
+    )
+    await eventually('all have run', () => runs.length >= ids.length, HANG_MS)
+    t.deepEqual(runs.toSorted(), ['dead 1', 'delayed 1', 'failed 2', 'running 1', 'waiting 1'])
+  })
+}

@@ -155,7 +155,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     name: 'lock-outlives',
     recipe: 'queue-at-least-once',
     bug: 'the lock of an item is not ephemeral',
-    file: 'queue/queue-taking.js',
+    file: 'queue/queue-format.js',
     edits: [["op.create(lock, '', { ephemeral: true })", "op.create(lock, '')"]],
   },
   {
@@ -163,7 +163,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'finishing an item leaves its lock behind',
     file: 'queue/queue-item.js',
-    edits: [['op.delete(lock),', '']],
+    edits: [['...unlockingOf(own), ', '']],
   },
   {
     name: 'client-adds-again',
@@ -192,7 +192,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'a client keeps the lock of an item that it has got after an abort',
     file: 'queue/queue-taking.js',
-    edits: [['if (made !== undefined)', 'if (made !== undefined && session.hasWholeTree)']],
+    edits: [['const place of late', 'const place of session.hasWholeTree ? late : []']],
   },
   {
     name: 'log-ignored',
@@ -211,7 +211,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'a requeued item is deleted and not created again',
     file: 'queue/queue-item.js',
-    edits: [['[itemCreation(queue, item, this.data, this.token, delayMs)]', '[]']],
+    edits: [['(place), creation]', '(place)]']],
   },
   {
     name: 'delay-ignored',
@@ -227,8 +227,8 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     file: 'queue/queue-delays.js',
     edits: [
       [
-        'await this.#session.patient.multi(ops).catch(unlessGone);',
-        'await Promise.allSettled(ops.map((one) => this.#session.multi([one])));',
+        'return withReserve(',
+        'if (ops.length > 2) return Promise.allSettled(ops.map((one) => this.#session.multi([one]))); return withReserve(',
       ],
     ],
   },
@@ -237,7 +237,21 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-options',
     bug: '`consume` runs one item more than its concurrency',
     file: 'queue/queue-consumption.js',
-    edits: [['fewerThan(concurrency)', 'fewerThan(concurrency + 1)']],
+    edits: [['Math.min(this.#plan.concurrency,', 'Math.min(this.#plan.concurrency + 1,']],
+  },
+  {
+    name: 'results-shifted',
+    recipe: 'queue-options',
+    bug: 'a batch gives the lock of a later item to one that the leader has skipped',
+    file: 'common/batches.js',
+    edits: [['let at = 0;', 'let at = 0; results = withoutChecks(results);']],
+  },
+  {
+    name: 'retry-at-once',
+    recipe: 'queue-retries',
+    bug: 'a failed item does not wait for its retry',
+    file: 'queue/queue-format.js',
+    edits: [['failures <= 0 ||', 'true ||']],
   },
   {
     name: 'closed-and-alive',

@@ -8,10 +8,8 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     bug: 'an item that is put back at the end loses its id',
     file: 'queue/queue-item.js',
     edits: [
-      [
-        '[itemCreation(queue, item, this.data,',
-        '[...tagDeletions(queue, { idTag: item.idTag }), itemCreation(queue, { ...item, idTag: undefined }, this.data,',
-      ],
+      ['itemCreation(queue, item,', 'itemCreation(queue, { ...item, idTag: undefined },'],
+      ['(place), creation]', '(place), ...tagDeletions(queue, { idTag: item.idTag }), creation]'],
     ],
   },
   {
@@ -20,7 +18,10 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     bug: 'a dead letter does not free its id',
     file: 'queue/queue-item.js',
     edits: [
-      ['...tagDeletions(queue, item), ', '...tagDeletions(queue, { keyTag: item.keyTag }), '],
+      [
+        '[...removal, ...letter]',
+        "[...removal.filter(({ path }) => !path.includes('/id=')), ...letter]",
+      ],
     ],
   },
   {
@@ -35,7 +36,7 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-cancel',
     bug: '`cancel` takes an item that awaits a retry for a running one',
     file: 'queue/queue-cancel.js',
-    edits: [['isKept(stat) ?', 'false ?']],
+    edits: [['const paths = [', 'if (stats.at(-1)) return undefined; const paths = [']],
   },
   {
     name: 'cancel-misses-taker',
@@ -65,8 +66,8 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     file: 'queue/queue-item.js',
     edits: [
       [
-        '[itemCreation(queue, item, this.data,',
-        "[...tagDeletions(queue, item).flatMap((one) => [one, op.create(one.path, '')]), itemCreation(queue, item, this.data,",
+        '(place), creation]',
+        "(place), ...tagDeletions(queue, item).flatMap((one) => [one, op.create(one.path, '')]), creation]",
       ],
     ],
   },

@@ -1,0 +1,65 @@
+/**
+ * Refuses the puts of a client whose queue has become too long for its takers. A replica needs no such rule: the limit on
+ * the state counts more for each znode than the tree and an index take together.
+ */
+import { nameOf, parentOf } from '../../core/protocol/path.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { PerPath } from '../common/per-path.js'
+import { sleep } from '../common/wait-for.js'
+import { parseItemName, tagsOf } from './queue-format.js'
+import { knownIndex } from './queue-index.js'
+
+/** A taker lists a folder in one reply, which may have 64 MiB. Apache ZooKeeper would let the folder grow beyond that. */
+const LISTING_BYTES_MAX = 60 * 2 ** 20
+const LENGTH_BYTES = 4
+/** The folder is measured after one in so many puts. */
+const PUTS_PER_CHECK = 64
+const RECHECK_MS = 1000
+/** Loading an index takes nearly as much again. */
+const HEAP_SHARE = 0.5
+
+const putCounts = new WeakMap<object, number>()
+const tooLong = new PerPath<true>()
+
+/** @throws ZooKeeperError `QUOTA_EXCEEDED` */
+export function checkRoom(session: Coordinator, queue: string): void {
+  if (session.hasWholeTree) return
+  const isListable = tooLong.get(session, queue) === undefined
+  const indexBytes = knownIndex(session.current, queue)?.heapBytes ?? 0
+  if (isListable && indexBytes <= HEAP_SHARE * session.scope.state.heapBytes) return
+  const reason = isListable
+    ? `its names take ${Math.round(indexBytes / 2 ** 20)} MiB, which is all that this process's heap can spare`
+    : `its names take more than ${LISTING_BYTES_MAX / 2 ** 20} MiB, and a consumer must list them in one reply`
+  const message = `the queue ${queue} is full: ${reason}. It takes items again when some are done`
+  throw new ZooKeeperError('QUOTA_EXCEEDED', message, { path: queue })
+}
+
+/** Call it with the path of each new item. */
+export function countPut(session: Coordinator, queue: string, path: string): void {
+  if (session.hasWholeTree || !session.origin.isZooKeeper()) return
+  const count = putCounts.get(session.scope.target) ?? 0
+  putCounts.set(session.scope.target, count + 1)
+  if (count % PUTS_PER_CHECK === 0) void refuseWhileTooLong(session, queue, path)
+}
+
+async function refuseWhileTooLong(
+  session: Coordinator,
+  queue: string,
+  sample: string,
+): Promise<void> {
+  if (!(await isTooLong(session, sample)) || tooLong.get(session, queue)) return
+  const forget = tooLong.set(session, queue, true)
+  do await sleep(session, RECHECK_MS, undefined).catch(() => undefined)
+  while (await isTooLong(session, sample))
+  forget()
+}
+
+/** Assumes that the other items have names like the sample. */
+async function isTooLong(session: Coordinator, sample: string): Promise<boolean> {
+  const item = parseItemName(nameOf(sample))
+  const names = [nameOf(sample), ...(item?.isTemporary === true ? tagsOf(item) : [])]
+  const meanBytes = LENGTH_BYTES + Buffer.byteLength(names.join('')) / names.length
+  const folder = await session.patient.exists(parentOf(sample)).catch(() => null)
+  return meanBytes * (folder?.numChildren ?? 0) > LISTING_BYTES_MAX
+}

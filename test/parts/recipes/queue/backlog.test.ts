@@ -1,0 +1,145 @@
+// `Queue` while a receiver is down: many failed items, rival and broken consumers, and clocks that step.
+import test from 'ava'
+import type { Coordinator } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { ConsumeOptions, Consumer } from '../../../../lib/recipes/index.js'
+import { simulated } from '../../client/simulated.js'
+import { codeOf, namesIn, scene, stepClock } from '../support.js'
+
+const HOUR_MS = 3_600_000
+const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
+
+const fail = (): never => {
+  throw new Error('the receiver is down')
+}
+
+/** @returns The function that ends the consumer. */
+function consume(session: Coordinator, job: Consumer<Coordinator>, options: ConsumeOptions) {
+  const stop = new AbortController()
+  const ending = codeOf(
+    new Queue(session, '/jobs').consume(job, { ...options, signal: stop.signal }),
+  )
+  return () => (stop.abort('stopped'), ending)
+}
+
+function putMany(queue: Queue<Coordinator>, count: number, optionsOf?: (at: number) => object) {
+  return Promise.all(
+    Array.from({ length: count }, (_, at) => queue.put(String(at), optionsOf?.(at))),
+  )
+}
+
+for (const kind of ['replica', 'client']) {
+  test(`failed items cost a ${kind} one ephemeral, keep their errors, and follow the next consumer's delay`, async (t) => {
+    const { world, client, other } = await simulated(t)
+    const session: Coordinator = kind === 'client' ? client : other
+    const queue = new Queue(session, '/jobs', { temporary: true })
+    await putMany(queue, 30, (at) => ({ key: `${at}` }))
+    const stop = consume(session, fail, { attempts: 3, retryDelay: HOUR_MS, concurrency: 7 })
+    await world.advance(3000)
+    t.deepEqual(await queue.counts(), { ...NONE, delayed: 30 })
+    t.is((await session.getEphemerals('/jobs/retries')).length, 1)
+    t.deepEqual(namesIn(other, '/jobs/locks'), [])
+    const note = other.getDataSync(`/jobs/retries/${namesIn(other, '/jobs/retries').at(-1)}`)
+    t.like(JSON.parse(String(note.data)), { error: 'the receiver is down', attempts: 1 })
+
+    const attempts: number[] = []
+    const next = await other.replica.openSession()
+    consume(next, (_, { attempt }) => void attempts.push(attempt), { attempts: 3, retryDelay: 10 })
+    await world.advance(3000)
+    t.deepEqual(attempts, [], 'the longer delay holds while its consumer runs')
+    await stop()
+    await world.advance(20_000)
+    t.deepEqual(attempts, Array(30).fill(2))
+    t.deepEqual(namesIn(other, '/jobs'), [])
+  })
+
+  test(`a ${kind} that loads a long queue in slices keeps priorities and keys`, async (t) => {
+    const { client, other } = await simulated(t)
+    const producer = new Queue(other, '/jobs', { temporary: true })
+    await putMany(producer, 600, (at) => ({ key: 'one', priority: 700 - at }))
+    await producer.put('urgent', { priority: 0 })
+    await client.sync()
+    const queue = new Queue<Coordinator>(kind === 'client' ? client : other, '/jobs')
+    const taken = await Promise.all([queue.take(), queue.take(), queue.take()])
+    t.deepEqual(taken.map(String), ['urgent', '0', '1'])
+  })
+}
+
+test('a broken consumer does not get all attempts beside healthy ones', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  let failures = 0
+  for (const [at, session] of sessions.entries()) {
+    const isBroken = at + 1 === world.leader
+    consume(session, () => (isBroken ? (failures++, fail()) : undefined), { attempts: 2 })
+  }
+  for (let count = 0; count < 10; count++) await queue.put('').then(() => world.advance(300))
+  await world.advance(5000)
+  t.true(failures > 0)
+  t.deepEqual(await queue.counts(), NONE)
+})
+
+test('rival consumers all get items, and need fewer txns than items', async (t) => {
+  const { world, sessions } = await scene(t)
+  await putMany(new Queue(sessions[0], '/jobs'), 300)
+  const done = sessions.map((): number[] => [])
+  const before = sessions[0].scope.state.lastZxid
+  for (const [at, session] of sessions.entries())
+    consume(session, (data) => void done[at]!.push(Number(data)), { attempts: 2, concurrency: 5 })
+  await world.until(() => done.flat().length >= 300)
+  t.is(new Set(done.flat()).size, 300)
+  t.true(sessions[0].scope.state.lastZxid - before < 100)
+  for (const own of done) t.true(own.length > 30)
+})
+
+test('temporary items that share a token can all be put off', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs', { temporary: true })
+  await putMany(queue, 5)
+  consume(sessions[0], (_, item) => item.requeue({ delay: HOUR_MS }), { concurrency: 5 })
+  await world.advance(1000)
+  t.deepEqual(await queue.counts(), { ...NONE, delayed: 5 })
+})
+
+test('a time that has passed means now', async (t) => {
+  const { sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await queue.put('late', { delay: -HOUR_MS })
+  t.is(String(await queue.take()), 'late')
+})
+
+test('a producer forgets the delayed items that another process has cancelled', async (t) => {
+  const { world, machine, client, other } = await simulated(t)
+  await putMany(new Queue(client, '/jobs'), 40, (at) => ({ id: `${at}`, delay: 90_000 }))
+  for (let at = 0; at < 40; at++) t.true(await new Queue(other, '/jobs').cancel(`${at}`))
+  await world.advance(65_000)
+  let sent = ''
+  machine.beforeWrite = (bytes) => (sent += Buffer.from(bytes).toString('latin1'))
+  await world.advance(35_000)
+  t.false(sent.includes('/jobs'))
+})
+
+test('a client refuses puts while the names of its queue fill its heap', async (t) => {
+  const { client } = await simulated(t)
+  const queue = new Queue(client, '/jobs')
+  await putMany(queue, 20)
+  await queue.take()
+  Object.assign(client.scope.state, { heapBytes: 10_000 })
+  await t.throwsAsync(queue.put(''), { code: 'QUOTA_EXCEEDED', message: /queue \/jobs is full/ })
+  for (let count = 0; count < 10; count++) await queue.take()
+  await t.notThrowsAsync(queue.put(''))
+})
+
+test('delays and retries end soon after the clocks have stepped past their time', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await Promise.all([queue.put('delayed', { delay: 6 * HOUR_MS }), queue.put('failing')])
+  const job = (data: Buffer, { attempt }: { attempt: number }) =>
+    void (String(data) === 'failing' && attempt === 1 && fail())
+  consume(sessions[0], job, { attempts: 2, retryDelay: HOUR_MS })
+  await world.advance(1000)
+  t.deepEqual(await queue.counts(), { ...NONE, delayed: 2 })
+  for (const session of sessions) stepClock(session, 8 * HOUR_MS)
+  await world.advance(31_000)
+  t.deepEqual(await queue.counts(), NONE)
+})
