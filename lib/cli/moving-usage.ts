@@ -3,7 +3,7 @@ import { JSON_OPTION, SECRET_OPTION } from './command.js'
 import type { Command, OptionTable } from './command.js'
 
 const PLAIN: OptionTable = {
-  plain: { help: 'leave out versions, sequence counters and quotas' },
+  plain: { help: 'leave out versions, sequence counters, quotas and due times' },
 }
 
 /** The parameters are the options that they share with other commands. */

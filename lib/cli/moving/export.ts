@@ -13,6 +13,7 @@ import type { Output } from '../output.js'
 import { QUOTA_PATH, readQuotas } from './quota-znodes.js'
 import type { QuotaLine } from './quota-znodes.js'
 import { chunksOf, unlessGone } from '../commands/read.js'
+import { dueOf, inQueueOrder } from './recipe-times.js'
 import { sequenceOf, subtreeOf } from './subtree.js'
 import { sequenceAfter } from './tree-lines.js'
 import type { Numbers, TreeLine } from './tree-lines.js'
@@ -118,7 +119,7 @@ class Export {
         if (listing !== undefined) found.push(listing)
       }
     }
-    return this.#exported(found)
+    return inQueueOrder(this.#exported(found))
   }
 
   #exported(listings: readonly Listing[]): readonly Listing[] {
@@ -162,7 +163,8 @@ class Export {
       )
     }
     const numbers = numbersOf(stat, sequenceOf(listing.stat), children)
-    return { path, ...fields, ...(isScaffold ? { scaffold: true } : {}), ...numbers, quota }
+    const due = dueOf(listing)
+    return { path, ...fields, ...(isScaffold ? { scaffold: true } : {}), ...numbers, quota, due }
   }
 }
 

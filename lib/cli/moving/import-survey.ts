@@ -5,6 +5,7 @@ import type { Retention } from '../../core/protocol/retention.js'
 import { underChroot } from '../connect-string.js'
 import { EXIT, Failure, failureOf } from '../failure.js'
 import { chunksOf } from '../commands/read.js'
+import type { ImportedDelays } from './import-delays.js'
 import { checkedPath, cut } from './tree-lines.js'
 import type { WantedZnode } from './tree-lines.js'
 import type { ZnodeReader } from '../source/znode-reader.js'
@@ -38,13 +39,17 @@ export async function survey(
   reader: ZnodeReader,
   root: string,
   znodes: readonly WantedZnode[],
+  delays: ImportedDelays,
 ): Promise<Survey> {
   const pathOf = ({ place, path }: WantedZnode): string => {
     return checkedPath(place, underChroot(root === '/' ? '' : root, path))
   }
   const all = new Map<string, Placed>()
-  for (const some of chunksOf(znodes.map((wanted) => ({ path: pathOf(wanted), wanted })))) {
-    const placed = some.map(async ({ path, wanted }) => {
+  const lines = znodes.map((wanted) => ({ path: pathOf(wanted), wanted }))
+  await delays.find(reader, lines)
+  for (const some of chunksOf(lines)) {
+    const placed = some.map(async ({ path: given, wanted }) => {
+      const path = delays.pathOf(given)
       return { path, wanted, found: await find(reader, path, wanted), children: [] }
     })
     for (const each of await inOrder(placed)) all.set(each.path, each)

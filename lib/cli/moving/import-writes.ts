@@ -27,7 +27,7 @@ interface Sent {
 
 /** @throws Failure with the place of the first step that failed, or INTERRUPTED. */
 export async function writeSteps(
-  target: Target,
+  send: Target['send'],
   steps: readonly Step[],
   report: Report,
   signal: AbortSignal,
@@ -40,7 +40,7 @@ export async function writeSteps(
       failure ??= new Failure(EXIT.refused, 'INTERRUPTED', 'the import was interrupted')
     if (failure !== undefined) break
     const errors = await Promise.all(
-      batch.map(({ request }) => target.send(request).then(() => undefined, failureOf)),
+      batch.map(({ request }) => send(request).then(() => undefined, failureOf)),
     )
     for (const [index, { step, request }] of batch.entries()) {
       const error = errors[index]

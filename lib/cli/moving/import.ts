@@ -7,6 +7,7 @@ import type { Given } from '../command.js'
 import { withoutChroot } from '../connect-string.js'
 import { EXIT, Failure, failureOf, usageFailure } from '../failure.js'
 import type { ExitCode } from '../failure.js'
+import { ImportedDelays } from './import-delays.js'
 import { DirectoryTarget } from './import-directory.js'
 import { planImport } from './import-plan.js'
 import { survey } from './import-survey.js'
@@ -19,6 +20,7 @@ import type { Step } from './import-znode.js'
 import { Interruption } from '../interruption.js'
 import type { Output } from '../output.js'
 import { openRemote } from '../source/server.js'
+import { timesLostIn } from './recipe-times.js'
 import { subtreeOf } from './subtree.js'
 import { cut, parseTree } from './tree-lines.js'
 import type { WantedZnode } from './tree-lines.js'
@@ -43,20 +45,25 @@ export async function importTree(
   const remote = dir === undefined ? await openRemote(given) : undefined
   const reader = remote ?? (await openReader(given, output))
   const target = targetOf(given, remote?.client)
-  const printer = new Printer(output, chroot)
+  const delays = new ImportedDelays()
+  const printer = new Printer(output, (planned) => withoutChroot(chroot, delays.pathOf(planned)))
   try {
     const lose = (znode: Placed, what: string): void => printer.lose(znode, what)
     const raisesExisting = isSet(given, 'raise-existing')
     const planning = { target, raiseMax, raisesExisting, infers: !isPlain, lose }
-    const steps = await planImport(planning, reader, await survey(reader, root, wanted))
+    const surveyed = await survey(reader, root, wanted, delays)
+    const steps = await planImport(planning, reader, surveyed)
     if (printer.losses > 0 && isSet(given, 'exact')) {
       const message = 'the notes above name what cannot be kept, so --exact has written nothing'
       throw new Failure(EXIT.refused, 'INEXACT', message)
     }
+    // No import keeps times, so --exact accepts these losses.
+    for (const znode of surveyed.all.values())
+      for (const what of timesLostIn(znode)) printer.noteLoss(znode, what)
     printer.announce(steps)
     const isTrial = isSet(given, 'dry-run')
     if (isTrial) for (const step of steps) printer.made(step)
-    else if (steps.length > 0) await write(target, steps, printer)
+    else if (steps.length > 0) await write(target, steps, delays, printer)
     const made = isTrial ? 'would be made' : 'made'
     output.note(`${wanted.length} znodes read, ${steps.length} changes ${made}`)
   } finally {
@@ -96,11 +103,17 @@ function checkIdentities(wanted: readonly WantedZnode[]): void {
   throw usageFailure(`${found.place}: an ACL with the scheme 'auth' needs --connect and --auth`)
 }
 
-async function write(target: Target, steps: readonly Step[], printer: Printer): Promise<void> {
+async function write(
+  target: Target,
+  steps: readonly Step[],
+  delays: ImportedDelays,
+  printer: Printer,
+): Promise<void> {
   await target.open()
   const interruption = new Interruption()
   try {
-    await writeSteps(target, steps, printer, interruption.signal)
+    const send: Target['send'] = (request) => target.send(delays.renamed(request))
+    await writeSteps(send, steps, printer, interruption.signal)
   } catch (error) {
     const { exitCode, code, message, cause } = failureOf(error)
     const state = `${printer.changes} changes were made, and are printed. To continue, import the file again with --raise-existing`
@@ -115,15 +128,19 @@ class Printer implements Report {
   changes: number = 0
   losses: number = 0
   readonly #output: Output
-  readonly #chroot: string
+  readonly #shown: (path: string) => string
 
-  constructor(output: Output, chroot: string) {
+  constructor(output: Output, shown: (path: string) => string) {
     this.#output = output
-    this.#chroot = chroot
+    this.#shown = shown
   }
 
   lose(znode: Placed, what: string): void {
     this.losses += 1
+    this.noteLoss(znode, what)
+  }
+
+  noteLoss(znode: Placed, what: string): void {
     this.#output.note(`${znode.wanted.place}: ${cut(this.#pathOf(znode))} does not keep ${what}`)
   }
 
@@ -159,6 +176,6 @@ class Printer implements Report {
   }
 
   #pathOf({ path }: Placed): string {
-    return withoutChroot(this.#chroot, path)
+    return this.#shown(path)
   }
 }

@@ -34,6 +34,8 @@ export interface TreeLine extends Numbers {
   /** True for a parent that a recipe has created, and that is deleted when it is empty. */
   readonly scaffold?: boolean
   readonly quota?: QuotaLine | undefined
+  /** For a delayed item of a queue: when it is due, in ms since 1970. */
+  readonly due?: number | undefined
 }
 
 export interface WantedZnode extends Numbers {
@@ -44,12 +46,13 @@ export interface WantedZnode extends Numbers {
   readonly acl: readonly WireAcl[]
   readonly retention: Retention
   readonly quota?: QuotaLine | undefined
+  readonly due?: number | undefined
 }
 
 type Fields = Partial<Record<string, unknown>>
 
 const NAMES = ['path', 'data', 'base64', 'acl', 'container', 'ttl', 'scaffold', 'quota']
-const NUMBERS = ['version', 'aclVersion', 'sequence']
+const NUMBERS = ['version', 'aclVersion', 'sequence', 'due']
 const LIMITS = ['count', 'bytes', 'hardCount', 'hardBytes']
 /** JSON needs up to six bytes for one byte of data. One more MiB is for the other fields. */
 const LINE_BYTES_MAX = 6 * REQUEST_BYTES_MAX + 1024 * 1024
@@ -109,6 +112,7 @@ function parseLine(place: string, line: string): WantedZnode {
     aclVersion: integerIn(place, fields, 'aclVersion', -(2 ** 31), 2 ** 31 - 1),
     sequence: integerIn(place, fields, 'sequence', 0, Number.MAX_SAFE_INTEGER),
     quota: quotaIn(place, fields['quota']),
+    due: integerIn(place, fields, 'due', 0, Number.MAX_SAFE_INTEGER),
   }
 }
 

@@ -2,10 +2,10 @@
 import test from 'ava'
 import type { ExecutionContext } from 'ava'
 import { serve } from '../../../lib/gateway/index.js'
-import { PERMS, acl, join } from '../../../lib/index.js'
+import { PERMS, acl, join, open } from '../../../lib/index.js'
 import type { Session } from '../../../lib/index.js'
 import { SCAFFOLD } from '../../../lib/core/protocol/retention.js'
-import { Queue } from '../../../lib/recipes/index.js'
+import { Queue, Store } from '../../../lib/recipes/index.js'
 import {
   SUPER_DIGEST,
   startZooKeeper,
@@ -101,6 +101,70 @@ test.serial('a copy has the same counters, versions, kinds, ACLs and quotas', as
 const missing = zooKeeperMissing()
 const withApache = missing === undefined ? test.serial : test.serial.skip
 const reason = missing === undefined ? '' : `: skipped, ${missing}`
+
+const DAY_MS = 86_400_000
+
+async function movesQueue(t: ExecutionContext, address: string): Promise<void> {
+  const { zk, dir } = await start(t)
+  const numbers = Array.from({ length: 12 }, (_, at) => at)
+  const source = new Queue(zk, '/q', { temporary: true })
+  await Promise.all(numbers.map((n) => source.put(`${n}`, { id: `${99 - n}`, key: `${n % 2}` })))
+  await source.put('overdue', { delay: DAY_MS })
+  const path = await new Queue(zk, '/q').put('later', { delay: 30 * DAY_MS })
+  await zk.setData(path, 'later')
+  const dueAt = zk.existsSync(path)!.ctime + 20 * DAY_MS
+  // The file is as if it were ten days old.
+  const lines = jsonOf(await must(t, ['export', ...dir, '/q'])) as { due?: number }[]
+  const file = fileOf(
+    ...lines.map((line) => ({ ...line, due: line.due && line.due - 10 * DAY_MS })),
+  )
+  const command = ['import', '--exact', '--connect', address, '/q']
+  const { stdout, stderr } = await vivarium(command, file)
+  t.notRegex(stderr, /not keep/)
+  t.is(await must(t, command, file), '')
+  const target = await open({ connect: address })
+  t.teardown(() => target.close())
+  const [, moved, restMs] = /create (\/q\/items\/.*after-(\d+).*)/.exec(stdout)!
+  const { ctime, version } = (await target.zk.exists(moved!))!
+  t.true(Math.abs(ctime + Number(restMs) - dueAt) < 60_000)
+  t.is(version, 1)
+  const queue = new Queue(target.zk, '/q')
+  for (const expected of [...numbers, 'overdue']) t.is(String(await queue.take()), `${expected}`)
+}
+
+test.serial('a moved queue has the same order and due times', async (t) => {
+  await movesQueue(t, (await start(t)).connect[1]!)
+})
+
+withApache(`a queue keeps its order and due times at Apache ZooKeeper${reason}`, async (t) => {
+  const server = await startZooKeeper()
+  t.teardown(() => server.stop())
+  await movesQueue(t, `127.0.0.1:${server.port}`)
+})
+
+test.serial('notes name the times that recipes lose, and the file is imported', async (t) => {
+  const { zk, connect } = await start(t)
+  await new Store(zk, '/old/logins').set('k', 1, { ttl: DAY_MS })
+  await new Store(zk, '/old/lasting').set('k', 1)
+  const queue = fileOf(
+    { path: '/dead' },
+    { path: '/dead/item-0100-7.1-9' },
+    { path: '/temporary' },
+    { path: '/temporary/item-0100-7.10', version: 2 },
+    { path: '/temporary/item-0100-7.2' },
+    { path: '/temporary/item-0100-after-5000-7.3' },
+  )
+  const file = (await must(t, ['export', ...connect, '/old'])) + queue
+  const { code, stderr } = await vivarium(['import', '--exact', ...connect, '/new'], file)
+  t.is(code, 0, stderr)
+  t.deepEqual(stderr.match(/\S+ does not keep [\w ]+/g), [
+    '/new/logins does not keep the times of its latest writes',
+    '/new/dead does not keep the times of its dead letters',
+    '/new/temporary does not keep the times of its failures',
+    '/new/temporary does not keep the times of its delayed items',
+    '/new/temporary does not keep the order of its items',
+  ])
+})
 
 withApache(`a subtree moves out to Apache ZooKeeper${reason}`, async (t) => {
   const { zk, dir, connect } = await start(t)

@@ -1,0 +1,95 @@
+/**
+ * What recipes read from the times and zxids of their znodes, which no import can set. A queue's order moves as the order of
+ * the lines, and a delay as the field `due` (import-delays.ts). A note names the rest.
+ */
+import { nameOf, parentOf } from '../../core/protocol/path.js'
+import {
+  DEAD_LETTERS,
+  ITEM_START,
+  TEMPORARY_ITEMS,
+  folderOf,
+  isTag,
+  parseItemName,
+} from '../../recipes/common/znode-names.js'
+import type { ItemName } from '../../recipes/common/znode-names.js'
+import { parseKeysName, splitRuns } from '../../recipes/sharing/key-znodes.js'
+import type { CommandBatch } from '../../recipes/sharing/key-znodes.js'
+import type { WireStat } from '../../shell/jute/records.js'
+import type { Placed } from './import-survey.js'
+
+interface Znode {
+  readonly path: string
+  readonly stat: WireStat
+}
+
+/** @returns `undefined` unless the path is that of a queue's item. */
+export function itemAt(path: string): ItemName | undefined {
+  const item = parseItemName(nameOf(path))
+  return item && nameOf(parentOf(path)) === folderOf(item) ? item : undefined
+}
+
+/** @returns `undefined` unless the znode is a delayed item. */
+export function dueOf({ path, stat }: Znode): number | undefined {
+  const delayMs = itemAt(path)?.delayMs ?? 0
+  return delayMs === 0 ? undefined : Number(stat.ctime) + delayMs
+}
+
+/** Sorts siblings as an import must create them: those of a queue by their age, and its delayed items last, as they are due. */
+export function inQueueOrder<T extends Znode>(siblings: readonly T[]): T[] {
+  const ranked = siblings.map((znode) => {
+    const due = dueOf(znode) ?? 0
+    return { znode, due, zxid: due > 0 || goesByAge(znode.path) ? Number(znode.stat.czxid) : 0 }
+  })
+  return ranked.sort((a, b) => a.due - b.due || a.zxid - b.zxid).map(({ znode }) => znode)
+}
+
+function goesByAge(path: string): boolean {
+  if (nameOf(parentOf(path)) !== TEMPORARY_ITEMS) return isDeadLetter(path)
+  return isTag(nameOf(path)) || itemAt(path) !== undefined
+}
+
+function isDeadLetter(path: string): boolean {
+  return nameOf(path).startsWith(ITEM_START) && nameOf(parentOf(path)) === DEAD_LETTERS
+}
+
+/** Names what a recipe loses because the children of this znode get new times. */
+export function timesLostIn({ children }: Placed): Set<string> {
+  const created = children.filter(({ found }) => found === undefined)
+  const losses = new Set(created.flatMap((child) => timeLostBy(child) ?? []))
+  if (isOutOfOrder(created)) losses.add('the order of its items, because the file lacks it')
+  return losses
+}
+
+function timeLostBy({ path, wanted: { due, version = 0, data } }: Placed): string | undefined {
+  const item = itemAt(path)
+  if (item !== undefined && item.delayMs > 0 && due === undefined)
+    return 'the times of its delayed items: without "due", each delay begins again'
+  if (item?.delayMs === 0 && version > 0)
+    return 'the times of its failures: the delay before each retry begins again'
+  if (isDeadLetter(path)) return 'the times of its dead letters: they get the time of the import'
+  if (parseKeysName(nameOf(path))?.role === 'batch' && hasExpiry(data))
+    return 'the times of its latest writes: their ttl or interval begins again, so expired keys and values can return'
+  return undefined
+}
+
+/** The exports of 0.3.0 list items and tags by name. The counts of one producer then go back. */
+function isOutOfOrder(siblings: readonly Placed[]): boolean {
+  const counts = new Map<string, number>()
+  return siblings.some(({ path }) => {
+    const [, zxid, count] = /(\d+)\.(\d+),?$/.exec(path) ?? []
+    if (zxid === undefined || !goesByAge(path) || (itemAt(path)?.delayMs ?? 0) > 0) return false
+    const goesBack = Number(count) < (counts.get(zxid) ?? 0)
+    counts.set(zxid, Number(count))
+    return goesBack
+  })
+}
+
+function hasExpiry(batch: Uint8Array | undefined): boolean {
+  try {
+    const { commands } = JSON.parse(new TextDecoder().decode(batch)) as CommandBatch
+    // The fourth field is a time to live, or the limit of an interval.
+    return splitRuns(commands).some((command) => command[0] === 'touch' || (command[3] ?? 0) > 0)
+  } catch {
+    return false
+  }
+}
