@@ -84,7 +84,7 @@ const NO_PASSWORD = new Uint8Array(16)
 
 export class Link {
   readonly #options: LinkOptions
-  readonly #requestBytesMax: number
+  readonly requestBytesMax: number
   readonly #rotation: ServerRotation
   readonly #watches: ServerWatches
   readonly #credentials: Credentials
@@ -111,9 +111,9 @@ export class Link {
     this.#options = options
     this.#listener = listener
     this.#timeoutMs = options.sessionTimeoutMs
-    this.#requestBytesMax = options.requestBytesMax ?? FRAME_BYTES_MAX_DEFAULT
+    this.requestBytesMax = options.requestBytesMax ?? FRAME_BYTES_MAX_DEFAULT
     this.#credentials = new Credentials(options.credentials ?? [])
-    this.#watches = new ServerWatches(this.#requestBytesMax, (event) =>
+    this.#watches = new ServerWatches(this.requestBytesMax, (event) =>
       this.#listener?.onEvent(event),
     )
     this.#rotation = new ServerRotation(options, {
@@ -170,7 +170,7 @@ export class Link {
     this.#ephemerals.onSend(request)
     if ('watch' in request && request.watch)
       return this.#watches.read(connection, request, receiver)
-    return connection.send(request, receiver, this.#requestBytesMax)
+    return connection.send(request, receiver, this.requestBytesMax)
   }
 
   /**

@@ -1,7 +1,6 @@
 /** `connect`: checks the options, and gives a client the machine's clock and network. */
 import { isBytes } from '../../core/base/kind.js'
 import { Random } from '../../core/base/random.js'
-import { REQUEST_BYTES_MAX } from '../../core/base/limits.js'
 import {
   badArguments,
   checkBoolean,
@@ -48,6 +47,8 @@ export interface Surroundings {
 
 /** The client's own requests must fit: a read of the longest path, and the creation of receipts. */
 const REQUEST_BYTES_MIN = 16 * 1024
+/** jute.maxbuffer is an int of Java. */
+const JUTE_BYTES_MAX = 2 ** 31 - 1
 
 const OPTIONS = ['sessionTimeout', 'resume', 'auth', 'tls', 'maxRequestBytes', 'signal']
 
@@ -83,7 +84,7 @@ export async function connectIn(
   checkBoolean('resume', resume)
   checkSignal(signal)
   if (maxRequestBytes !== undefined)
-    checkInteger('maxRequestBytes', maxRequestBytes, 2 * REQUEST_BYTES_MAX, REQUEST_BYTES_MIN)
+    checkInteger('maxRequestBytes', maxRequestBytes, JUTE_BYTES_MAX, REQUEST_BYTES_MIN)
   const settings = {
     ...surroundings,
     servers,

@@ -24,6 +24,7 @@ import { WIRE_ERROR } from '../../shell/jute/opcodes.js'
 import type { Reply } from '../../shell/jute/replies.js'
 import type { Copy } from '../copy/copy.js'
 import type { Askable, Link } from '../link/link.js'
+import { Ephemerals } from './ephemerals.js'
 import { Flights } from './flights.js'
 import type { Flight, ReadBody, ReadResult } from './flights.js'
 import { findResults } from './lost-results.js'
@@ -70,6 +71,7 @@ export class Pipeline {
   readonly #parts: PipelineParts
   readonly #link: Link
   readonly #receipts: Receipts
+  readonly #ephemerals: Ephemerals
   /** The number of unanswered writes with a receipt, and the receipt of the latest. */
   #unanswered = 0
   #latest: Receipt | undefined
@@ -94,6 +96,7 @@ export class Pipeline {
     this.#link = link
     this.flights = new Flights(queue, copy, () => this.send())
     this.#receipts = new Receipts(link, clock, chroot, () => this.send())
+    this.#ephemerals = new Ephemerals(link, clock, chroot, () => this.send())
   }
 
   /** Sends what may be sent now. */
@@ -197,6 +200,9 @@ export class Pipeline {
       if ('watch' in read && read.watch && this.#unanswered > 1) return false
       return this.#transmit(flight, read)
     }
+    const admission = this.#ephemerals.admit(operationsOf(body) ?? [])
+    if (admission === 'later') return false
+    if (admission !== 'now') return this.#refuse(flight, admission)
     const operations = isPatient ? operationsOf(body) : undefined
     const fits =
       operations !== undefined && operations.length + RECEIPT_OPERATIONS <= MULTI_OPERATIONS_MAX
@@ -224,8 +230,10 @@ export class Pipeline {
   #transmit(flight: Flight, request: Askable): true {
     flight.state = 'sent'
     const tries = ++flight.tries
+    let onCounted: ReturnType<Ephemerals['count']>
     try {
       flight.bytes = this.#link.send(request, (reply) => {
+        onCounted?.(reply)
         if (flight.state !== 'sent' || flight.tries !== tries) return
         if (reply === undefined) return void (flight.state = 'lost')
         this.#takenBytes = Math.max(this.#takenBytes, flight.bytes)
@@ -234,6 +242,7 @@ export class Pipeline {
         if (flight.receipt !== undefined) this.#onReceipt(flight, reply)
         else if (!wasThrottled || !this.#repeatThrottled(flight)) this.#onAnswer(flight, reply)
       })
+      onCounted = this.#ephemerals.count(operationsOf(flight.request.body) ?? [])
       return true
     } catch (error) {
       return this.#refuse(flight, reasonOf(error))
@@ -265,8 +274,8 @@ export class Pipeline {
     return true
   }
 
-  #refuse(flight: Flight, why: string): true {
-    flight.request.reject(argumentError('DATA_TOO_LARGE', why))
+  #refuse(flight: Flight, why: string | Error): true {
+    flight.request.reject(typeof why === 'string' ? argumentError('DATA_TOO_LARGE', why) : why)
     this.flights.drop(flight)
     return true
   }
