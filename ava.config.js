@@ -47,6 +47,7 @@ const LONG = {
   'parts/host': 'failing-disk introspection late-timers memory-limit',
   'parts/jute': 'jute-zookeeper',
   'parts/link': 'link',
+  'parts/open': 'bursts',
   'parts/recipes':
     'answers growth made-anew rate-limiter-clients locks/clients locks/many-locks queue/queue-growth queue/queue-pace queue/queue-service sharing/keys-in-trouble sharing/large-store sharing/strangers',
   'parts/replica': 'early-views replaced-database slow-snapshot',

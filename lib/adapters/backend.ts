@@ -1,6 +1,8 @@
 /** The `Store` behind an adapter. It opens when the session is there, and its calls have a time limit. */
 import { codeOf, isError, reasonOf } from '../core/base/kind.js'
 import { TTL_MS_MAX } from '../core/protocol/retention.js'
+import { EXTENSION } from '../recipes/common/timeouts.js'
+import type { Limits } from '../recipes/common/timeouts.js'
 import { Store } from '../recipes/sharing/store.js'
 import { checkDuration, checkInteger } from '../app/api/arguments.js'
 import { attempt, handled } from '../app/api/deferred.js'
@@ -24,6 +26,9 @@ export interface Opened<T> {
   /** Lets `open` learn of an outage from a call that times out. */
   readonly watch: <R>(result: R | Promise<R>) => R | Promise<R>
 }
+
+/** The service of `open` extends its timeout during a burst. That of an earlier release does not. */
+type Extending = { readonly extension?: () => number }
 
 const TIMEOUT_MS = 10_000
 const TIMER_MS_MAX = 2 ** 31 - 1
@@ -49,7 +54,10 @@ export class Backend<T> {
       const { session, path, service } = placeOf(settled, given)
       const timeout = timeoutMs ?? service?.timeoutMs ?? TIMEOUT_MS
       const evicts = evict === 'inServices' ? service !== undefined : evict
-      const store = new Store<T>(session, path, { maxKeys, evict: evicts, timeout })
+      const extension =
+        timeoutMs === undefined ? (service as Extending | undefined)?.extension : undefined
+      const limits: Limits = { timeout, [EXTENSION]: extension }
+      const store = new Store<T>(session, path, { maxKeys, evict: evicts, ...limits })
       return {
         session,
         store,

@@ -9,8 +9,14 @@ import type { Coordinator } from '../app/session/coordinator.js'
 import type { TimerHandle } from '../app/session/port.js'
 import type { ErrorContext, Service } from '../app/session/service.js'
 import { isExpected } from '../recipes/common/endings.js'
-import { checkTimeout, checkTimeoutOptions, withTimeout } from '../recipes/common/timeouts.js'
-import type { TimeoutOptions } from '../recipes/common/timeouts.js'
+import {
+  EXTENSION,
+  checkTimeout,
+  checkTimeoutOptions,
+  withTimeout,
+} from '../recipes/common/timeouts.js'
+import type { Limits, TimeoutOptions } from '../recipes/common/timeouts.js'
+import { Bursts } from './bursts.js'
 import type { OpenOptions } from './open-options.js'
 
 const TIMEOUT_MS = 5000
@@ -18,6 +24,8 @@ const TIMEOUT_MS = 5000
 const PROBE_SHARE = 0.5
 /** The probe counts as unanswered after this share. So it gets its time also if a blocked thread has delayed it. */
 const SILENCE_SHARE = 0.25
+/** While the probe is unanswered, the service looks for a burst after each such share of its timeout. */
+const LOOK_SHARE = 0.1
 
 interface Settings extends Pick<OpenOptions, 'timeout' | 'onError'> {
   /** The directory or the connect string. */
@@ -31,6 +39,9 @@ export class OpenService implements Service {
   readonly token: string | undefined
   readonly #onError: NonNullable<OpenOptions['onError']>
   readonly #context: ErrorContext
+  readonly #bursts: Bursts
+  /** The options of a call that has no timeout of its own. */
+  readonly #defaults: Limits
   readonly #onOutage = new Set<(error: Error) => void>()
   /** Since when the session has been suspended or the ensemble silent, by the monotonic clock. */
   #awaySince: number | undefined
@@ -45,9 +56,15 @@ export class OpenService implements Service {
     this.token = token
     this.#onError = onError ?? warnOf
     this.#context = { kind: 'session', name }
+    this.#bursts = new Bursts(session)
+    this.#defaults = { timeout: this.timeoutMs, [EXTENSION]: this.extension }
     session.on('state', this.#onState)
     this.#onState(session.state)
   }
+
+  /** During a burst, the default timeout counts from the latest answer. */
+  readonly extension = (): number =>
+    this.#bursts.advancedAt + this.timeoutMs - this.session.clock.mono()
 
   checkEnsemble(path: string, timeoutMs: number): void {
     if (this.#awaySince === undefined) return
@@ -64,18 +81,25 @@ export class OpenService implements Service {
     if (timeoutMs === Infinity) return running
     const { clock } = this.session
     const begunAt = clock.mono()
-    const timer = clock.setTimer(Math.ceil(timeoutMs * PROBE_SHARE), this.#sendProbe)
+    const probeMs = Math.ceil(timeoutMs * PROBE_SHARE)
+    const timer = clock.setTimer(probeMs, () => this.#sendProbe(begunAt + probeMs))
+    const bursts = this.#bursts
+    bursts.calls += 1
     try {
-      return await running
+      const result = await running
+      // The probe overtakes the calls that wait in a recipe, so it does not show their burst.
+      if (clock.mono() - begunAt > probeMs) bursts.look()
+      return result
     } catch (error) {
       const now = clock.mono()
-      const silentMs = now - (this.#probe?.sentAt ?? now)
+      const silentMs = now - Math.max(this.#probe?.sentAt ?? now, bursts.advancedAt)
       // A caller's signal can end the call early, also with a `TimeoutError`.
       const hasWaited = now - begunAt >= timeoutMs * (PROBE_SHARE + SILENCE_SHARE)
       if (isTimedOut(error) && hasWaited && silentMs >= timeoutMs * SILENCE_SHARE)
         this.#beAway(now - timeoutMs)
       throw error
     } finally {
+      bursts.calls -= 1
       clock.clearTimer(timer)
     }
   }
@@ -116,9 +140,7 @@ export class OpenService implements Service {
       checkTimeout(timeout)
       checkSignal(options?.signal)
       this.checkEnsemble(path, timeout)
-      // The recipe refuses options that are no object.
-      const isObject = options === undefined || (typeof options === 'object' && options !== null)
-      return this.watch(timeout, run(isObject ? ({ ...options, timeout } as Options) : options))
+      return this.watch(timeout, run(this.#withDefaults(options) as Options))
     }).catch((error: unknown) => {
       if (isLate(error) || isExpected(this.session, options?.signal, error)) void handled(result)
       throw error
@@ -138,6 +160,14 @@ export class OpenService implements Service {
     })
   }
 
+  #withDefaults(options: TimeoutOptions | undefined): Limits {
+    if (options === undefined) return this.#defaults
+    // The recipe refuses options that are no object.
+    if (typeof options !== 'object' || options === null) return options
+    const { timeout } = options
+    return Object.assign({}, options, typeof timeout === 'number' ? { timeout } : this.#defaults)
+  }
+
   readonly #onState = (state: Coordinator['state'], error?: Error): void => {
     if (state === 'suspended') this.#beAway(this.session.clock.mono())
     else this.#beBack()
@@ -146,16 +176,37 @@ export class OpenService implements Service {
     if (state === 'failed' && this.#onError === warnOf) this.session.off('state', this.#onState)
   }
 
-  readonly #sendProbe = (): void => {
+  /** @param dueAt When the caller's timer should have fired. */
+  #sendProbe(dueAt: number): void {
     if (this.#probe !== undefined) return
     const { session } = this
-    const probe = { sentAt: session.clock.mono() }
+    const { clock } = session
+    const probe = { sentAt: clock.mono() }
     this.#probe = probe
+    const lookMs = Math.ceil(Math.min(this.timeoutMs, TIMEOUT_MS) * LOOK_SHARE)
+    let isBehindBurst = false
+    let timer: TimerHandle
+    const lookLater = (wasDueAt: number): void => {
+      const now = clock.mono()
+      if (now - wasDueAt > lookMs) this.#bursts.onBlocked()
+      timer = clock.setTimer(lookMs, () => {
+        if (this.#probe !== probe) return
+        const isAnswered = this.#bursts.look()
+        isBehindBurst ||= isAnswered
+        if (isAnswered && session.state !== 'suspended') this.#endOutage()
+        lookLater(now + lookMs)
+      })
+    }
     const onEnd = (): void => {
+      clock.clearTimer(timer)
       if (this.#probe !== probe) return
       this.#probe = undefined
       if (session.state !== 'suspended') this.#beBack()
+      // The calls of the burst may have further steps.
+      if (isBehindBurst) this.#sendProbe(clock.mono())
     }
+    this.#bursts.takeProgress()
+    lookLater(dueAt)
     attempt(() => session.patient.sync('/')).then(onEnd, onEnd)
   }
 
@@ -170,10 +221,14 @@ export class OpenService implements Service {
   }
 
   #beBack(): void {
+    this.#probe = undefined
+    this.#endOutage()
+  }
+
+  #endOutage(): void {
     if (this.#timer !== undefined) this.session.clock.clearTimer(this.#timer)
     this.#timer = undefined
     this.#awaySince = undefined
-    this.#probe = undefined
     this.#isOutage = false
   }
 

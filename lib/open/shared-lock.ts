@@ -67,7 +67,7 @@ export function withLock<T>(
  * @returns The function that stops it.
  */
 function askAfter(
-  { session, timeoutMs }: OpenService,
+  { session, timeoutMs, extension }: OpenService,
   path: string,
   signal: AbortSignal,
   heard: Deferred<void>,
@@ -77,7 +77,8 @@ function askAfter(
   const halfMs = Math.ceil(timeoutMs / 2)
   let stopLast: (() => void) | undefined
   const timer = clock.setTimer(halfMs, () => {
-    stopLast = awaitAnswers(session, halfMs, () => heard.reject(timeoutError(path, timeoutMs)))
+    const expire = (): void => heard.reject(timeoutError(path, timeoutMs))
+    stopLast = awaitAnswers(session, halfMs, expire, extension)
     session.patient.sync(path, { signal }).then(
       () => heard.resolve(),
       () => undefined,

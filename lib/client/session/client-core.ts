@@ -67,6 +67,11 @@ export class ClientCore extends SessionCore {
     return this.#link
   }
 
+  /** The number of this session's requests that a server has answered. */
+  get answers(): number {
+    return this.#pipeline.flights.answers
+  }
+
   /** 0 until the session is open. */
   get sessionId(): Long {
     return this.id === 0 ? 0 : this.#link.sessionId

@@ -44,6 +44,8 @@ export interface Flight {
 export class Flights {
   /** The index of the first flight that may be unsent. */
   cursor = 0
+  /** Counts the answered requests. */
+  answers = 0
   readonly #queue: RequestQueue
   readonly #copy: Copy
   readonly #onRoom: () => void
@@ -109,6 +111,7 @@ export class Flights {
 
   finish(flight: Flight, outcome: Outcome | Error): void {
     if (flight.state === 'done') return
+    this.answers += 1
     this.hold(flight, outcome)
     const path = doubtfulPath(flight.request.body, outcome)
     if (path !== undefined) this.#copy.doubt(path)

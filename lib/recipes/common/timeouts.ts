@@ -25,6 +25,17 @@ export interface TimeoutOptions extends RequestOptions {
   readonly timeout?: number | undefined
 }
 
+/** The key by which `open` extends its default timeout. Each copy of the package has the same symbol. */
+export const EXTENSION: unique symbol = Symbol.for('vivarium.timeoutExtension')
+
+/** Called when the time is over. Returns the ms that the call may still wait. */
+type Extension = (() => number) | undefined
+
+/** A recipe that passes the timeout on must pass its extension too. */
+export interface Limits extends TimeoutOptions {
+  readonly [EXTENSION]?: Extension
+}
+
 /** The object that a call belongs to. */
 interface Place {
   readonly session: Coordinator
@@ -49,13 +60,13 @@ export function checkTimeoutOptions(
 /** Gives `run` a signal that the caller's signal and the timeout abort. A rejection after that counts as handled. */
 export function withTimeout<T>(
   place: Place,
-  { signal, timeout = Infinity }: TimeoutOptions = {},
+  { signal, timeout = Infinity, [EXTENSION]: extension }: Limits = {},
   run: (signal: AbortSignal | undefined) => Promise<T>,
 ): Promise<T> {
   if (timeout === Infinity || signal?.aborted === true) return run(signal)
   const withdrawal = new Withdrawal()
   const running = run(withdrawal.signal)
-  const stopTimer = startTimer(place, timeout, (error) => withdrawal.abort(error))
+  const stopTimer = startTimer(place, timeout, extension, (error) => withdrawal.abort(error))
   const stopListening = signal && onAbort(signal, () => withdrawal.abort(signal.reason))
   const result = running.finally(() => {
     stopTimer()
@@ -82,15 +93,16 @@ export class SharingCall<T> extends Deferred<T> {
    */
   constructor(
     place: Place,
-    { signal, timeout = Infinity }: TimeoutOptions,
+    { signal, timeout = Infinity, [EXTENSION]: extension }: Limits,
     onDrop: () => void,
     start?: Promise<void>,
   ) {
     super()
     this.#onDrop = onDrop
     this.isTimed = timeout !== Infinity || isWithdrawal(signal)
-    if (timeout !== Infinity && start === undefined) this.#startTimer(place, timeout)
-    else if (timeout !== Infinity) void start?.then(() => this.#startTimer(place, timeout))
+    if (timeout !== Infinity && start === undefined) this.#startTimer(place, timeout, extension)
+    else if (timeout !== Infinity)
+      void start?.then(() => this.#startTimer(place, timeout, extension))
     this.#stopListening = signal && onAbort(signal, () => this.#leave(signal.reason))
   }
 
@@ -104,8 +116,9 @@ export class SharingCall<T> extends Deferred<T> {
     super.reject(error)
   }
 
-  #startTimer(place: Place, timeoutMs: number): void {
-    if (this.isOpen) this.#stopTimer = startTimer(place, timeoutMs, (error) => this.#leave(error))
+  #startTimer(place: Place, timeoutMs: number, extension: Extension): void {
+    if (this.isOpen)
+      this.#stopTimer = startTimer(place, timeoutMs, extension, (error) => this.#leave(error))
   }
 
   #leave(reason: unknown): void {
@@ -178,15 +191,17 @@ export function bearBlockedThreads(session: Coordinator): void {
 function startTimer(
   { session, path }: Place,
   timeoutMs: number,
+  extension: Extension,
   fire: (error: Error) => void,
 ): () => void {
   const { clock } = session
-  const lastMs = bearing.has(session) ? Math.floor(timeoutMs * LAST_SHARE) : 0
+  const bears = extension !== undefined || bearing.has(session)
+  const lastMs = bears ? Math.floor(timeoutMs * LAST_SHARE) : 0
   const expire = (): void => fire(timeoutError(path, timeoutMs))
   let stopLast: (() => void) | undefined
   const timer = clock.setTimer(Math.ceil(timeoutMs) - lastMs, () => {
     if (lastMs === 0) expire()
-    else stopLast = awaitAnswers(session, lastMs, expire)
+    else stopLast = awaitAnswers(session, lastMs, expire, extension)
   })
   return () => (stopLast === undefined ? clock.clearTimer(timer) : stopLast())
 }
@@ -196,12 +211,19 @@ function startTimer(
  *
  * @returns The function that stops it.
  */
-export function awaitAnswers({ clock }: Coordinator, ms: number, fire: () => void): () => void {
+export function awaitAnswers(
+  { clock }: Coordinator,
+  ms: number,
+  fire: () => void,
+  extension?: Extension,
+): () => void {
   let timer: TimerHandle
   const wait = (waitMs: number, repeats: number): void => {
     const dueAt = clock.mono() + waitMs
     timer = clock.setTimer(waitMs, () => {
-      if (clock.mono() - dueAt < LATE_MS || repeats === REPEATS_MAX) fire()
+      const restMs = Math.ceil(extension?.() ?? 0)
+      if (restMs > 0) wait(restMs, 0)
+      else if (clock.mono() - dueAt < LATE_MS || repeats === REPEATS_MAX) fire()
       else wait(Math.min(ms, 2 * LATE_MS), repeats + 1)
     })
   }

@@ -14,8 +14,8 @@ import {
 import { attempt, handled } from '../../app/api/deferred.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { checkPlace } from '../common/endings.js'
-import type { TimeoutOptions } from '../common/timeouts.js'
-import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
+import type { Limits, TimeoutOptions } from '../common/timeouts.js'
+import { EXTENSION, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
 import { judge } from '../sharing/key-points.js'
 import type { Consumption } from '../sharing/key-points.js'
 import type { Command } from '../sharing/key-table.js'
@@ -114,7 +114,13 @@ export class RateLimiter {
       const command: Command = ['take', key, points, limit, Math.ceil(intervalMs)]
       const refusal = writes.refusalOf(command)
       if (refusal !== undefined) return Promise.resolve(refusal)
-      const settings = { signal, timeout: options?.timeout, evicts: this.#evicts }
+      const { [EXTENSION]: extension }: Limits = options ?? {}
+      const settings = {
+        signal,
+        timeout: options?.timeout,
+        [EXTENSION]: extension,
+        evicts: this.#evicts,
+      }
       return writes.submit(command, (result) => ({ ...(result as Consumption) }), settings)
     })
   }

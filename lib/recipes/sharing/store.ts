@@ -18,8 +18,9 @@ import { refusalError } from '../../app/api/refusal.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { warn } from '../../app/api/warning.js'
 import { abortable } from '../common/requests.js'
-import type { TimeoutOptions } from '../common/timeouts.js'
-import { SharingCall, checkTimeout, checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
+import type { Limits, TimeoutOptions } from '../common/timeouts.js'
+import { SharingCall, checkTimeout, checkTimeoutOptions } from '../common/timeouts.js'
+import { EXTENSION, withTimeout } from '../common/timeouts.js'
 import type { Validate } from '../state/config.js'
 import { beforeReplacingInvalid, preserving } from '../state/hidden-data.js'
 import type { PreserveOptions } from '../state/hidden-data.js'
@@ -107,7 +108,7 @@ export class Store<T = unknown> {
   readonly #session: Coordinator
   readonly #ttlMs: number
   readonly #room: number
-  readonly #timeoutMs: number | undefined
+  readonly #defaults: Limits
   readonly #validate: Validate<T> | undefined
   readonly #preserve: boolean | undefined
   readonly #listeners = new Listeners<StoreEvents<T>>(['change', 'invalid'])
@@ -134,7 +135,7 @@ export class Store<T = unknown> {
     this.#session = session
     this.#ttlMs = ttlOf(ttl, 0)
     this.#room = evict === true ? -(maxKeys ?? Number.MAX_SAFE_INTEGER) : (maxKeys ?? 0)
-    this.#timeoutMs = timeout
+    this.#defaults = { ...options, timeout }
     this.#validate = validate
     this.#preserve = preserve
     this.#shared = SharedKeys.of(session, path, 'store')
@@ -405,8 +406,10 @@ export class Store<T = unknown> {
     )
   }
 
-  #limitsOf(options: TimeoutOptions | undefined): TimeoutOptions {
-    return { signal: options?.signal, timeout: options?.timeout ?? this.#timeoutMs }
+  #limitsOf(options: Limits | undefined): Limits {
+    const { timeout, [EXTENSION]: extension } =
+      options?.timeout === undefined ? this.#defaults : options
+    return { signal: options?.signal, timeout, [EXTENSION]: extension }
   }
 
   #rowOf(key: string): Row | undefined {
