@@ -30,6 +30,7 @@ withApache('ZooKeeper starts again after a session that took all the locks it co
   const server = await startZooKeeper()
   t.teardown(() => server.stop())
   const client = await connect(`127.0.0.1:${server.port}`, { sessionTimeout: 60_000 })
+  t.teardown(() => client.close())
   t.deepEqual([...(await lockMany(client))], ['QUOTA_EXCEEDED'])
   t.true(Buffer.byteLength((await client.getEphemerals()).join('')) > 0.99 * 2 ** 21)
   await client.close({ timeout: 60_000 })
