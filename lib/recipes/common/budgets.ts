@@ -1,5 +1,5 @@
 /**
- * The memory that recipes may fill with a program's data: one budget in the heap of a thread, and one in the state.
+ * The memory that recipes may fill with a program's data, such as keys and the index of a queue: one budget in the heap of a thread, and one in the state.
  * Each is a share of that memory, less the bytes that other things take there.
  */
 import type { Coordinator } from '../../app/session/coordinator.js'

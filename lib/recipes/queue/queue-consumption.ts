@@ -11,6 +11,7 @@ import type { DefaultSession } from '../../app/session/any-session.js'
 import { sendBatch, withoutChecks } from '../common/batches.js'
 import type { Part, Results } from '../common/batches.js'
 import { abortable } from '../common/requests.js'
+import { sleep } from '../common/wait-for.js'
 import { Admission, RunningItems } from './admission.js'
 import { compareEntries } from './index-entry.js'
 import type { Entry } from './index-entry.js'
@@ -29,6 +30,8 @@ const WANTED_MAX = 50
 const SPARE_MAX = 200
 /** The share of the spare items that the next batch still offers, if this one has needed none. */
 const SPARE_DECAY = 0.9
+/** The pause while the locks of other consumers fill the reserve of a full state. */
+const FULL_MS = 100
 
 /** Processes an item. The item is removed when the returned promise has resolved. */
 export type Consumer<S extends Coordinator = DefaultSession> = (
@@ -215,8 +218,11 @@ export class ConsumeLoop {
       items = await lockItems(claims, { wanted, writes, marking: rules && { isAlone }, signal })
     } catch (error) {
       // In a full state, the running items make room for further locks.
-      this.#runningMax = this.#running.count - wanted
-      if (codeOf(error) !== 'QUOTA_EXCEEDED' || this.#runningMax === 0) this.#fail(error)
+      const others = this.#running.count - wanted
+      this.#runningMax = Math.max(others, 1)
+      if (codeOf(error) !== 'QUOTA_EXCEEDED' || (others === 0 && !this.#index.hasLocks))
+        this.#fail(error)
+      else if (others === 0) await sleep(this.#session, FULL_MS, signal).catch(() => undefined)
     }
     this.#batches -= 1
     const needed = items.length < wanted ? 2 * claims.length : items.at(-1)!.place.position + 1

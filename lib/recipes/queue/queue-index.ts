@@ -86,6 +86,7 @@ export class QueueIndex {
   #hasWaited = false
   /** The items that may have failed in another process. A client gets no event for that. */
   readonly #suspects = new Set<Entry>()
+  #hasReadAll = false
   #endReason: Error | undefined
 
   constructor(session: Coordinator, queue: string, forget: () => void) {
@@ -129,6 +130,10 @@ export class QueueIndex {
     return this.#waiters.size === 0
       ? Infinity
       : Math.ceil(this.#free.size / (this.#waiters.size + 1)) || 1
+  }
+
+  get hasLocks(): boolean {
+    return this.#locked.size > 0
   }
 
   /** @returns The function that removes the user. */
@@ -229,6 +234,11 @@ export class QueueIndex {
       else this.retries.onFacts(entry, facts)
     })?.catch(() => undefined)
     claim.giveBack()
+    if (this.#hasReadAll || this.session.hasWholeTree || claim.item.isTemporary) return
+    // This item has failed without a note, as under 0.3.0. Each further one would cost a refused lock.
+    this.#hasReadAll = entry.retry !== undefined && !claim.hasNote
+    if (this.#hasReadAll)
+      await inSlices(this.session, [...this.#entries.values()], (each) => this.reread(each))
   }
 
   /** Tells whether an attempt that began at that monotonic time has got an item. Otherwise another process was faster. */

@@ -171,7 +171,7 @@ class Bid implements Part {
       // An item that is newer than the lock belongs to a queue that was deleted and made anew.
       if (found !== undefined && found.stat.czxid < token && claim.hasTurn) {
         const { czxid, version: failures } = found.stat
-        if (claim.index.retries.isDue(found.stat, ctime))
+        if (claim.index.retries.isDue(claim.entry, found.stat, ctime))
           return {
             claim,
             lock,

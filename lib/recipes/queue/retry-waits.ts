@@ -1,5 +1,6 @@
 /**
- * Holds an index's failed items back until their retries are due. The delay is the greatest that a consumer of the queue has.
+ * Holds an index's failed items back until their retries are due. The delay is the greatest that a consumer of the queue has,
+ * except after a failure in this session.
  * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*.
  */
 import { SlotHeap } from '../../core/base/slot-heap.js'
@@ -19,7 +20,7 @@ import { RETRIES, backoffMs, newNoticeName, parseNotice, pathIn } from './queue-
 import type { Facts } from './queue-format.js'
 
 /** A session that has failed with an item leaves it to the others for one more delay, within these bounds. */
-const YIELD_MS_MIN = 1000
+const YIELD_MS_MIN = 250
 const YIELD_MS_MAX = 5000
 /** The interval at which a session looks whether it still needs its notice, or lacks it. */
 const NOTICE_MS = 5000
@@ -42,6 +43,9 @@ export class RetryWaits {
   readonly #ownMs: number[] = []
   #delayMs = 0
   #failed = 0
+  /** When this session has last finished an item, and when another has last finished a failed one. */
+  #ownEndAt = -Infinity
+  #otherEndAt = -Infinity
   #notice: string | undefined
   #noticeTimer: TimerHandle
 
@@ -80,7 +84,9 @@ export class RetryWaits {
   }
 
   forget(entry: Entry): void {
+    if (this.#failed > 0 && entry.claims > 0) this.#ownEndAt = this.#timer.now
     if (entry.retry === undefined) return
+    if (entry.claims === 0) this.#otherEndAt = this.#timer.now
     this.#waiting.delete(entry.retry)
     entry.retry = undefined
     this.#failed -= 1
@@ -90,12 +96,7 @@ export class RetryWaits {
   holdsBack({ retry }: Entry): boolean {
     if (retry === undefined) return false
     this.#waiting.delete(retry)
-    const waitMs = backoffMs(this.#delayMs, retry.failures)
-    const rivals = this.notices.size - Number(this.notices.has(this.#notice ?? ''))
-    const yields =
-      this.#ownMs.length > 0 && retry.ownAttempt > 0 && retry.failures - retry.ownAttempt < rivals
-    const yieldMs = yields ? Math.min(Math.max(waitMs, YIELD_MS_MIN), YIELD_MS_MAX) : 0
-    retry.waitMs = Math.ceil(waitMs + yieldMs)
+    retry.waitMs = Math.ceil(this.#waitMsOf(retry))
     if (retry.waitMs === 0 || dueAtOf(retry) <= this.#timer.now) return false
     this.#waiting.add(retry)
     this.#schedule()
@@ -103,8 +104,9 @@ export class RetryWaits {
   }
 
   /** Tells by the leader's clock whether a locked item may run. */
-  isDue({ version, mtime }: Facts, lockedAt: number): boolean {
-    if (Math.max(lockedAt - mtime, 0) >= backoffMs(this.#delayMs, version)) return true
+  isDue({ retry }: Entry, { mtime }: Facts, lockedAt: number): boolean {
+    if (retry === undefined || Math.max(lockedAt - mtime, 0) >= this.#backoffMsOf(retry))
+      return true
     this.#timer.correct(lockedAt)
     return false
   }
@@ -112,6 +114,24 @@ export class RetryWaits {
   close(): void {
     this.#timer.cancel()
     this.#dropNotice()
+  }
+
+  #backoffMsOf({ failures, ownAttempt }: Retry): number {
+    const isOwn = ownAttempt === failures && this.#ownMs.length > 0
+    return backoffMs(isOwn ? Math.max(...this.#ownMs) : this.#delayMs, failures)
+  }
+
+  /** The attempts go round, so that a broken process does not use them all up. */
+  #waitMsOf(retry: Retry): number {
+    const { failures, failedAt, ownAttempt } = retry
+    const waitMs = this.#backoffMsOf(retry)
+    const rivals = this.notices.size - Number(this.notices.has(this.#notice ?? ''))
+    if (this.#ownMs.length === 0 || ownAttempt === 0 || failures - ownAttempt >= rivals)
+      return waitMs
+    const yieldMs = Math.min(Math.max(waitMs, YIELD_MS_MIN), YIELD_MS_MAX)
+    // While only the others get items done, they may need long to reach this one.
+    const seemsBroken = this.#ownEndAt < failedAt && this.#otherEndAt > failedAt
+    return Math.max(waitMs + yieldMs, seemsBroken ? this.#otherEndAt + YIELD_MS_MAX - failedAt : 0)
   }
 
   #retryOf(entry: Entry, write?: Write): Retry {

@@ -79,6 +79,16 @@ test('a broken consumer does not get all attempts beside healthy ones', async (t
   t.deepEqual(await queue.counts(), NONE)
 })
 
+test('a broken consumer leaves a long backlog to a slow, healthy one', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await putMany(queue, 60)
+  consume(sessions[0], fail, { attempts: 2 })
+  consume(sessions[1], () => world.advance(300), { attempts: 2 })
+  await world.advance(25_000)
+  t.deepEqual(await queue.counts(), NONE)
+})
+
 test('rival consumers all get items, and need fewer txns than items', async (t) => {
   const { world, sessions } = await scene(t)
   await putMany(new Queue(sessions[0], '/jobs'), 300)
