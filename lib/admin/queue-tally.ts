@@ -6,14 +6,13 @@ import {
   ITEM_START,
   LOCKS,
   RETRIES,
-  dueAtOf,
+  RetryTimes,
   folderOf,
   parseDeadLetter,
   parseItemName,
-  parseNotice,
   stateOf,
 } from '../recipes/queue/queue-format.js'
-import type { QueueCounts } from '../recipes/queue/queue-counts.js'
+import type { QueueCounts } from '../recipes/queue/queue-survey.js'
 import { joinPath } from '../core/protocol/path.js'
 import { inSlices } from './slices.js'
 
@@ -43,7 +42,7 @@ export class QueueTally {
   readonly #znodes: WholeState['znodes']
   readonly #now: number
   readonly #queues = new Map<string, Tally>()
-  readonly #retryDelaysMs = new Map<string, number>()
+  readonly #retryTimes = new Map<string, RetryTimes>()
 
   constructor(znodes: WholeState['znodes'], now: number) {
     this.#znodes = znodes
@@ -74,21 +73,21 @@ export class QueueTally {
     const tally = this.#tallyOf(queue || '/')
     const lock = this.#znodes.get(`${queue}/${LOCKS}/${item.name}`)
     const ageMs = this.#now - znode.ctime
-    const retryDelayMs = znode.version === 0 ? 0 : this.retryDelayMsOf(tally.path)
-    const state = stateOf(lock, dueAtOf(item, znode, retryDelayMs), this.#now)
+    const state = stateOf(lock, this.retryTimesOf(tally.path).dueAtOf(item, znode), this.#now)
     tally.counts[state] += 1
     if (state === 'delayed' && item.delayMs > 0) return
     tally.oldestAgeMs = Math.max(tally.oldestAgeMs ?? 0, ageMs - item.delayMs)
   }
 
-  retryDelayMsOf(queue: string): number {
-    let delayMs = this.#retryDelaysMs.get(queue)
-    if (delayMs === undefined) {
-      const names = this.#znodes.get(joinPath(queue, RETRIES))?.childNames ?? []
-      delayMs = names.reduce((most, name) => Math.max(most, parseNotice(name) ?? 0), 0)
-      this.#retryDelaysMs.set(queue, delayMs)
+  retryTimesOf(queue: string): RetryTimes {
+    let times = this.#retryTimes.get(queue)
+    if (times === undefined) {
+      times = new RetryTimes()
+      for (const name of this.#znodes.get(joinPath(queue, RETRIES))?.childNames ?? [])
+        times.add(name)
+      this.#retryTimes.set(queue, times)
     }
-    return delayMs
+    return times
   }
 
   #tallyOf(path: string): Tally {

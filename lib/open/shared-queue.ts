@@ -7,9 +7,12 @@ import { abortable, toJson } from '../recipes/common/requests.js'
 import type { TimeoutOptions } from '../recipes/common/timeouts.js'
 import { textsIn } from '../recipes/queue/queue-format.js'
 import type { DeadLetter } from '../recipes/queue/dead-letter.js'
-import { checkConsume, Queue } from '../recipes/queue/queue.js'
-import type { ConsumeOptions, PutOnceOptions } from '../recipes/queue/queue.js'
-import type { QueueCounts } from '../recipes/queue/queue-counts.js'
+import type { BulkOptions } from '../recipes/queue/bulk-changes.js'
+import type { ListedItem } from '../recipes/queue/item-details.js'
+import { checkConsume } from '../recipes/queue/queue-options.js'
+import { Queue } from '../recipes/queue/queue.js'
+import type { ConsumeOptions, ListOptions, PutOnceOptions } from '../recipes/queue/queue-options.js'
+import type { QueueCounts, QueueState } from '../recipes/queue/queue-survey.js'
 import type { QueueItem } from '../recipes/queue/queue-item.js'
 import { inBackground } from './background.js'
 import type { Running } from './background.js'
@@ -17,17 +20,25 @@ import type { Check } from './named-objects.js'
 import type { OpenService } from './open-service.js'
 
 const ATTEMPTS = 5
-const WORK_OPTIONS = ['concurrency', 'attempts', 'retryDelay', 'deaths', 'timeout']
+const WORK_OPTIONS = [
+  'concurrency',
+  'attempts',
+  'retryDelay',
+  'deaths',
+  'timeout',
+  'rate',
+  'keepDead',
+]
 
 export interface WorkOptions extends Omit<ConsumeOptions, 'attempts' | 'signal' | 'onError'> {
   /** The number of attempts before an item becomes a dead letter. Default: 5. */
   readonly attempts?: number | undefined
 }
 
-export interface SharedDeadLetter<T> extends Pick<
-  DeadLetter,
-  'data' | 'error' | 'attempts' | 'time'
-> {
+export interface SharedDeadLetter<T>
+  extends
+    Pick<DeadLetter, 'data' | 'error' | 'attempts' | 'time'>,
+    Partial<Pick<DeadLetter, 'id' | 'key' | 'stack'>> {
   /** `undefined` if `data` is not JSON, or if `validate` refuses it. */
   readonly value: T | undefined
   /** Puts the item back into the queue. */
@@ -51,7 +62,7 @@ export class SharedQueue<T = unknown, Input = T> {
     this.#queue = new Queue(service.session, this.path, { temporary: true })
   }
 
-  /** @returns false if an item with that `id` is in the queue. The call has then done nothing. */
+  /** @returns false if an item with that `id` is in the queue, and `replace` is not set. The call has then done nothing. */
   put(value: Input, options?: Partial<PutOnceOptions>): Promise<boolean> {
     return this.#service.call(this.path, options, async (given) => {
       const json = toJson(value)
@@ -69,6 +80,60 @@ export class SharedQueue<T = unknown, Input = T> {
     return this.#service.call(this.path, options, (given) => this.#queue.counts(given))
   }
 
+  /** Ends the delay or the retry delay of the item with that id. Resolves with whether it had one. */
+  runNow(id: string, options?: TimeoutOptions): Promise<boolean> {
+    return this.#service.call(this.path, options, (given) => this.#queue.runNow(id, given))
+  }
+
+  /** No process begins a further job until `resume`, also after restarts. Running jobs finish, and `put` works. */
+  pause(options?: TimeoutOptions): Promise<void> {
+    return this.#service.call(this.path, options, (given) => this.#queue.pause(given))
+  }
+
+  resume(options?: TimeoutOptions): Promise<void> {
+    return this.#service.call(this.path, options, (given) => this.#queue.resume(given))
+  }
+
+  isPaused(options?: TimeoutOptions): Promise<boolean> {
+    return this.#service.call(this.path, options, (given) => this.#queue.isPaused(given))
+  }
+
+  /** The item with that id, or else its newest dead letter. Its `value` is `undefined` if `validate` refuses it. */
+  get(id: string, options?: TimeoutOptions): Promise<ListedItem<T | undefined> | undefined> {
+    return this.#service.call(this.path, options, async (given) => {
+      const item = await this.#queue.get(id, given)
+      return item && this.#listed(item)
+    })
+  }
+
+  /** Delayed items come as they are due, dead ones from the oldest, and others by priority and age. */
+  async *list(
+    state: QueueState,
+    options?: ListOptions,
+  ): AsyncGenerator<ListedItem<T | undefined>, void, undefined> {
+    const items = await this.#service.call(this.path, options, async (given) =>
+      this.#queue.list(state, given),
+    )
+    for await (const item of items) yield this.#listed(item)
+  }
+
+  /** Puts the dead letters back, and resolves with their number. One whose id is in the queue stays. */
+  retryAll(options?: BulkOptions<T | undefined>): Promise<number> {
+    return this.#service.call(this.path, options, (given) =>
+      this.#queue.retryAll(this.#decoding(given)),
+    )
+  }
+
+  /** Removes the items of that state, and resolves with their number. */
+  clear(
+    state: Exclude<QueueState, 'running'> = 'waiting',
+    options?: BulkOptions<T | undefined>,
+  ): Promise<number> {
+    return this.#service.call(this.path, options, (given) =>
+      this.#queue.clear(state, this.#decoding(given)),
+    )
+  }
+
   /**
    * Calls `job` for items, and removes each when `job` has resolved. If `job` throws, the item comes again after a delay.
    *
@@ -79,7 +144,11 @@ export class SharedQueue<T = unknown, Input = T> {
     checkOptions(options, WORK_OPTIONS)
     const context = { kind: 'queue', name: this.#name } as const
     const onError = (error: unknown, { attempt, place }: QueueItem<Coordinator>): void =>
-      this.#service.report(error, { ...context, attempt, ...textsIn(place.claim.item) })
+      this.#service.report(error, {
+        ...context,
+        attempt,
+        ...textsIn(place.claim.item, place.rider),
+      })
     const rules = { ...options, attempts: options?.attempts ?? ATTEMPTS, onError }
     checkConsume(job, rules)
     const consumer = async (data: Buffer, item: QueueItem<Coordinator>): Promise<void> =>
@@ -97,7 +166,7 @@ export class SharedQueue<T = unknown, Input = T> {
   }
 
   #letterOf(letter: DeadLetter): SharedDeadLetter<T> {
-    const { data, error, attempts, time } = letter
+    const { data, error, attempts, time, id, key, stack } = letter
     const write = (method: 'retry' | 'delete') => (options?: TimeoutOptions) =>
       this.#service.callWithSignal(this.path, options, async (signal) => {
         signal?.throwIfAborted()
@@ -105,13 +174,27 @@ export class SharedQueue<T = unknown, Input = T> {
           throw signal?.aborted === true ? outcomeUnknown('it had been sent', reason) : reason
         })
       })
-    let value: T | undefined
+    const fields = { value: this.#valueOf(data), data, error, attempts, time, id, key, stack }
+    return { ...fields, retry: write('retry'), delete: write('delete') }
+  }
+
+  #decoding(options: BulkOptions<T | undefined> | undefined): BulkOptions | undefined {
+    const filter = options?.filter
+    if (typeof filter !== 'function') return options as BulkOptions | undefined
+    return { ...options, filter: (item) => filter(this.#listed(item)) }
+  }
+
+  #listed(item: ListedItem): ListedItem<T | undefined> {
+    return { ...item, value: this.#valueOf(item.data) }
+  }
+
+  #valueOf(data: Buffer): T | undefined {
     try {
-      value = this.#decode(data)
+      return this.#decode(data)
     } catch {
-      // `error` has the reason.
+      // The item's job fails with that error.
+      return undefined
     }
-    return { value, data, error, attempts, time, retry: write('retry'), delete: write('delete') }
   }
 
   #decode(json: Buffer | string): T {

@@ -54,9 +54,18 @@ export type {
   PersistentEphemeralOptions,
 } from './groups/persistent-ephemeral.js'
 export { Queue } from './queue/queue.js'
-export type { ConsumeOptions, PutOnceOptions, PutOptions, QueueOptions } from './queue/queue.js'
-export type { QueueCounts } from './queue/queue-counts.js'
-export type { Consumer } from './queue/queue-consumption.js'
+export type {
+  ConsumeOptions,
+  PutOnceOptions,
+  PutOptions,
+  QueueOptions,
+} from './queue/queue-options.js'
+export type { BulkOptions, KeepDead } from './queue/bulk-changes.js'
+export type { ListedItem } from './queue/item-details.js'
+export type { JobRate } from './queue/pace.js'
+export type { ListOptions } from './queue/queue-options.js'
+export type { QueueCounts, QueueState } from './queue/queue-survey.js'
+export type { Consumer } from './queue/job-call.js'
 export type { DeadLetter } from './queue/dead-letter.js'
 export type { QueueItem, RequeueOptions } from './queue/queue-item.js'
 export type { TimeoutOptions } from './common/timeouts.js'

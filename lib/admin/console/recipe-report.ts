@@ -3,8 +3,8 @@
  * with the most waiters come first. The search visits all znodes, and yields to the event loop every few ms.
  */
 import { codeOf } from '../../core/base/kind.js'
-import { dueAtOf, itemPath, parseItemName } from '../../recipes/queue/queue-format.js'
-import type { QueueCounts } from '../../recipes/queue/queue-counts.js'
+import { RetryTimes, itemPath, parseItemName } from '../../recipes/queue/queue-format.js'
+import type { QueueCounts } from '../../recipes/queue/queue-survey.js'
 import type { Session } from '../../app/session/session.js'
 import { wholeState } from '../../app/view/whole-state.js'
 import type { WholeState } from '../../app/view/whole-state.js'
@@ -225,7 +225,12 @@ function reportOf(
   const toReport = (contender: Contender, isHolder: boolean): ContenderReport => ({
     ...contenderReport(processes, contender),
     ...(kind === 'queue'
-      ? itemReport(session, path, contender, isHolder ? 0 : queues.retryDelayMsOf(path))
+      ? itemReport(
+          session,
+          path,
+          contender,
+          isHolder ? new RetryTimes() : queues.retryTimesOf(path),
+        )
       : isHolder && payloadOf(session, contender.znode)),
   })
   return {
@@ -269,7 +274,7 @@ function itemReport(
   session: Session,
   queue: string,
   { name, ctime }: Contender,
-  retryDelayMs: number,
+  times: RetryTimes,
 ): Omit<ContenderReport, 'znode' | 'token' | 'since'> {
   const parsed = parseItemName(name)
   if (parsed === undefined) return {}
@@ -277,7 +282,7 @@ function itemReport(
   const payload = payloadOf(session, item)
   const stat = payload.bytes === undefined ? null : session.existsSync(item)
   const failures = stat?.version ?? 0
-  const dueAt = dueAtOf(parsed, stat ?? { czxid: 0, ctime, mtime: ctime, version: 0 }, retryDelayMs)
+  const dueAt = times.dueAtOf(parsed, stat ?? { czxid: 0, ctime, mtime: ctime, version: 0 })
   return {
     item,
     ...idAndKeyOf(parsed),

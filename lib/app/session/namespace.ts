@@ -93,7 +93,15 @@ export class Namespace implements WatchOwner, Requester {
     | Readonly<
         Pick<
           Znode,
-          'stat' | 'acl' | 'created' | 'czxid' | 'aversion' | 'version' | 'ctime' | 'mtime'
+          | 'stat'
+          | 'acl'
+          | 'created'
+          | 'czxid'
+          | 'aversion'
+          | 'version'
+          | 'ctime'
+          | 'mtime'
+          | 'dataLength'
         >
       >
     | undefined {

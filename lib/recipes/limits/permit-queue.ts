@@ -34,6 +34,8 @@ interface Call {
 export class PermitQueue {
   /** Called each time when the queue has no call and no permit left. */
   onIdle: (() => void) | undefined
+  /** While calls wait for a free permit: when the next will be free, by the monotonic clock. */
+  fullUntil: number = -Infinity
   readonly #rate: Rate
   readonly #stock: PermitStock
   readonly #priority: PermitPriority
@@ -242,7 +244,9 @@ export class PermitQueue {
     }
     const timeoutMs = Math.min(freeAt - session.clock.mono(), WAIT_MS_MAX)
     const options = { wakers: [onChange(session, path), waker], timeoutMs }
+    this.fullUntil = freeAt
     await mirrored(session, path, 'znode', () => waitFor(session, check, options))
+    this.fullUntil = -Infinity
     this.#pause(session)
   }
 

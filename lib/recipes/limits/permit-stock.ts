@@ -17,6 +17,7 @@ import { createParent, prepareParents } from '../common/parents.js'
 import { sweepFor } from './permit-sweep.js'
 import { PermitWindow } from './permit-window.js'
 import type { Counted } from './permit-window.js'
+import { withReserve } from '../common/reserve.js'
 import {
   HOLD_MS_MAX,
   LOGS,
@@ -192,7 +193,13 @@ export class PermitStock {
     ]
     const awaitParents = prepareParents(session, createParents)
     try {
-      return writtenBy(this.#paths, ops, await whole.multi(ops))
+      const writing =
+        this.#rate.usesReserve === true
+          ? withReserve(parentOf(this.#paths.own), (reserving) =>
+              whole.multi([...ops, ...reserving]),
+            )
+          : whole.multi(ops)
+      return writtenBy(this.#paths, ops, (await writing).slice(0, ops.length))
     } catch (error) {
       const code = codeOf(error)
       // The write may have given back the unused permits. A second one would give back permits that were used.

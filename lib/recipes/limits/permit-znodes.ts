@@ -29,6 +29,8 @@ const SKEW_MS = 5000
 const PARTS = 32
 
 export interface Rate {
+  /** True for the rate of a queue, which must drain in a full state. */
+  readonly usesReserve?: boolean
   readonly path: string
   readonly limit: number
   readonly intervalMs: number

@@ -72,10 +72,7 @@ export class RateLimiter {
     checkOptions(options, ['limit', 'interval', 'evict'])
     const { limit, interval, evict } = options ?? {}
     checkBoolean('evict', evict)
-    if (!Number.isSafeInteger(limit) || limit < 1) {
-      throw badArguments(`option 'limit' must be a positive integer, not ${describe(limit)}`)
-    }
-    checkDuration('interval', interval, 1, INTERVAL_MS_MAX)
+    checkRate(limit, interval)
     this.path = path
     this.#session = session
     this.#rate = { path, limit, intervalMs: interval }
@@ -196,6 +193,12 @@ export class RateLimiter {
     this.#queue.onIdle = busyQueues.set(this.#session, path, this.#queue, kind)
     return this.#queue
   }
+}
+
+export function checkRate(limit: number, interval: number): void {
+  if (!Number.isSafeInteger(limit) || limit < 1)
+    throw badArguments(`option 'limit' must be a positive integer, not ${describe(limit)}`)
+  checkDuration('interval', interval, 1, INTERVAL_MS_MAX)
 }
 
 function checkCall(key: string, points: number, options: TimeoutOptions | undefined): void {

@@ -1,4 +1,4 @@
-/** The marks and notes of a queue's items as one taker sees them. It deletes those whose item is gone. */
+/** The marks, notes and waits of a queue's items as one taker sees them. It deletes those whose item is gone. */
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { leave } from '../common/entry.js'
 import { fetchStat } from '../common/reads.js'
@@ -7,12 +7,13 @@ import { MARKS, RETRIES, itemOf, itemPath, parseItemName, pathIn } from './queue
 
 export class Attachments {
   readonly notes: Set<string> = new Set()
-  /** The names of the marks, by the name of their item. */
+  /** The names of the marks and waits, by the name of their item. */
   readonly marks: Map<string, readonly string[]> = new Map()
+  readonly waits: Map<string, readonly string[]> = new Map()
   readonly #session: Coordinator
   readonly #queue: string
   readonly #items: ReadonlyMap<string, unknown>
-  /** The items that have a mark or a note, and that may be gone. */
+  /** The items that have one of these, and that may be gone. */
   #doubtful = new Set<string>()
 
   constructor(session: Coordinator, queue: string, items: ReadonlyMap<string, unknown>) {
@@ -21,19 +22,21 @@ export class Attachments {
     this.#items = items
   }
 
-  onMark(name: string, isThere: boolean): void {
+  onName(folder: string, name: string, isThere: boolean): void {
     const item = itemOf(name)
-    const names = this.marks.get(item)?.filter((other) => other !== name) ?? []
-    if (isThere) names.push(name)
-    if (names.length > 0) this.marks.set(item, names)
-    else this.marks.delete(item)
+    if (folder === MARKS || item !== name) {
+      const all = folder === MARKS ? this.marks : this.waits
+      const names = all.get(item)?.filter((other) => other !== name) ?? []
+      if (isThere || names.length > 0) all.set(item, isThere ? names.concat(name) : names)
+      else all.delete(item)
+    } else if (isThere) this.notes.add(item)
+    else this.notes.delete(item)
     if (isThere) this.doubt(item)
   }
 
-  onNote(item: string, isThere: boolean): void {
-    if (!isThere) return void this.notes.delete(item)
-    this.notes.add(item)
-    this.doubt(item)
+  /** True if a name shows that the item's version is above 0. */
+  showsFailure(item: string): boolean {
+    return this.notes.has(item) || this.waits.has(item)
   }
 
   doubt(item: string): void {
@@ -51,16 +54,19 @@ export class Attachments {
   }
 
   #isOrphan(item: string): boolean {
-    return (this.marks.has(item) || this.notes.has(item)) && !this.#items.has(item)
+    return (this.marks.has(item) || this.showsFailure(item)) && !this.#items.has(item)
   }
 
   /** Reads the item again, because an index can get a mark before its item. */
   async #sweep(name: string): Promise<void> {
     const [session, queue] = [this.#session, this.#queue]
     const item = parseItemName(name)
-    if (item === undefined || (await fetchStat(session, itemPath(queue, item))) !== null) return
+    if (item === undefined) return
+    const path = itemPath(queue, item)
+    if (session.hasWholeTree ? session.scope.peek(path) : await fetchStat(session, path)) return
     const paths = (this.marks.get(name) ?? []).map((mark) => pathIn(queue, MARKS, mark))
     if (this.notes.has(name)) paths.push(pathIn(queue, RETRIES, name))
-    await Promise.all(paths.map((path) => leave(session, path)))
+    for (const wait of this.waits.get(name) ?? []) paths.push(pathIn(queue, RETRIES, wait))
+    await Promise.all(paths.map((one) => leave(session, one)))
   }
 }

@@ -10,6 +10,7 @@ import { multiInFolders } from './queue-folders.js'
 import { fetchChildren, fetchZnode, withZnode } from '../common/reads.js'
 import type { Znode } from '../common/reads.js'
 import { dateOf } from '../common/date.js'
+import { withReserve } from '../common/reserve.js'
 import { inSlices } from '../common/slices.js'
 import {
   DEAD_LETTERS,
@@ -20,6 +21,7 @@ import {
   parseFailure,
   pathIn,
   tagCreations,
+  textsIn,
 } from './queue-format.js'
 
 /** An item that has failed for good. */
@@ -27,6 +29,12 @@ export class DeadLetter {
   readonly data: Buffer
   /** The message of the error, with its `code`, `cause` and `errors`. */
   readonly error: string
+  /** The beginning of the error's stack. */
+  readonly stack: string | undefined
+  readonly id: string | undefined
+  readonly key: string | undefined
+  /** The time of the `put`, if it is known. */
+  readonly createdAt: Date | undefined
   /** The number of attempts to process the item. */
   readonly attempts: number
   /** The time of the last attempt. */
@@ -43,7 +51,12 @@ export class DeadLetter {
     queue: string,
     [{ data, stat }, failure]: readonly [Znode, Znode | undefined],
   ) {
-    const { error, attempts } = parseFailure(path, failure?.data)
+    const { error, attempts, stack, createdAt, rider } = parseFailure(path, failure?.data)
+    const { id, key } = textsIn(parseDeadLetter(path)?.item ?? {}, rider)
+    this.id = id
+    this.key = key
+    this.stack = stack
+    this.createdAt = createdAt === undefined ? undefined : dateOf(createdAt)
     this.#hasChild = failure !== undefined
     this.data = data
     this.error = error
@@ -61,37 +74,49 @@ export class DeadLetter {
    * @throws ZooKeeperError `NODE_EXISTS` if another item with its id is in the queue. The dead letter then stays.
    * @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before.
    */
-  async retry(): Promise<void> {
-    const item = parseDeadLetter(this.path)?.item
-    assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
-    const { path } = this
-    await withZnode(this.#session, path, undefined, (found) => {
-      if (found === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
-      const { czxid } = found.stat
-      const keyTag = item.keyTag && `${keyStartIn(item.keyTag)}${czxid}.0,`
-      const anew = { ...item, keyTag }
-      const ops = [
-        ...this.#removal(),
-        ...tagCreations(this.#queue, anew),
-        itemCreation(this.#queue, anew, found.data, `${czxid}.0`),
-      ]
-      return multiInFolders(this.#session, ops, item.isTemporary)
-    }).catch((error: unknown) => {
-      if (item.idTag === undefined || codeOf(error) !== 'NODE_EXISTS') throw error
-      const message = `the dead letter ${path} stays, because another item with its id is in the queue`
-      throw new ZooKeeperError('NODE_EXISTS', message, { path })
-    })
+  retry(): Promise<void> {
+    return reviveLetter(this.#session, this.#queue, this.path, false)
   }
 
   /** @throws ZooKeeperError `NO_NODE` if the dead letter was put back or deleted before. */
   async delete(): Promise<void> {
-    await this.#session.patient.multi(this.#removal())
+    await this.#session.patient.multi(letterDeletion(this.path, this.#hasChild))
   }
+}
 
-  #removal(): Op[] {
-    const child = this.#hasChild ? [op.delete(failurePath(this.path))] : []
-    return [...child, op.delete(this.path)]
+export function letterDeletion(path: string, hasChild: boolean): Op[] {
+  return hasChild ? [op.delete(failurePath(path)), op.delete(path)] : [op.delete(path)]
+}
+
+/** Does what `DeadLetter.retry` describes. */
+export async function reviveLetter(
+  session: Coordinator,
+  queue: string,
+  path: string,
+  usesReserve: boolean,
+): Promise<void> {
+  const item = parseDeadLetter(path)?.item
+  assert(item !== undefined, 'the name of a dead letter must begin with that of an item')
+  const write = async (found: Znode | undefined, child: Znode | undefined): Promise<unknown> => {
+    if (found === undefined) throw new ZooKeeperError('NO_NODE', `no znode ${path}`, { path })
+    const unique = `${found.stat.czxid}.0`
+    const anew = { ...item, keyTag: item.keyTag && `${keyStartIn(item.keyTag)}${unique},` }
+    const ops = [
+      ...letterDeletion(path, child !== undefined),
+      ...tagCreations(queue, anew, parseFailure(path, child?.data).rider),
+      itemCreation(queue, anew, found.data, unique),
+    ]
+    const send = (reserving: readonly Op[]): Promise<unknown> =>
+      multiInFolders(session, [...ops, ...reserving], item.isTemporary)
+    return usesReserve ? withReserve(queue, send) : send([])
   }
+  await withZnode(session, failurePath(path), undefined, (child) =>
+    withZnode(session, path, undefined, (found) => write(found, child)),
+  ).catch((error: unknown) => {
+    if (item.idTag === undefined || codeOf(error) !== 'NODE_EXISTS') throw error
+    const message = `the dead letter ${path} stays, because another item with its id is in the queue`
+    throw new ZooKeeperError('NODE_EXISTS', message, { path })
+  })
 }
 
 /** @returns `undefined` if the dead letter is gone. */

@@ -28,13 +28,13 @@ export interface Tag extends Slotted {
 /** The failures of an item. Its slot is among the items whose retry is not due. */
 export interface Retry extends Slotted {
   readonly entry: Entry
-  failures: number
+  version: number
   /** By the leader's clock. */
   failedAt: number
   /** The time from `failedAt` until this session takes the item. */
   waitMs: number
-  /** The latest attempt that has failed in this session; 0 for none. */
-  ownAttempt: number
+  /** The version after the latest failure in this session; 0 for none. */
+  ownVersion: number
 }
 
 export function compareEntries(left: Entry, right: Entry): number {

@@ -18,8 +18,8 @@ const SUCCESSES_MAX = 1000
 
 export class LateResults {
   readonly #given: Coordinator
-  /** The czxids of items whose consumer has succeeded here, while another process had them. */
-  readonly #successes = new Set<number>()
+  /** The items whose consumer has succeeded here, while another process had them. */
+  readonly #successes = new Set<string>()
 
   /** @param given The session of the `Queue`, which may resume. */
   constructor(given: Coordinator) {
@@ -27,14 +27,14 @@ export class LateResults {
   }
 
   /** True if the consumer has already succeeded with the item. */
-  takeSuccess({ czxid }: LockedPlace): boolean {
-    return this.#successes.delete(czxid)
+  takeSuccess(place: LockedPlace): boolean {
+    return this.#successes.size > 0 && this.#successes.delete(identityOf(place))
   }
 
   /** Never rejects. */
   onSuccess(place: LockedPlace): Promise<void> {
     return this.#write(place, async (session) => {
-      if (!(await removeUnlessTaken(session, place))) this.#remember(place.czxid)
+      if (!(await removeUnlessTaken(session, place))) this.#remember(identityOf(place))
       if (place.mark !== undefined) await leave(session, place.mark)
     })
   }
@@ -49,8 +49,8 @@ export class LateResults {
     })
   }
 
-  #remember(czxid: number): void {
-    this.#successes.add(czxid)
+  #remember(identity: string): void {
+    this.#successes.add(identity)
     if (this.#successes.size > SUCCESSES_MAX)
       this.#successes.delete(this.#successes.values().next().value!)
   }
@@ -73,6 +73,11 @@ export class LateResults {
   }
 }
 
+/** A replacement of the data makes another item. */
+function identityOf({ stat, tag }: LockedPlace): string {
+  return `${stat.czxid} ${tag?.version}`
+}
+
 /** The session is closed again, so that a program can still end by itself. */
 async function inOwnSession(
   expired: Coordinator,
@@ -92,12 +97,12 @@ async function inOwnSession(
 /** @returns false if another process holds the item, or has failed with it. */
 async function removeUnlessTaken(
   session: Coordinator,
-  { claim: { queue, item, path }, czxid, failures }: LockedPlace,
+  { claim: { queue, item, path }, stat }: LockedPlace,
 ): Promise<boolean> {
   const ops = [
-    checkSameZnode(path, czxid),
+    checkSameZnode(path, stat.czxid),
     ...unlockedCheck(queue, item),
-    op.delete(path, failures),
+    op.delete(path, stat.version),
     ...tagDeletions(queue, item),
   ]
   try {

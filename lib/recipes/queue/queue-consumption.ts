@@ -7,11 +7,17 @@ import { onAbort } from '../../app/api/abort.js'
 import { microtask } from '../../app/api/microtask.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
-import type { DefaultSession } from '../../app/session/any-session.js'
 import { sendBatch, withoutChecks } from '../common/batches.js'
 import type { Part, Results } from '../common/batches.js'
 import { abortable } from '../common/requests.js'
 import { sleep } from '../common/wait-for.js'
+import { callJob } from './job-call.js'
+import type { Job } from './job-call.js'
+import { trimLetters } from './bulk-changes.js'
+import type { KeepDead } from './bulk-changes.js'
+import { Pace } from './pace.js'
+import type { JobRate } from './pace.js'
+import { multiInFolders } from './queue-folders.js'
 import { Admission, RunningItems } from './admission.js'
 import { compareEntries } from './index-entry.js'
 import type { Entry } from './index-entry.js'
@@ -33,19 +39,13 @@ const SPARE_DECAY = 0.9
 /** The pause while the locks of other consumers fill the reserve of a full state. */
 const FULL_MS = 100
 
-/** Processes an item. The item is removed when the returned promise has resolved. */
-export type Consumer<S extends Coordinator = DefaultSession> = (
-  data: Buffer,
-  item: QueueItem<S>,
-) => Promise<void> | void
-
 /** The checked arguments of `consume`. */
-export interface ConsumePlan {
+export interface ConsumePlan extends Job {
   readonly queue: string
-  readonly consumer: Consumer<Coordinator>
   readonly concurrency: number
-  readonly timeoutMs: number | undefined
   readonly rules: RetryRules | undefined
+  readonly rate: JobRate | undefined
+  readonly keepDead: KeepDead | undefined
   /** Must not throw. */
   readonly onError: (error: unknown, item: QueueItem<Coordinator>) => void
   readonly late: LateResults
@@ -64,6 +64,7 @@ export class ConsumeLoop {
   /** The items of the call, in all its sessions. Each counts from the request for its lock until its result is sent. */
   readonly #running: RunningItems
   readonly #admission: Admission
+  readonly #pace: Pace | undefined
   /** The batches and items that the end of this loop waits for. */
   readonly #tasks = new RunningItems()
   readonly #ending = new AbortController()
@@ -91,11 +92,12 @@ export class ConsumeLoop {
     this.#running = running
     this.#index = indexOf(session, plan.queue)
     this.#admission = Admission.of(session, plan.queue)
+    this.#pace = plan.rate && new Pace(session, plan.queue, plan.rate, this.#wait)
   }
 
   /** Rejects after the running items have ended, unless the call goes on in the next session. */
   async run(): Promise<never> {
-    const { queue, signals, rules, resumes } = this.#plan
+    const { queue, signals, rules, resumes, keepDead } = this.#plan
     const [session, index, ending] = [this.#session, this.#index, this.#ending]
     const onClose = (): void => void sendBatch(session, this.#writes.splice(0))
     const stops = [
@@ -105,6 +107,7 @@ export class ConsumeLoop {
       this.#admission.calls.add(),
       index.use(),
     ]
+    if (keepDead) trimLetters(session, queue, keepDead, ending.signal).catch(this.#waiter.onEnd)
     const counters = [this.#running, this.#admission]
     for (const { listeners } of counters) listeners.add(this.#wait)
     await new Promise<void>((resolve) => {
@@ -112,6 +115,7 @@ export class ConsumeLoop {
       this.#wait()
     })
     index.stopWaiting(this.#waiter)
+    this.#pace?.close()
     for (const { listeners } of counters) listeners.delete(this.#wait)
     if (!resumes || session.state !== 'expired') await this.#tasks.none()
     for (const stop of stops) stop()
@@ -121,7 +125,8 @@ export class ConsumeLoop {
   /** The number of further items that may begin. */
   get #room(): number {
     if (this.#ending.signal.aborted || this.#admission.isReserved) return 0
-    return Math.min(this.#plan.concurrency, this.#runningMax) - this.#running.count
+    const room = Math.min(this.#plan.concurrency, this.#runningMax) - this.#running.count
+    return Math.min(room, this.#pace?.room ?? room)
   }
 
   readonly #wait = (): void => {
@@ -148,7 +153,7 @@ export class ConsumeLoop {
   readonly #write = (ops: readonly Op[]): Promise<Results> =>
     new Promise((resolve, reject) => {
       const sendAlone = (): Promise<void> =>
-        this.#session.patient.multi(ops).then(withoutChecks).then(resolve, reject)
+        multiInFolders(this.#session, ops, true).then(withoutChecks).then(resolve, reject)
       this.#writes.push({ ops, onApplied: resolve, sendAlone })
       this.#sendSoon()
     })
@@ -213,6 +218,7 @@ export class ConsumeLoop {
     this.#running.count += wanted
     this.#admission.count += wanted
     this.#batches += 1
+    if (this.#pace) this.#pace.waiting += wanted
     let items: Item[] = []
     try {
       items = await lockItems(claims, { wanted, writes, marking: rules && { isAlone }, signal })
@@ -225,6 +231,7 @@ export class ConsumeLoop {
       else if (others === 0) await sleep(this.#session, FULL_MS, signal).catch(() => undefined)
     }
     this.#batches -= 1
+    if (this.#pace) this.#pace.waiting -= wanted
     const needed = items.length < wanted ? 2 * claims.length : items.at(-1)!.place.position + 1
     if (this.#session.hasWholeTree)
       this.#spare = Math.min(
@@ -259,6 +266,7 @@ export class ConsumeLoop {
       const isDone = late.takeSuccess(item.place)
       if (!isDone && rules && isLastChance(rules, item.place.claim.deaths))
         await this.#judge(item, rules, isAlone)
+      if (!isDone && this.#pace && item.held) await this.#awaitPermit(item, this.#pace)
       const failure = isDone || !item.held ? undefined : await this.#process(item)
       if (item.held) storing = this.#store(item, failure).catch(this.#unlessHarmless)
     } finally {
@@ -266,6 +274,14 @@ export class ConsumeLoop {
       this.#sendSoon()
     }
     await storing
+  }
+
+  async #awaitPermit(item: Item, pace: Pace): Promise<void> {
+    const isWanted = (): boolean => item.held && !this.#index.isPaused
+    const hasPermit = await pace
+      .permit(this.#ending.signal, isWanted)
+      .catch((error: unknown) => this.#fail(error))
+    if (hasPermit !== true) await item.requeue().catch(this.#unlessHarmless)
   }
 
   /** Buries an item that has killed too many processes, or gives one back that must run alone. */
@@ -283,9 +299,10 @@ export class ConsumeLoop {
       return item.settle(() => this.#write(completionOf(item.place)))
     }
     const { rules } = this.#plan
-    if (rules === undefined) return item.requeue()
-    if (item.attempt >= rules.attempts) return item.bury(failure.error)
-    return storeFailure(item, failure.error, this.#write)
+    const attempts = item.place.rider.attempts ?? rules?.attempts
+    if (attempts === undefined) return item.requeue()
+    if (item.attempt >= attempts) return item.bury(failure.error)
+    return storeFailure(item, failure.error, rules, this.#write)
   }
 
   /** NO_NODE: another client has deleted the item. CONNECTION_LOSS: the replica has diverged, and refuses reads. */
@@ -297,7 +314,7 @@ export class ConsumeLoop {
   async #process(item: Item): Promise<{ readonly error: unknown } | undefined> {
     const { late, rules, resumes } = this.#plan
     try {
-      await this.#callConsumer(item)
+      await callJob(this.#plan, item)
       const lapse = item.lapse()
       if (lapse === 'unnoticed') await this.#unlessEnding(late.onSuccess(item.place))
       // A consumer that stops at a loss may just return.
@@ -308,7 +325,9 @@ export class ConsumeLoop {
       this.#plan.onError(error, item)
       if (hasLapsed) await this.#unlessEnding(late.onFailure(item.place))
       // To throw is a normal way to stop the work on a lost item.
-      if (rules === undefined && !(resumes && !item.held && item.lost.aborted)) this.#fail(error)
+      const isLost = resumes && !item.held && item.lost.aborted
+      if (rules === undefined && item.place.rider.attempts === undefined && !isLost)
+        this.#fail(error)
       return { error }
     }
   }
@@ -317,31 +336,4 @@ export class ConsumeLoop {
   #unlessEnding(writing: Promise<void>): Promise<void> {
     return abortable(writing, this.#ending.signal).catch(() => undefined)
   }
-
-  /** After the timeout it rejects without waiting for the consumer, because that may never end. */
-  #callConsumer(item: Item): Promise<void> | void {
-    const { consumer, timeoutMs } = this.#plan
-    if (timeoutMs === undefined) return consumer(item.data, item)
-    const { clock } = this.#session
-    return new Promise((resolve, reject) => {
-      const timer = clock.setTimer(timeoutMs, () => {
-        const error = timeoutError(timeoutMs)
-        reject(error)
-        item.interrupt(error)
-      })
-      // The timer must not keep a process alive that has closed its session.
-      item.onLost((reason) => {
-        if (codeOf(reason) === 'SESSION_CLOSED') clock.clearTimer(timer)
-      })
-      const call = async (): Promise<void> => consumer(item.data, item)
-      void call()
-        .then(resolve, reject)
-        .finally(() => clock.clearTimer(timer))
-    })
-  }
-}
-
-function timeoutError(timeoutMs: number): Error {
-  const error = new Error(`the consumer has not finished within its timeout of ${timeoutMs} ms`)
-  return Object.assign(error, { name: 'TimeoutError', code: 'ETIMEDOUT' })
 }

@@ -8,10 +8,17 @@ import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { failedOp } from '../common/multis.js'
 import { createParent, prepareParents, withParents } from '../common/parents.js'
-import { fetchListings } from '../common/reads.js'
+import { fetchListings, fetchZnode } from '../common/reads.js'
 import { inSlices } from '../common/slices.js'
-import { ITEMS, RETRIES, TEMPORARY_ITEMS, parseItemName } from './queue-format.js'
-import type { Facts, ItemName } from './queue-format.js'
+import {
+  ITEMS,
+  RETRIES,
+  TEMPORARY_ITEMS,
+  parseItemName,
+  parseObject,
+  pathIn,
+} from './queue-format.js'
+import type { Facts, ItemName, Rider, Tags } from './queue-format.js'
 
 /**
  * Looks into a replica's tree. `existsSync` would leave a stat of 200 bytes at each znode.
@@ -31,6 +38,32 @@ export function withFacts(
 ): Promise<void> | void {
   if (session.hasWholeTree) return use(peekFacts(session, path))
   return session.patient.exists(path).then((stat) => use(stat ?? undefined))
+}
+
+export interface FoundRider {
+  readonly rider: Rider
+  /** The first tag; `undefined` if the item has none. */
+  readonly tag?:
+    | { readonly path: string; readonly version: number; readonly ctime: number }
+    | undefined
+}
+
+const NO_RIDER: FoundRider = { rider: {} }
+
+export async function fetchRider(
+  session: Coordinator,
+  queue: string,
+  { idTag, keyTag }: Tags,
+): Promise<FoundRider> {
+  const name = idTag ?? keyTag
+  if (name === undefined) return NO_RIDER
+  const path = pathIn(queue, TEMPORARY_ITEMS, name)
+  const known = session.hasWholeTree ? session.scope.peek(path) : undefined
+  const found =
+    known?.dataLength === 0 ? { stat: known, data: undefined } : await fetchZnode(session, path)
+  if (found === undefined) return NO_RIDER
+  const { version, ctime } = found.stat
+  return { rider: parseObject<Rider>(found.data), tag: { path, version, ctime } }
 }
 
 /** Visits the items of both folders, as of one moment. */

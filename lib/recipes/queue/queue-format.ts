@@ -19,9 +19,13 @@ export const TEMPORARY_ITEMS = 'temporary'
 export const LOCKS = 'locks'
 /** Holds the marks by which deaths are counted. */
 export const MARKS = 'begun'
-/** Holds the notes of failed items, and the notices of their consumers. It goes away when it is empty. */
+/** Holds the notes and waits of failed items, and the notices of their consumers. It goes away when it is empty. */
 export const RETRIES = 'retries'
 export const DEAD_LETTERS = 'dead'
+/** The rate limiter of the consumers. */
+export const RATE = 'rate'
+/** While `LOCKS` has a persistent znode of this name, no item is taken. */
+export const PAUSED = 'paused'
 
 /** The beginning of an item's name. */
 export const ITEM_START = 'item-'
@@ -44,7 +48,9 @@ const ANCHOR_OR_NOTICE_PATH = /\/(?:temporary\/anchor|retries\/delay-[\d.]+)(?:-
 export const ALONE = 'alone'
 export const RETRY_DELAY_MS_MAX = 3_600_000
 const BRIEF_ERROR_UNITS_MAX = 300
-const STACK_UNITS_MAX = 1500
+const STACK_UNITS_MAX = 1000
+/** The id of an item that has a rider, but neither an id nor a key, begins so. No program's id does. */
+const MADE_UP_ID = 'id=%n'
 
 /** An item's tags. Each is also the name of a znode in the folder of the temporary items. */
 export interface Tags {
@@ -113,14 +119,28 @@ export function keyStartIn(tag: string): string | undefined {
   return isKeyTag(tag) ? tag.slice(0, tag.indexOf(',') + 1) : undefined
 }
 
-/** Returns the id and the key of an item, except for one that is stored as its hash. */
-export function textsIn(tags: Tags): { id?: string; key?: string } {
+/** Returns the id and the key of an item, except for one of which only the hash is stored. */
+export function textsIn(tags: Tags, rider: Rider = {}): { id?: string; key?: string } {
   const texts: { id?: string; key?: string } = {}
   for (const tag of tagsOf(tags)) {
     const { text, isHash } = textIn(tag)
-    if (!isHash) texts[tag === tags.idTag ? 'id' : 'key'] = text
+    const field = tag === tags.idTag ? 'id' : 'key'
+    const known = isHash ? rider[field] : text
+    if (known !== undefined) texts[field] = known
   }
   return texts
+}
+
+export function isHashed(tag: string | undefined): boolean {
+  return tag?.startsWith('%h', tag.indexOf('=') + 1) === true
+}
+
+export function madeUpIdTag(unique: string): string {
+  return `${MADE_UP_ID}${unique},`
+}
+
+export function isMadeUp(idTag: string): boolean {
+  return idTag.startsWith(MADE_UP_ID)
 }
 
 export function textIn(tag: string): { readonly text: string; readonly isHash: boolean } {
@@ -160,11 +180,11 @@ export function tagPathsOf(queue: string, tags: Tags): string[] {
   return tagsOf(tags).map((tag) => pathIn(queue, TEMPORARY_ITEMS, tag))
 }
 
-export function markPath(session: Coordinator, queue: string, item: string): string {
+export function markPath(session: Pick<Coordinator, 'id'>, queue: string, item: string): string {
   return pathIn(queue, MARKS, `${item}@${session.id}`)
 }
 
-/** Returns the name of the item to which the mark or note of that name belongs. */
+/** Returns the name of the item to which the mark, note or wait of that name belongs. */
 export function itemOf(name: string): string {
   const end = name.indexOf('@')
   return end < 0 ? name : name.slice(0, end)
@@ -213,11 +233,82 @@ export function backoffMs(retryDelayMs: number, failures: number): number {
   return Math.min(retryDelayMs * 2 ** (failures - 1), RETRY_DELAY_MS_MAX)
 }
 
-/** Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it has neither. */
-export function dueAtOf(item: ItemName, facts: Facts, retryDelayMs: number): number | undefined {
-  if (item.delayMs > 0) return facts.ctime + item.delayMs
-  const waitMs = backoffMs(retryDelayMs, facts.version)
-  return waitMs === 0 ? undefined : facts.mtime + waitMs
+/** A wait replaces the backoff for one version of an item. */
+export function waitName(item: string, version: number, waitMs: number): string {
+  return `${item}@${version}-${Math.ceil(waitMs)}`
+}
+
+/** Returns the shortest of an item's waits for that version, in ms. */
+export function waitMsIn(
+  names: readonly string[] | undefined,
+  version: number,
+): number | undefined {
+  const fitting = names?.filter((name) => name.includes(`@${version}-`)) ?? []
+  const all = fitting.map((name) => Number(name.slice(name.lastIndexOf('-') + 1)) || 0)
+  return all.length === 0 ? undefined : Math.min(...all)
+}
+
+/** What the names in `RETRIES` tell of the items' times. */
+export class RetryTimes {
+  #delayMs = 0
+  readonly #waits = new Map<string, string[]>()
+
+  get isEmpty(): boolean {
+    return this.#delayMs === 0 && this.#waits.size === 0
+  }
+
+  add(name: string): void {
+    const item = itemOf(name)
+    if (item === name) this.#delayMs = Math.max(this.#delayMs, parseNotice(name) ?? 0)
+    else this.#waits.set(item, [...(this.#waits.get(item) ?? []), name])
+  }
+
+  /** Returns the end of the item's delay or retry delay, by the leader's clock; `undefined` if it has neither. */
+  dueAtOf({ name, delayMs }: ItemName, { ctime, mtime, version }: Facts): number | undefined {
+    if (delayMs > 0) return ctime + delayMs
+    if (version === 0) return undefined
+    const waitMs = waitMsIn(this.#waits.get(name), version) ?? backoffMs(this.#delayMs, version)
+    return waitMs === 0 ? undefined : mtime + waitMs
+  }
+}
+
+/** The data of an item's first tag, as JSON. It is empty if no field is set. */
+export interface Rider {
+  /** Only if the name has its hash. */
+  readonly id?: string | undefined
+  readonly key?: string | undefined
+  readonly attempts?: number | undefined
+  readonly retryDelay?: number | undefined
+  readonly carrier?: Record<string, string> | undefined
+  /** The name of the wait with which `put` has last replaced the item's data. The failures count from that version. */
+  readonly replaced?: string | undefined
+}
+
+export function riderText(rider: Rider | undefined): string {
+  const json = rider === undefined ? '{}' : JSON.stringify(rider)
+  return json === '{}' ? '' : json
+}
+
+export function failuresOf(
+  { name, delayMs }: ItemName,
+  version: number,
+  { replaced }: Rider,
+): number {
+  // A delayed item is written only to learn the leader's time.
+  if (delayMs > 0) return 0
+  const isReplaced = replaced !== undefined && itemOf(replaced) === name
+  return isReplaced
+    ? Math.max(version - Number.parseInt(replaced.slice(name.length + 1)), 0)
+    : version
+}
+
+/** Data that somebody has spoilt by hand counts as empty. */
+export function parseObject<T>(data: Buffer | undefined): Partial<T> {
+  try {
+    return data === undefined || data.length === 0 ? {} : { ...(JSON.parse(String(data)) as T) }
+  } catch {
+    return {}
+  }
 }
 
 /** True for the lock with which a consumer of 0.3.0 keeps an item for a retry. The item of any other lock is running. */
@@ -239,6 +330,9 @@ export interface Failure {
   readonly error: string
   readonly attempts: number
   readonly stack?: string | undefined
+  /** Only a dead letter has these. */
+  readonly createdAt?: number | undefined
+  readonly rider?: Rider | undefined
 }
 
 export function failureOf(error: unknown, attempts: number): Failure {
@@ -246,8 +340,8 @@ export function failureOf(error: unknown, attempts: number): Failure {
   return { error: explain(error), attempts, stack: stack?.slice(0, STACK_UNITS_MAX) }
 }
 
-export function briefly({ error, attempts }: Failure): Failure {
-  return { error: error.slice(0, BRIEF_ERROR_UNITS_MAX), attempts }
+export function briefly(failure: Failure): Failure {
+  return { ...failure, error: failure.error.slice(0, BRIEF_ERROR_UNITS_MAX), stack: undefined }
 }
 
 export function failurePath(letter: string): string {
@@ -256,7 +350,7 @@ export function failurePath(letter: string): string {
 
 /** @param data The data of the dead letter's child, if it has one. */
 export function parseFailure(letter: string, data: Buffer | undefined): Failure {
-  if (data !== undefined) return JSON.parse(String(data)) as Failure
+  if (data !== undefined) return { error: '', attempts: 0, ...parseObject<Failure>(data) }
   const attempts = parseDeadLetter(letter)?.number ?? 0
   return { error: 'the state was full, so the error was not stored', attempts }
 }
@@ -278,12 +372,15 @@ export function itemCreation(
   return op.create(stem, data, { sequential: true })
 }
 
-export function tagCreations(queue: string, tags: Tags): Op[] {
-  return tagPathsOf(queue, tags).map((path) => op.create(path, ''))
+export function tagCreations(queue: string, tags: Tags, rider?: Rider): Op[] {
+  return tagPathsOf(queue, tags).map((path, at) =>
+    op.create(path, at === 0 ? riderText(rider) : ''),
+  )
 }
 
-export function tagDeletions(queue: string, tags: Tags): Op[] {
-  return tagPathsOf(queue, tags).map((path) => op.delete(path))
+/** @param version That of the first tag, which each replacement raises. */
+export function tagDeletions(queue: string, tags: Tags, version: number = -1): Op[] {
+  return tagPathsOf(queue, tags).map((path, at) => op.delete(path, at === 0 ? version : -1))
 }
 
 export function lockCreation(lock: string): Op {

@@ -23,7 +23,9 @@ import {
   ITEM_START,
   LOCKS,
   MARKS,
+  PAUSED,
   RETRIES,
+  itemOf,
   TEMPORARY_ITEMS,
   isTag,
   itemPath,
@@ -96,6 +98,7 @@ export class QueueIndex {
     this.tags = new QueueTags(session, queue, this.place)
     this.attachments = new Attachments(session, queue, this.#entries)
     this.retries = new RetryWaits(session, queue, {
+      waits: this.attachments.waits,
       onDue: this.place,
       onShorter: () => void inSlices(session, this.#entries.values(), this.place),
     })
@@ -114,7 +117,7 @@ export class QueueIndex {
         isThere ? this.#add(item, facts) : this.#remove(item.name),
       onName: (folder, name, isThere, facts) => this.#onName(folder, name, isThere, facts),
       needsFacts: ({ name, isTemporary, delayMs }) =>
-        isTemporary || delayMs > 0 || this.attachments.notes.has(name),
+        isTemporary || delayMs > 0 || this.attachments.showsFailure(name),
       known: (folder) => this.#known(folder),
       onUpdate: () => this.#onUpdate(),
       onEnd: (error) => {
@@ -130,6 +133,10 @@ export class QueueIndex {
     return this.#waiters.size === 0
       ? Infinity
       : Math.ceil(this.#free.size / (this.#waiters.size + 1)) || 1
+  }
+
+  get isPaused(): boolean {
+    return this.#locked.has(PAUSED)
   }
 
   get hasLocks(): boolean {
@@ -236,7 +243,7 @@ export class QueueIndex {
     claim.giveBack()
     if (this.#hasReadAll || this.session.hasWholeTree || claim.item.isTemporary) return
     // This item has failed without a note, as under 0.3.0. Each further one would cost a refused lock.
-    this.#hasReadAll = entry.retry !== undefined && !claim.hasNote
+    this.#hasReadAll = entry.retry !== undefined && !this.attachments.showsFailure(entry.name)
     if (this.#hasReadAll)
       await inSlices(this.session, [...this.#entries.values()], (each) => this.reread(each))
   }
@@ -290,20 +297,20 @@ export class QueueIndex {
   }
 
   #onName(folder: string, name: string, isThere: boolean, facts: Facts | undefined): void {
-    if (folder === MARKS) this.attachments.onMark(name, isThere)
+    if (folder === MARKS) this.attachments.onName(folder, name, isThere)
     else if (folder === TEMPORARY_ITEMS && isTag(name))
       this.tags.onTag(name, isThere ? (facts?.czxid ?? 0) : undefined)
     else if (folder === RETRIES && !name.startsWith(ITEM_START))
       this.retries.onNotice(name, isThere)
     else if (folder === RETRIES || folder === LOCKS) {
-      if (folder === RETRIES) this.attachments.onNote(name, isThere)
+      if (folder === RETRIES) this.attachments.onName(folder, name, isThere)
       else if (isThere) this.#locked.add(name)
       else this.#locked.delete(name)
-      const entry = this.#entries.get(name)
+      const entry = this.#entries.get(itemOf(name))
       if (entry === undefined) return this.attachments.doubt(name)
       this.place(entry)
       const isSuspect = !this.session.hasWholeTree && entry.claims === 0
-      if (isSuspect && this.attachments.notes.has(name)) this.#suspects.add(entry)
+      if (isSuspect && this.attachments.showsFailure(entry.name)) this.#suspects.add(entry)
     }
   }
 
@@ -312,6 +319,7 @@ export class QueueIndex {
     else if (folder === MARKS) yield* [...this.attachments.marks.values()].flat()
     else if (folder === RETRIES) yield* [...this.retries.notices.keys(), ...this.attachments.notes]
     else yield* this.#entries.keys()
+    if (folder === RETRIES) yield* [...this.attachments.waits.values()].flat()
     if (folder === TEMPORARY_ITEMS) yield* this.tags.byName.keys()
   }
 
@@ -330,6 +338,7 @@ export class QueueIndex {
 
   /** The retry delay may have grown since an item became free. */
   #hasFree(): boolean {
+    if (this.isPaused) return false
     const free = this.#free
     while (free.first !== undefined && this.retries.holdsBack(free.first)) free.shift()
     return free.first !== undefined && this.#following.isSure(free.first.rank)
@@ -338,7 +347,7 @@ export class QueueIndex {
   /** The call that has waited longest comes first. */
   #serve(hasWaited = false): void {
     if (this.#backoff?.isNeeded === true && !hasWaited) {
-      if (this.#waiters.size > 0 && this.#free.size > 0) this.#backoff.begin()
+      if (this.#waiters.size > 0 && this.#free.size > 0 && !this.isPaused) this.#backoff.begin()
       else this.#backoff.cancel()
       return
     }
@@ -368,13 +377,18 @@ export class Claim {
     this.path = itemPath(this.queue, this.item)
   }
 
-  /** False if an item of its key comes before this one. A claim can be early, so ask before the item is given out. */
+  /** False if the queue is paused, or an item of its key comes first. A claim can be early, so ask before the item is given out. */
   get hasTurn(): boolean {
-    return this.index.tags.admits(this.entry)
+    return !this.index.isPaused && this.index.tags.admits(this.entry)
   }
 
   get hasNote(): boolean {
     return this.index.attachments.notes.has(this.entry.name)
+  }
+
+  get waitPaths(): string[] {
+    const names = this.index.attachments.waits.get(this.entry.name) ?? []
+    return names.map((name) => pathIn(this.queue, RETRIES, name))
   }
 
   get notePath(): string {

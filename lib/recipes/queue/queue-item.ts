@@ -19,17 +19,23 @@ import {
   failureOf,
   itemCreation,
   parseItemName,
+  riderText,
   tagDeletions,
+  textsIn,
 } from './queue-format.js'
+import type { FoundRider } from './queue-folders.js'
+import type { Facts } from './queue-format.js'
 import { withReserve } from '../common/reserve.js'
 import { describe } from '../../app/api/arguments.js'
 import { warn } from '../../app/api/warning.js'
 
 /** So many dead letters may keep their errors in the reserve of a full state. They take about a third of it. */
 const RESERVED_LETTERS = 300
+/** Above this share of its limit, the state gets no further stacks. */
+const STACKS_STATE_SHARE = 0.5
 
 /** A locked item with its lock, its mark and its earlier failures. */
-export interface LockedPlace {
+export interface LockedPlace extends FoundRider {
   readonly claim: Claim
   readonly lock: string
   /** The czxid of the lock. */
@@ -38,8 +44,8 @@ export interface LockedPlace {
   readonly position: number
   /** The path of the mark, if deaths are counted. */
   readonly mark: string | undefined
-  /** The czxid of the item. */
-  readonly czxid: number
+  /** The item's znode when it was locked. */
+  readonly stat: Facts
   /** The number of times that a consumer has failed with the item. */
   readonly failures: number
   /** The item's data. The consumer gets a copy, which it may change. */
@@ -83,6 +89,14 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
     return this.place.claim.path
   }
 
+  get id(): string | undefined {
+    return textsIn(this.place.claim.item, this.place.rider).id
+  }
+
+  get key(): string | undefined {
+    return textsIn(this.place.claim.item, this.place.rider).key
+  }
+
   /** The session that has locked the item. It does not resume, so a write through it cannot outlive that session. */
   get session(): S {
     this.#mayKnow = true
@@ -123,8 +137,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
 
   /** Returns the newest data of the znode that this process knows. Used only by `Queue`. */
   storedData(): Buffer {
-    const { stored, claim, czxid } = this.place
-    const isKnown = peekStat(claim.session, this.path)?.czxid === czxid
+    const { stored, claim, stat } = this.place
+    const isKnown = peekStat(claim.session, this.path)?.czxid === stat.czxid
     return isKnown ? claim.session.local.getDataSync(this.path).data : stored
   }
 
@@ -154,17 +168,20 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
   /**
    * Ends this handle, and lets `write` store the item's result. Unlocks the item if that fails. Used only by `Queue`.
    *
+   * @returns `undefined` if `put` has replaced the item meanwhile. It then stays, and runs again.
    * @throws ZooKeeperError if `held` is false.
    */
-  async settle<T>(write: () => Promise<T>): Promise<T> {
+  async settle<T>(write: () => Promise<T>): Promise<T | undefined> {
     if (!this.held) throw this.#ownership.whyNotHeld()
     this.#isSettling = true
     this.#ownership.surrender()
     try {
       return await write()
     } catch (error) {
-      void unlock(this.place)
-      throw error
+      const unlocking = unlock(this.place)
+      if (codeOf(error) !== 'BAD_VERSION') throw error
+      await unlocking
+      return undefined
     } finally {
       this.place.claim.giveBack()
       this.#endJob()
@@ -201,8 +218,8 @@ export class QueueItem<S extends Coordinator = DefaultSession> {
       `${place.token}.${place.position}`,
       delayMs,
     )
-    const ops = [...removalOf(place), ...unlockingOf(place), creation]
-    const made = (await this.settle(() => writeInReserve(place, ops)))[ops.length - 1]
+    const ops = [...unreplacedCheck(place), ...removalOf(place), ...unlockingOf(place), creation]
+    const made = (await this.settle(() => writeInReserve(place, ops)))?.[ops.length - 1]
     const delayed =
       delayMs > 0 && made?.kind === 'create' ? parseItemName(nameOf(made.path)) : undefined
     if (delayed !== undefined) awaitDelay(session, queue, delayed)
@@ -250,16 +267,26 @@ export function unlockingOf({ lock, mark }: OwnLock): Op[] {
   return mark === undefined ? [op.delete(lock)] : [op.delete(mark), op.delete(lock)]
 }
 
-/** Deletes the item's znode and its note, if the lock is still there. */
-function removalOf({ claim, lock, token }: OwnLock): Op[] {
-  const ops = [checkSameZnode(lock, token), op.delete(claim.path)]
-  return claim.hasNote ? [...ops, op.delete(claim.notePath)] : ops
+export function unreplacedCheck({ tag }: LockedPlace): Op[] {
+  return tag === undefined ? [] : [op.check(tag.path, tag.version)]
+}
+
+/** Deletes the item's znode, its note and its waits, if the lock is still there. */
+function removalOf({ claim, lock, token }: LockedPlace): Op[] {
+  const paths = [claim.path, ...claim.waitPaths]
+  if (claim.hasNote) paths.push(claim.notePath)
+  return [checkSameZnode(lock, token), ...paths.map((path) => op.delete(path))]
+}
+
+/** The tags come first, so that a replacement fails the multi with `BAD_VERSION`. */
+function departureOf(place: LockedPlace): Op[] {
+  const { queue, item } = place.claim
+  return [...tagDeletions(queue, item, place.tag?.version), ...removalOf(place)]
 }
 
 /** Deletes the item with all its znodes. */
-export function completionOf(own: OwnLock): Op[] {
-  const { queue, item } = own.claim
-  return [...removalOf(own), ...unlockingOf(own), ...tagDeletions(queue, item)]
+export function completionOf(own: LockedPlace): Op[] {
+  return [...departureOf(own), ...unlockingOf(own)]
 }
 
 function writeInReserve({ claim }: OwnLock, ops: readonly Op[]): ReturnType<typeof multiInFolders> {
@@ -274,14 +301,19 @@ function writeInReserve({ claim }: OwnLock, ops: readonly Op[]): ReturnType<type
  */
 async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<void> {
   const { session, queue, item } = place.claim
-  const failure = failureOf(error, place.failures + 1)
+  const rider = { ...place.rider, replaced: undefined }
+  const isTight = session.scope.state.bytes > STACKS_STATE_SHARE * session.origin.stateLimitBytes()
+  const failure = {
+    ...failureOf(error, place.failures + 1),
+    ...(isTight && { stack: undefined }),
+    createdAt: (place.tag ?? place.stat).ctime,
+    rider: riderText(rider) === '' ? undefined : rider,
+  }
   const folder = joinPath(queue, DEAD_LETTERS)
   const known = peekStat(session, folder)
   const isEarly = known !== undefined && (known?.numChildren ?? 0) < RESERVED_LETTERS
   try {
-    const removal = isEarly
-      ? completionOf(place)
-      : [...removalOf(place), ...tagDeletions(queue, item)]
+    const removal = isEarly ? completionOf(place) : departureOf(place)
     const letter = deadLetterCreation(queue, item, data, place.token, failure)
     await multiInFolders(session, [...removal, ...letter], item.isTemporary)
     if (!isEarly) await unlock(place)

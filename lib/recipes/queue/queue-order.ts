@@ -19,7 +19,8 @@ const calls = new PerPath<Promise<unknown>>()
 /** Resolves when the last put that had to wait has begun. All later puts of the queue wait behind it. */
 const delayedPuts = new PerPath<Promise<unknown>>()
 
-export function putInOrder<T>(place: Place, put: () => Promise<T>): Promise<T> {
+/** @param replaces Such a put may read before it writes, like a `cancel`. */
+export function putInOrder<T>(place: Place, put: () => Promise<T>, replaces: boolean): Promise<T> {
   const { session, queue, idTag, signal } = place
   const cancelling = idTag === undefined ? undefined : cancels.get(session, queue, idTag)
   const delayed = delayedPuts.get(session, queue)
@@ -32,6 +33,7 @@ export function putInOrder<T>(place: Place, put: () => Promise<T>): Promise<T> {
     putting = beginning.then((begun) => begun.putting)
   }
   if (idTag !== undefined) append(calls, place, idTag, putting)
+  if (idTag !== undefined && replaces) append(cancels, place, idTag, putting)
   return putting
 }
 

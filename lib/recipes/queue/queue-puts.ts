@@ -24,10 +24,12 @@ import {
   ITEMS,
   folderOf,
   itemLabel,
+  madeUpIdTag,
   newAnchorPath,
   parseItemName,
   tagCreations,
 } from './queue-format.js'
+import type { Rider } from './queue-format.js'
 import { checkRoom, countPut } from './queue-room.js'
 import { createParent } from '../common/parents.js'
 
@@ -38,6 +40,7 @@ export interface NewItem {
   /** The result of `keyStartOf`. */
   readonly keyStart: string | undefined
   readonly data: Data
+  readonly rider: Rider | undefined
   readonly isTemporary: boolean
   readonly signal: AbortSignal | undefined
 }
@@ -87,8 +90,8 @@ function noteSequence(session: Coordinator, folder: string, path: string): void 
   usedUp.set(identity, folders.add(session.scope.toTreePath(folder)))
 }
 
-function needsAnchor({ isTemporary, idTag, keyStart }: NewItem): boolean {
-  return isTemporary || idTag !== undefined || keyStart !== undefined
+function needsAnchor({ isTemporary, idTag, keyStart, rider }: NewItem): boolean {
+  return isTemporary || (idTag ?? keyStart ?? rider) !== undefined
 }
 
 interface Anchor {
@@ -186,16 +189,17 @@ class Puts {
   }
 
   async #create({ item, number }: Put): Promise<string> {
-    const { priority, delayMs, idTag, keyStart, data, isTemporary, signal } = item
+    const { priority, delayMs, keyStart, data, rider, isTemporary, signal } = item
     const anchor = this.#anchor
     const unique = `${anchor?.czxid}.${number}`
+    const idTag = item.idTag ?? (rider && !keyStart ? madeUpIdTag(unique) : undefined)
     const tags = { idTag, keyTag: keyStart && `${keyStart}${unique},` }
     const stem = `${this.#folderOf(item)}/${itemLabel(priority, delayMs, tags)}`
     if (anchor === undefined) return this.#session.create(stem, data, { sequential: true, signal })
     // After an expiry the folder may come and go. The check lets all puts on their way fail alike, so none overtakes.
     const ops = [
       op.check(anchor.path),
-      ...tagCreations(this.#queue, tags),
+      ...tagCreations(this.#queue, tags, rider),
       op.create(isTemporary ? stem + unique : stem, data, { sequential: !isTemporary }),
     ]
     const made = (await this.#session.multi(ops, { signal })).at(-1)

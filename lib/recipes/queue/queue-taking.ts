@@ -9,11 +9,12 @@ import type { Part, Results } from '../common/batches.js'
 import { failedOp } from '../common/multis.js'
 import { fetchZnode, withZnode } from '../common/reads.js'
 import { abortable } from '../common/requests.js'
-import { createFolder, multiInFolders } from './queue-folders.js'
+import { createFolder, fetchRider, multiInFolders } from './queue-folders.js'
 import {
   ALONE,
   LOCKS,
   MARKS,
+  failuresOf,
   lockCreation,
   markPath,
   pathIn,
@@ -43,14 +44,14 @@ export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buf
       else
         await session.patient.multi([
           checkSameZnode(path, found.stat.czxid),
-          op.delete(path),
+          op.delete(path, found.stat.version),
           ...tagDeletions(queue, item),
         ])
       index.report(found !== undefined, begunAt)
       return found?.data
     })
   } catch (error) {
-    if (codeOf(error) !== 'NO_NODE') throw error
+    if (!RACES.includes(codeOf(error))) throw error
     index.report(false, begunAt)
     return undefined
   } finally {
@@ -139,7 +140,7 @@ class Bid implements Part {
     this.#signal = signal
     this.#lock = pathIn(queue, LOCKS, entry.name)
     this.mark = marking && markPath(session, queue, entry.name)
-    this.ops = [op.check(path, entry.retry?.failures ?? 0), lockCreation(this.#lock)]
+    this.ops = [op.check(path, entry.retry?.version ?? 0), lockCreation(this.#lock)]
     if (marking) this.ops.push(op.create(this.mark!, marking.isAlone ? ALONE : ''))
   }
 
@@ -167,21 +168,32 @@ class Bid implements Part {
     const { czxid: token, ctime } = this.won!
     const lock = this.#lock
     try {
-      const found = await fetchZnode(claim.session, claim.path)
-      // An item that is newer than the lock belongs to a queue that was deleted and made anew.
-      if (found !== undefined && found.stat.czxid < token && claim.hasTurn) {
-        const { czxid, version: failures } = found.stat
-        if (claim.index.retries.isDue(claim.entry, found.stat, ctime))
-          return {
-            claim,
-            lock,
-            token,
-            position: this.#position,
-            mark,
-            czxid,
-            failures,
-            stored: found.data,
-          }
+      const { session, queue, item, index, entry } = claim
+      const [{ rider, tag }, found] = await Promise.all([
+        fetchRider(session, queue, item),
+        fetchZnode(session, claim.path),
+      ])
+      // An item that is newer than the lock was replaced, or belongs to a queue that was deleted and made anew.
+      if (
+        found &&
+        found.stat.mzxid <= token &&
+        claim.hasTurn &&
+        index.retries.isDue(entry, found.stat, ctime)
+      ) {
+        const { stat, data: stored } = found
+        const failures = failuresOf(item, stat.version, rider)
+        return {
+          claim,
+          lock,
+          token,
+          position: this.#position,
+          mark,
+          stat,
+          failures,
+          stored,
+          rider,
+          tag,
+        }
       }
     } catch (error) {
       this.failure = { error }

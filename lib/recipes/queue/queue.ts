@@ -3,94 +3,66 @@
  *
  * @see org.apache.curator.framework.recipes.queue
  */
-import { attempt } from '../../app/api/deferred.js'
+import { codeOf } from '../../core/base/kind.js'
 import { nameOf } from '../../core/protocol/path.js'
 import {
-  badArguments,
   checkBoolean,
-  checkDuration,
   checkFunction,
+  checkInteger,
   checkOptions,
   checkRequestOptions,
-  copyData,
-  describe,
 } from '../../app/api/arguments.js'
 import type { RequestOptions } from '../../app/api/arguments.js'
+import { attempt } from '../../app/api/deferred.js'
+import { isTraced, trace } from '../../app/api/job-channels.js'
+import type { Carrier } from '../../app/api/job-channels.js'
+import { op } from '../../app/api/op.js'
 import { refusalError } from '../../app/api/refusal.js'
+import { checkText } from '../../app/api/short-name.js'
 import type { AnySession, DefaultSession } from '../../app/session/any-session.js'
 import type { Coordinator, Data } from '../../app/session/coordinator.js'
-import type { TimeoutOptions } from '../common/timeouts.js'
+import { checkPlace, endless, quiet, untilDrain, writing } from '../common/endings.js'
+import { inTurn } from '../common/per-path.js'
+import { fetchStat, unlessGone } from '../common/reads.js'
+import { abortable } from '../common/requests.js'
+import { withReserve } from '../common/reserve.js'
+import { inSessions } from '../common/session-life.js'
 import { checkTimeoutOptions, withTimeout } from '../common/timeouts.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { RunningItems } from './admission.js'
+import { clearItems, retryLetters } from './bulk-changes.js'
+import type { Bulk, BulkOptions } from './bulk-changes.js'
 import { deadLettersOf } from './dead-letter.js'
 import type { DeadLetter } from './dead-letter.js'
-import { checkPlace, endless, quiet, untilDrain, writing } from '../common/endings.js'
-import { inSessions } from '../common/session-life.js'
+import { cancelItem, changeById, endDelay, putOrReplace } from './item-changes.js'
+import { fetchById, fetchDetails } from './item-details.js'
+import type { ListedItem } from './item-details.js'
+import { releaseIds } from './item-ids.js'
+import type { Consumer } from './job-call.js'
 import { LateResults } from './late-results.js'
-import { RunningItems } from './admission.js'
 import { ConsumeLoop } from './queue-consumption.js'
-import type { ConsumePlan, Consumer } from './queue-consumption.js'
-import { awaitDelay, DELAY_MS_MAX, delayOf } from './queue-delays.js'
-import type { Claim } from './queue-index.js'
+import { awaitDelay } from './queue-delays.js'
+import { multiInFolders } from './queue-folders.js'
+import { LOCKS, PAUSED, idTagOf, parseItemName, pathIn } from './queue-format.js'
 import { indexOf, knownIndex } from './queue-index.js'
+import type { Claim } from './queue-index.js'
 import type { QueueItem } from './queue-item.js'
-import { putItem } from './queue-puts.js'
-import { deleteItem, lockItem } from './queue-taking.js'
-import { checkCount, retryRules } from './retries.js'
-import type { RetryOptions } from './retries.js'
-import { idTagOf, keyStartOf, parseItemName } from './queue-format.js'
-import { checkText } from '../../app/api/short-name.js'
-import { rethrowLater } from '../../app/api/listeners.js'
-import { abortable } from '../common/requests.js'
-import { cancelItem, releaseIds } from './queue-cancel.js'
-import { fetchCounts } from './queue-counts.js'
+import { PUT_OPTIONS, checkConsume, checkPut, checkState } from './queue-options.js'
+import type {
+  ConsumeOptions,
+  ListOptions,
+  PutOnceOptions,
+  PutOptions,
+  QueueOptions,
+} from './queue-options.js'
 import { cancelInOrder, putInOrder } from './queue-order.js'
-import type { QueueCounts } from './queue-counts.js'
+import { putItem } from './queue-puts.js'
+import { fetchCounts, fetchFound } from './queue-survey.js'
+import type { QueueCounts, QueueState } from './queue-survey.js'
+import { deleteItem, lockItem } from './queue-taking.js'
 
-const PRIORITY_DEFAULT = 100
-const PRIORITY_MAX = 9999
-const DAY_MS = 86_400_000
-/** A timer of Node.js cannot wait longer. */
-const TIMEOUT_MS_MAX = 24 * DAY_MS
-const CONSUME_OPTIONS = [
-  'signal',
-  'attempts',
-  'retryDelay',
-  'deaths',
-  'concurrency',
-  'timeout',
-  'onError',
-]
-
-export interface QueueOptions {
-  /**
-   * The items that this object puts leave no znode behind, as is needed for a queue per key. Takers of a release without
-   * this option do not see them. Default: false.
-   */
-  readonly temporary?: boolean | undefined
-}
-
-export interface PutOptions extends TimeoutOptions {
-  /** From 0 to 9,999. Items with lower numbers are taken first. Default: 100. */
-  readonly priority?: number | undefined
-  /** The time in ms before the item can be taken. It then goes behind all others of its priority. A negative time means now. Default: 0. */
-  readonly delay?: number | undefined
-  /** Items with one key are taken one at a time, in the order of their `put`. Any string of up to 1,024 characters. */
-  readonly key?: string | undefined
-}
-
-export interface PutOnceOptions extends PutOptions {
-  /** While an item with this id is in the queue, the call does nothing. Any string of up to 1,024 characters. */
-  readonly id: string | undefined
-}
-
-export interface ConsumeOptions extends RequestOptions, RetryOptions {
-  /** The number of items that are processed at the same time. Default: 1. */
-  readonly concurrency?: number | undefined
-  /** The time in ms after which `item.signal` is aborted and the attempt has failed. Default: no limit. */
-  readonly timeout?: number | undefined
-  /** Called for each attempt that has failed, and when deaths have made an item a dead letter. */
-  readonly onError?: ((error: unknown, item: QueueItem<Coordinator>) => void) | undefined
-}
+/** `list` reads so many items at once. */
+const PAGE_SIZE = 50
 
 /**
  * There are two ways to take an item:
@@ -148,33 +120,32 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
   put(data: Data, options?: PutOptions): Promise<string>
   put(data: Data, options?: Partial<PutOnceOptions>): Promise<string | undefined> {
     return attempt(() => {
-      checkTimeoutOptions(options, ['priority', 'delay', 'id', 'key', 'signal', 'timeout'])
-      return this.#write(options, (signal) => this.#put(data, { ...options, signal }))
+      checkTimeoutOptions(options, PUT_OPTIONS)
+      return this.#write(options, (signal) => {
+        if (!isTraced('put')) return this.#put(data, options ?? {}, signal)
+        const queue = this.#session.scope.toTreePath(this.path)
+        const context = { queue, id: options?.id, key: options?.key, carrier: {} }
+        return trace('put', context, () => this.#put(data, options ?? {}, signal, context.carrier))
+      })
     })
   }
 
-  async #put(data: Data, options: Partial<PutOnceOptions>): Promise<string | undefined> {
-    const { priority = PRIORITY_DEFAULT, id, key, signal } = options
-    const delay = delayOf(options)
-    checkPriority(priority)
-    checkDuration('delay', delay, 0, DELAY_MS_MAX)
-    if (id !== undefined) checkText("option 'id'", id)
-    if (key !== undefined) checkText("option 'key'", key)
+  async #put(
+    data: Data,
+    options: Partial<PutOnceOptions>,
+    signal: AbortSignal | undefined,
+    carrier?: Carrier,
+  ): Promise<string | undefined> {
     const [session, queue] = [this.#session, this.path]
-    const item = {
-      priority,
-      delayMs: Math.ceil(delay),
-      idTag: id === undefined ? undefined : idTagOf(id),
-      keyStart: key === undefined ? undefined : keyStartOf(key),
-      // The item may be sent later, and the caller may change its bytes meanwhile.
-      data: typeof data === 'string' || data === undefined ? data : copyData(data),
-      isTemporary: this.#isTemporary,
-      signal,
-    }
+    const item = checkPut(data, options, { isTemporary: this.#isTemporary, signal, carrier })
     const place = { session, queue, idTag: item.idTag, signal }
-    const path = await putInOrder(place, () => putItem(session, queue, item))
-    const delayed = delay === 0 || path === undefined ? undefined : parseItemName(nameOf(path))
-    if (delayed !== undefined) awaitDelay(session.current, queue, delayed)
+    const [replaces, hasDelay] = [options.replace === true, options.delay !== undefined]
+    const put = (): Promise<string | undefined> =>
+      replaces ? putOrReplace(place, item, hasDelay) : putItem(session, queue, item)
+    const path = await putInOrder(place, put, replaces)
+    const made =
+      path !== undefined && (hasDelay || replaces) ? parseItemName(nameOf(path)) : undefined
+    if (made !== undefined && made.delayMs > 0) awaitDelay(session.current, queue, made)
     return path
   }
 
@@ -184,30 +155,155 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
    * @returns true if this call has removed the item.
    */
   cancel(id: string, options?: TimeoutOptions): Promise<boolean> {
+    return this.#change(id, options, cancelItem)
+  }
+
+  /**
+   * Ends the delay or the retry delay of the item with that id.
+   *
+   * @returns false if no such item has one.
+   */
+  runNow(id: string, options?: TimeoutOptions): Promise<boolean> {
+    return this.#change(id, options, endDelay)
+  }
+
+  #change(
+    id: string,
+    options: TimeoutOptions | undefined,
+    change: typeof cancelItem,
+  ): Promise<boolean> {
     return attempt(() => {
       checkText('the id of an item', id)
       checkTimeoutOptions(options)
-      const [session, queue, idTag] = [this.#session, this.path, idTagOf(id)]
-      return this.#write(options, (signal) =>
-        cancelInOrder({ session, queue, idTag, signal }, () =>
-          cancelItem(session, queue, idTag, signal),
-        ),
-      )
+      return this.#write(options, async (signal) => {
+        const place = { session: this.#session, queue: this.path, idTag: idTagOf(id), signal }
+        return (await cancelInOrder(place, () => changeById(place, place.idTag, change))) === true
+      })
     })
   }
 
   /** Counts the items and the dead letters. The counts include everything that was committed before the call. */
   counts(options?: TimeoutOptions): Promise<QueueCounts> {
+    return this.#read(options, () => fetchCounts(this.#session, this.path))
+  }
+
+  /** Resolves with the item that has this id, or else with its newest dead letter. */
+  get(id: string, options?: TimeoutOptions): Promise<ListedItem | undefined> {
+    return attempt(() => {
+      checkText('the id of an item', id)
+      return this.#read(options, () => fetchById(this.#session, this.path, idTagOf(id)))
+    })
+  }
+
+  /**
+   * Yields the items that are in that state at the call, unless they are gone by their turn. Delayed ones come as they are due,
+   * dead ones from the oldest, and others by priority and age. The timeout counts for each step.
+   */
+  async *list(
+    state: QueueState,
+    options?: ListOptions,
+  ): AsyncGenerator<ListedItem, void, undefined> {
+    checkState(state, ['waiting', 'running', 'delayed', 'dead'])
+    checkTimeoutOptions(options, ['offset', 'signal', 'timeout'])
+    const { offset = 0, ...limits } = options ?? {}
+    checkInteger('offset', offset, Number.MAX_SAFE_INTEGER, 0)
+    const [session, queue] = [this.#session, this.path]
+    const all = await this.#read(limits, () => fetchFound(session, queue, state))
+    for (let at = offset; at < all.length; at += PAGE_SIZE) {
+      const page = all.slice(at, at + PAGE_SIZE)
+      const items = await this.#step(limits, () =>
+        Promise.all(page.map((found) => fetchDetails(session, queue, found))),
+      )
+      yield* items.filter((item) => item !== undefined)
+      await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
+    }
+  }
+
+  /** No process takes a further item until `resume`, also after restarts. Running jobs finish, and `put` works. */
+  pause(options?: TimeoutOptions): Promise<void> {
+    return this.#switch(options, (path, signal) =>
+      withReserve(this.path, (reserving) =>
+        multiInFolders(this.#session, [op.create(path, ''), ...reserving], true, signal),
+      ).catch((error: unknown) => codeOf(error) === 'NODE_EXISTS' || Promise.reject(error)),
+    )
+  }
+
+  resume(options?: TimeoutOptions): Promise<void> {
+    return this.#switch(options, (path, signal) =>
+      this.#session.patient.delete(path, -1, { signal }).catch(unlessGone),
+    )
+  }
+
+  /** A `pause` may be sent twice, so the calls take turns. */
+  #switch(
+    options: TimeoutOptions | undefined,
+    write: (path: string, signal?: AbortSignal) => Promise<unknown>,
+  ): Promise<void> {
     return attempt(() => {
       checkTimeoutOptions(options)
-      const [session, path] = [this.#session, this.path]
-      return withTimeout({ session, path }, options, (signal) => {
-        const counting = session.patient
-          .sync(path, { signal })
-          .then(() => abortable(fetchCounts(session, path), signal))
-        return quiet(session, signal, counting)
-      })
+      const path = pathIn(this.path, LOCKS, PAUSED)
+      return this.#write(
+        options,
+        async (signal) =>
+          void (await inTurn(this.#session, path, signal, () => write(path, signal))),
+      )
     })
+  }
+
+  isPaused(options?: TimeoutOptions): Promise<boolean> {
+    const path = pathIn(this.path, LOCKS, PAUSED)
+    return this.#read(options, async () => (await fetchStat(this.#session, path)) !== null)
+  }
+
+  /**
+   * Puts the dead letters back, the oldest first, and resolves with their number. One whose id is in the queue stays. The
+   * timeout counts for each batch. After a rejection, some may be back already.
+   */
+  retryAll(options?: BulkOptions): Promise<number> {
+    return this.#bulk(options, retryLetters)
+  }
+
+  /** Removes the items that are in that state at the call, and resolves with their number. Otherwise like `retryAll`. */
+  clear(state: Exclude<QueueState, 'running'> = 'waiting', options?: BulkOptions): Promise<number> {
+    return this.#bulk(options, (bulk) => {
+      checkState(state, ['waiting', 'delayed', 'dead'])
+      return clearItems(bulk, state)
+    })
+  }
+
+  #bulk(options: BulkOptions | undefined, run: (bulk: Bulk) => Promise<number>): Promise<number> {
+    return attempt(() => {
+      checkTimeoutOptions(options, ['filter', 'onProgress', 'signal', 'timeout'])
+      for (const name of ['filter', 'onProgress'] as const)
+        if (options?.[name] !== undefined) checkFunction(`option '${name}'`, options[name])
+      const [session, queue] = [this.#session, this.path]
+      const step: Bulk['step'] = (one) => this.#step(options, one)
+      return writing(session, queue, options?.signal, run({ ...options, session, queue, step }))
+    })
+  }
+
+  /** Calls `read` when this process has everything that was committed before. */
+  #read<T>(options: TimeoutOptions | undefined, read: () => Promise<T>): Promise<T> {
+    return attempt(() => {
+      checkTimeoutOptions(options)
+      return this.#step(options, (signal) =>
+        this.#session.patient.sync(this.path, { signal }).then(read),
+      )
+    })
+  }
+
+  #step<T>(
+    options: TimeoutOptions | undefined,
+    run: (signal?: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    const [session, path] = [this.#session, this.path]
+    return withTimeout({ session, path }, options, (signal) =>
+      quiet(
+        session,
+        signal,
+        signal?.aborted === true ? Promise.reject(signal.reason) : abortable(run(signal), signal),
+      ),
+    )
   }
 
   #write<T>(
@@ -354,37 +450,4 @@ export class Queue<S extends AnySession<S> = DefaultSession> {
       return run(session)
     })
   }
-}
-
-/** @throws TypeError (`BAD_ARGUMENTS`) if an argument of `consume` is invalid. */
-export function checkConsume(
-  consumer: unknown,
-  options: ConsumeOptions | undefined,
-): Pick<ConsumePlan, 'consumer' | 'concurrency' | 'timeoutMs' | 'rules' | 'onError'> {
-  checkOptions(options, CONSUME_OPTIONS)
-  checkFunction('a consumer', consumer)
-  const { concurrency = 1, timeout: timeoutMs, onError } = options ?? {}
-  checkCount('concurrency', concurrency)
-  if (timeoutMs !== undefined) checkDuration('timeout', timeoutMs, 1, TIMEOUT_MS_MAX)
-  if (onError !== undefined) checkFunction("option 'onError'", onError)
-  return {
-    consumer: consumer as Consumer<Coordinator>,
-    concurrency,
-    timeoutMs,
-    rules: retryRules(options),
-    onError: (error, item) => {
-      try {
-        onError?.(error, item)
-      } catch (thrown) {
-        rethrowLater(thrown)
-      }
-    },
-  }
-}
-
-function checkPriority(priority: unknown): void {
-  const isInteger = typeof priority === 'number' && Number.isInteger(priority)
-  if (isInteger && priority >= 0 && priority <= PRIORITY_MAX) return
-  const range = `an integer from 0 to ${PRIORITY_MAX}`
-  throw badArguments(`option 'priority' must be ${range}, not ${describe(priority)}`)
 }

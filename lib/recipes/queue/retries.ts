@@ -4,15 +4,26 @@
  * A death leaves a mark on every item that was running. So an item has its last chance alone, and only a death alone makes
  * it a dead letter.
  */
+import { joinPath } from '../../core/protocol/path.js'
+import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { badArguments, checkDuration, describe } from '../../app/api/arguments.js'
 import { checkSameZnode, op } from '../../app/api/op.js'
 import type { Op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { Write } from '../common/batches.js'
-import { fetchZnode, textOf } from '../common/reads.js'
+import { fetchZnode, peekStat, textOf } from '../common/reads.js'
 import type { Claim } from './queue-index.js'
-import { ALONE, RETRY_DELAY_MS_MAX, briefly, failureOf } from './queue-format.js'
-import { unlockingOf } from './queue-item.js'
+import {
+  ALONE,
+  RETRIES,
+  RETRY_DELAY_MS_MAX,
+  backoffMs,
+  briefly,
+  failureOf,
+  pathIn,
+  waitName,
+} from './queue-format.js'
+import { unlockingOf, unreplacedCheck } from './queue-item.js'
 import type { LockedPlace, QueueItem } from './queue-item.js'
 
 const DELAY_MS = 1000
@@ -61,18 +72,29 @@ export function checkCount(name: string, value: number): void {
 export function storeFailure(
   item: QueueItem<Coordinator>,
   error: unknown,
+  rules: RetryRules | undefined,
   write: Write,
 ): Promise<void> {
   const { place } = item
-  const { claim, lock, token } = place
-  const check = checkSameZnode(lock, token)
+  const { claim, lock, token, rider, stat, failures } = place
+  const { session, queue, index, entry } = claim
+  const checks = [checkSameZnode(lock, token), ...unreplacedCheck(place)]
+  // A full state refuses these writes. The failure counts without them.
+  const tryTo = (...ops: Op[]): void => void write(ops).catch(() => undefined)
   return item.settle(async () => {
-    const { index, entry } = claim
-    if (index.has(entry)) index.retries.onOwnFailure(entry, item.attempt, write)
+    const folder = joinPath(queue, RETRIES)
+    if (peekStat(session, folder) === null) tryTo(op.create(folder, '', { ttl: SCAFFOLD }))
+    if (index.has(entry)) index.retries.onOwnFailure(entry, stat.version + 1, write)
     const note = noteWrite(place, error)
-    if (note !== undefined) write([check, note]).catch(() => undefined)
+    if (note !== undefined) tryTo(...checks, note)
+    // The version and the notices do not tell the time of such an item.
+    if (rider.retryDelay !== undefined || rules === undefined || failures !== stat.version) {
+      const waitMs = backoffMs(rider.retryDelay ?? rules?.delayMs ?? DELAY_MS, item.attempt)
+      const wait = pathIn(queue, RETRIES, waitName(entry.name, stat.version + 1, waitMs))
+      tryTo(...checks, ...claim.waitPaths.map((path) => op.delete(path)), op.create(wait, ''))
+    }
     const counting = op.setData(item.path, item.storedData())
-    const [result] = await write([check, counting, ...unlockingOf(place)])
+    const [result] = await write([...checks, counting, ...unlockingOf(place)])
     if (result?.kind === 'setData') index.learn(entry, result.stat)
   })
 }

@@ -4,19 +4,16 @@
  * While items have failed, each consuming session tells its delay by one ephemeral, its *notice*.
  */
 import { SlotHeap } from '../../core/base/slot-heap.js'
-import { parentOf } from '../../core/protocol/path.js'
-import { SCAFFOLD } from '../../core/protocol/retention.js'
 import { op } from '../../app/api/op.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import type { TimerHandle } from '../../app/session/port.js'
-import type { Results, Write } from '../common/batches.js'
+import type { Write } from '../common/batches.js'
 import { leave } from '../common/entry.js'
-import { peekStat } from '../common/reads.js'
 import { SLICE_SIZE } from '../common/slices.js'
 import { DueTimer } from './due-timer.js'
 import type { Entry, Retry } from './index-entry.js'
 import { multiInFolders } from './queue-folders.js'
-import { RETRIES, backoffMs, newNoticeName, parseNotice, pathIn } from './queue-format.js'
+import { RETRIES, backoffMs, newNoticeName, parseNotice, pathIn, waitMsIn } from './queue-format.js'
 import type { Facts } from './queue-format.js'
 
 /** A session that has failed with an item leaves it to the others for one more delay, within these bounds. */
@@ -26,6 +23,8 @@ const YIELD_MS_MAX = 5000
 const NOTICE_MS = 5000
 
 export interface RetryListener {
+  /** The names of the items' waits. */
+  readonly waits: ReadonlyMap<string, readonly string[]>
   readonly onDue: (entry: Entry) => void
   /** The delay has become shorter, so any item may be due. */
   readonly onShorter: () => void
@@ -70,17 +69,17 @@ export class RetryWaits {
   }
 
   onFacts(entry: Entry, { version, mtime }: Facts): void {
-    if (version === (entry.retry?.failures ?? 0)) return
+    if (version === (entry.retry?.version ?? 0)) return
     const retry = this.#retryOf(entry)
     this.#waiting.delete(retry)
-    retry.failures = version
+    retry.version = version
     retry.failedAt = mtime
     this.#timer.advance(mtime)
   }
 
   /** @param write Adds the notice to the batch of the failure, which must not overtake it. */
-  onOwnFailure(entry: Entry, attempt: number, write: Write): void {
-    this.#retryOf(entry, write).ownAttempt = attempt
+  onOwnFailure(entry: Entry, version: number, write: Write): void {
+    this.#retryOf(entry, write).ownVersion = version
   }
 
   forget(entry: Entry): void {
@@ -116,17 +115,19 @@ export class RetryWaits {
     this.#dropNotice()
   }
 
-  #backoffMsOf({ failures, ownAttempt }: Retry): number {
-    const isOwn = ownAttempt === failures && this.#ownMs.length > 0
-    return backoffMs(isOwn ? Math.max(...this.#ownMs) : this.#delayMs, failures)
+  #backoffMsOf({ entry, version, ownVersion }: Retry): number {
+    const waitMs = waitMsIn(this.#listener.waits.get(entry.name), version)
+    if (waitMs !== undefined) return waitMs
+    const isOwn = ownVersion === version && this.#ownMs.length > 0
+    return backoffMs(isOwn ? Math.max(...this.#ownMs) : this.#delayMs, version)
   }
 
   /** The attempts go round, so that a broken process does not use them all up. */
   #waitMsOf(retry: Retry): number {
-    const { failures, failedAt, ownAttempt } = retry
+    const { version, failedAt, ownVersion } = retry
     const waitMs = this.#backoffMsOf(retry)
     const rivals = this.notices.size - Number(this.notices.has(this.#notice ?? ''))
-    if (this.#ownMs.length === 0 || ownAttempt === 0 || failures - ownAttempt >= rivals)
+    if (this.#ownMs.length === 0 || ownVersion === 0 || version - ownVersion >= rivals)
       return waitMs
     const yieldMs = Math.min(Math.max(waitMs, YIELD_MS_MIN), YIELD_MS_MAX)
     // While only the others get items done, they may need long to reach this one.
@@ -138,7 +139,7 @@ export class RetryWaits {
     if (entry.retry !== undefined) return entry.retry
     this.#failed += 1
     this.#giveNotice(write)
-    return (entry.retry = { entry, failures: 0, failedAt: 0, waitMs: 0, ownAttempt: 0, slot: -1 })
+    return (entry.retry = { entry, version: 0, failedAt: 0, waitMs: 0, ownVersion: 0, slot: -1 })
   }
 
   #schedule(): void {
@@ -181,10 +182,7 @@ export class RetryWaits {
     const path = pathIn(this.#queue, RETRIES, name)
     this.#notice = name
     const ops = [op.create(path, '', { ephemeral: true })]
-    const sendAlone = (): Promise<Results> => multiInFolders(session, ops, true)
-    if (write !== undefined && peekStat(session, parentOf(path)) === null)
-      write([op.create(parentOf(path), '', { ttl: SCAFFOLD })]).catch(() => undefined)
-    void (write?.(ops).catch(sendAlone) ?? sendAlone())
+    void (write?.(ops) ?? multiInFolders(session, ops, true))
       .then(([made]) => {
         if (this.#notice !== name) return leave(session, path)
         if (made?.kind === 'create') this.#timer.advance(made.stat.ctime)

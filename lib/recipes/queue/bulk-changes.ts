@@ -1,0 +1,208 @@
+/** Changes many items in batches: `retryAll`, `clear`, and the option `keepDead`. */
+import { codeOf } from '../../core/base/kind.js'
+import { joinPath } from '../../core/protocol/path.js'
+import { ZooKeeperError } from '../../core/protocol/zookeeper-error.js'
+import { op } from '../../app/api/op.js'
+import type { Op } from '../../app/api/op.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { sendBatch } from '../common/batches.js'
+import type { Part } from '../common/batches.js'
+import { fetchStat } from '../common/reads.js'
+import type { TimeoutOptions } from '../common/timeouts.js'
+import { sleep } from '../common/wait-for.js'
+import { letterDeletion, reviveLetter } from './dead-letter.js'
+import { forgetRemoved, removalOf } from './item-changes.js'
+import { fetchDetails } from './item-details.js'
+import type { ListedItem } from './item-details.js'
+import { multiInFolders } from './queue-folders.js'
+import { DEAD_LETTERS, TEMPORARY_ITEMS, keyStartIn } from './queue-format.js'
+import { fetchFound, fetchLetters } from './queue-survey.js'
+import type { Found, QueueState } from './queue-survey.js'
+import { RACES } from './queue-taking.js'
+
+const BATCH_MAX = 200
+/** Above this share of its limit, the state may refuse a revived item. */
+const TIGHT_SHARE = 0.9
+/** Revived items may use the reserve of a full state while their folder has fewer znodes. They take about a third of it. */
+const RESERVED_ZNODES = 900
+/** In a full state, `retryAll` waits so often and so long for consumers to make room. */
+const ROOM_WAITS = 50
+const ROOM_WAIT_MS = 200
+/** The shortest time between two looks at the dead letters. A long list makes it longer. */
+const TRIM_MS = 1000
+
+export interface BulkOptions<T = Buffer> extends TimeoutOptions {
+  /** Only the items for which it returns true are changed. */
+  readonly filter?: ((item: ListedItem<T>) => boolean) | undefined
+  /** Called after each batch, with the number of items that were looked at, and the number of all. */
+  readonly onProgress?: ((done: number, total: number) => void) | undefined
+}
+
+export interface KeepDead {
+  /** The number of dead letters to keep. The oldest go first. */
+  readonly count?: number | undefined
+  /** The time in ms for which a dead letter is kept. */
+  readonly age?: number | undefined
+}
+
+export interface Bulk extends BulkOptions {
+  readonly session: Coordinator
+  readonly queue: string
+  /** Gives one step the caller's timeout and signal. */
+  readonly step: <T>(run: () => Promise<T>) => Promise<T>
+}
+
+/** @param change Resolves with the number of changed items. */
+async function inBatches(
+  bulk: Bulk,
+  state: QueueState,
+  change: (batch: Found[]) => Promise<number>,
+): Promise<number> {
+  const { session, queue, step, filter, onProgress } = bulk
+  await step(() => session.patient.sync(queue))
+  const all = await step(() => fetchFound(session, queue, state))
+  let count = 0
+  for (let at = 0; at < all.length; at += BATCH_MAX) {
+    let batch = all.slice(at, at + BATCH_MAX)
+    if (filter !== undefined) {
+      const items = await step(() =>
+        Promise.all(batch.map((one) => fetchDetails(session, queue, one))),
+      )
+      batch = batch.filter((_, index) => items[index] !== undefined && filter(items[index]))
+    }
+    count += await change(batch)
+    onProgress?.(Math.min(at + BATCH_MAX, all.length), all.length)
+    await new Promise<void>((resolve) => session.clock.afterTurn(resolve))
+  }
+  return count
+}
+
+export function clearItems(bulk: Bulk, state: QueueState): Promise<number> {
+  return inBatches(bulk, state, (batch) =>
+    bulk.step(() => removeFound(bulk.session.current, bulk.queue, batch)),
+  )
+}
+
+/** Removes the items and dead letters that have not changed since they were found. Resolves with their number. */
+export async function removeFound(
+  session: Coordinator,
+  queue: string,
+  batch: readonly Found[],
+): Promise<number> {
+  const removed: Found[] = []
+  const errors: unknown[] = []
+  const partOf = async (found: Found): Promise<Part[]> => {
+    const ops = await deletionOf(session, queue, found)
+    if (ops === undefined) return []
+    const onApplied = (): void => void removed.push(found)
+    const onError = (error: unknown): void =>
+      void (RACES.includes(codeOf(error)) || errors.push(error))
+    const sendAlone = (): Promise<void> =>
+      multiInFolders(session, ops, found.item.isTemporary).then(onApplied, onError)
+    return [{ ops, onApplied, sendAlone }]
+  }
+  await sendBatch(session, (await Promise.all(batch.map(partOf))).flat())
+  await forgetRemoved(
+    session,
+    queue,
+    removed.flatMap(({ state, item }) => (state === 'dead' ? [] : item.name)),
+  )
+  if (errors.length > 0) throw errors[0]
+  return removed.length
+}
+
+async function deletionOf(
+  session: Coordinator,
+  queue: string,
+  { state, path, item, version }: Found,
+): Promise<Op[] | undefined> {
+  if (state === 'dead') {
+    const stat = await fetchStat(session, path)
+    return stat === null ? undefined : letterDeletion(path, stat.numChildren > 0)
+  }
+  const ops = await removalOf(session, queue, item)
+  return ops && [op.check(path, item.delayMs > 0 ? -1 : version), ...ops]
+}
+
+/** Each item needs a txn of its own. Those of a batch are sent together, and keep their order. */
+export function retryLetters(bulk: Bulk): Promise<number> {
+  const { session, queue, step } = bulk
+  let [total, isFull] = [0, false]
+  return inBatches(bulk, 'dead', async (batch) => {
+    const before = total
+    for (let waits = 0; batch.length > 0;) {
+      const isTight =
+        isFull || session.scope.state.bytes > TIGHT_SHARE * session.origin.stateLimitBytes()
+      // The first letter creates the folders. A refused one must not be overtaken by a later one of its key.
+      const some = batch.splice(0, total === 0 ? 1 : isTight ? untilRepeatedKey(batch) : BATCH_MAX)
+      const results = await step(async () => {
+        const folder = isFull ? await fetchStat(session, joinPath(queue, TEMPORARY_ITEMS)) : null
+        const reserved = isFull ? (RESERVED_ZNODES - (folder?.numChildren ?? 0)) / 3 : 0
+        return Promise.all(
+          some.map(({ path }, at) => tryToRevive(session, queue, path, at < reserved)),
+        )
+      })
+      total += results.filter((result) => result === 'revived').length
+      const refused = some.filter((_, at) => results[at] === 'full')
+      batch.unshift(...refused)
+      waits = isFull && refused.length === some.length ? waits + 1 : 0
+      isFull ||= refused.length > 0
+      if (waits > ROOM_WAITS) throw noRoom(queue, total)
+      if (waits > 0) await sleep(session, ROOM_WAIT_MS, bulk.signal)
+    }
+    return total - before
+  })
+}
+
+function untilRepeatedKey(batch: readonly Found[]): number {
+  const keys = batch.map(({ item }) => item.keyTag && keyStartIn(item.keyTag))
+  const at = keys.findIndex((key, index) => key !== undefined && keys.indexOf(key) < index)
+  return at < 0 ? batch.length : at
+}
+
+async function tryToRevive(
+  ...args: Parameters<typeof reviveLetter>
+): Promise<'revived' | 'skipped' | 'full'> {
+  try {
+    await reviveLetter(...args)
+    return 'revived'
+  } catch (error) {
+    if (RACES.includes(codeOf(error))) return 'skipped'
+    if (codeOf(error) === 'QUOTA_EXCEEDED') return 'full'
+    throw error
+  }
+}
+
+function noRoom(queue: string, count: number): Error {
+  const message = `${count} dead letters of ${queue} are back in the queue, and there is no room for the others. Retry those when consumers have made room`
+  return new ZooKeeperError('QUOTA_EXCEEDED', message, { path: queue })
+}
+
+/** Deletes the dead letters beyond the bounds, until the signal is aborted or the session ends. Always rejects. */
+export async function trimLetters(
+  session: Coordinator,
+  queue: string,
+  { count = Infinity, age = Infinity }: KeepDead,
+  signal: AbortSignal,
+): Promise<never> {
+  let oldestAt = -Infinity
+  for (;;) {
+    let letters: Found[] = []
+    try {
+      const size = (await fetchStat(session, joinPath(queue, DEAD_LETTERS)))?.numChildren ?? 0
+      const now = session.clock.wall()
+      if (size > count || (size > 0 && oldestAt < now - age)) {
+        letters = await fetchLetters(session, queue)
+        const isOver = ({ order }: Found, at: number): boolean =>
+          at < letters.length - count || order < now - age
+        const over = letters.filter(isOver)
+        while (over.length > 0 && !signal.aborted)
+          await removeFound(session, queue, over.splice(0, BATCH_MAX))
+        oldestAt = letters.find((letter, at) => !isOver(letter, at))?.order ?? now
+      }
+    } catch (error) {
+      if (codeOf(error) !== 'CONNECTION_LOSS') throw error
+    }
+    await sleep(session, Math.max(TRIM_MS, Math.ceil(Math.min(letters.length, count) / 2)), signal)
+  }
+}

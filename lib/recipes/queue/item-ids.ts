@@ -1,0 +1,72 @@
+/** Finds the item that has an id. Its tag does not tell its name, because earlier releases rename items without writing the tag. */
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { PerPath, Users } from '../common/per-path.js'
+import { fetchStat } from '../common/reads.js'
+import { forEachItem } from './queue-folders.js'
+import { ITEMS, TEMPORARY_ITEMS, parseItemName, pathIn } from './queue-format.js'
+import type { ItemName } from './queue-format.js'
+import { knownIndex } from './queue-index.js'
+import { followNames, idleMsOf } from './queue-names.js'
+import type { Following } from './queue-names.js'
+
+const all = new PerPath<ItemsById>('namespace')
+
+/** Closes the list of the ids as soon as no call uses it, unless a new one is made before. */
+export function releaseIds(session: Coordinator, queue: string): void {
+  all.get(session, queue)?.release()
+}
+
+export async function findItem(
+  session: Coordinator,
+  queue: string,
+  idTag: string,
+): Promise<ItemName | undefined> {
+  if ((await fetchStat(session, pathIn(queue, TEMPORARY_ITEMS, idTag))) === null) return undefined
+  session.scope.checkOpen()
+  const make = (forget: () => void): ItemsById => new ItemsById(session, queue, forget)
+  const index = knownIndex(session.current, queue)
+  const name = await (index ?? all.ensure(session, queue, make)).nameOfId(idTag)
+  let item = name === undefined ? undefined : parseItemName(name)
+  // A client's copy can lack an item that is changing its name.
+  if (item === undefined)
+    await forEachItem(session, queue, (each) => void (each.idTag === idTag && (item = each)))
+  return item
+}
+
+/** For a session that takes no items: the names of those that have an id. Many calls share one listing. */
+class ItemsById {
+  readonly #names = new Map<string, string>()
+  readonly #users: Users
+  readonly #following: Following
+
+  constructor(session: Coordinator, queue: string, forget: () => void) {
+    this.#users = new Users(session, () => {
+      forget()
+      this.#following.stop()
+    })
+    this.#following = followNames(session, queue, {
+      folders: [ITEMS, TEMPORARY_ITEMS],
+      onItem: ({ name, idTag }, isThere) => {
+        if (idTag === undefined) return
+        if (isThere) this.#names.set(idTag, name)
+        else if (this.#names.get(idTag) === name) this.#names.delete(idTag)
+      },
+      known: () => this.#names.values(),
+      onEnd: () => this.#users.end(),
+    })
+  }
+
+  async nameOfId(idTag: string): Promise<string | undefined> {
+    const endUse = this.#users.add()
+    this.#users.lingerMs = idleMsOf(0)
+    await this.#following.caughtUp()
+    this.#users.lingerMs &&= idleMsOf(this.#names.size)
+    endUse()
+    return this.#names.get(idTag)
+  }
+
+  release(): void {
+    this.#users.lingerMs = 0
+    if (this.#users.count === 0) this.#users.end()
+  }
+}

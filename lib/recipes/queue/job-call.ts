@@ -1,0 +1,54 @@
+/** Calls a program's function for one item, with its timeout and its trace. */
+import { codeOf } from '../../core/base/kind.js'
+import { isTraced, trace } from '../../app/api/job-channels.js'
+import type { DefaultSession } from '../../app/session/any-session.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { QueueItem } from './queue-item.js'
+
+/** Processes an item. The item is removed when the returned promise has resolved. */
+export type Consumer<S extends Coordinator = DefaultSession> = (
+  data: Buffer,
+  item: QueueItem<S>,
+) => Promise<void> | void
+
+export interface Job {
+  readonly consumer: Consumer<Coordinator>
+  readonly timeoutMs: number | undefined
+}
+
+export function callJob(job: Job, item: QueueItem<Coordinator>): Promise<void> | void {
+  if (!isTraced('job')) return callInTime(job, item)
+  const { id, key, attempt, place } = item
+  const queue = place.claim.session.scope.toTreePath(place.claim.queue)
+  const context = { queue, id, key, attempt, carrier: { ...place.rider.carrier } }
+  return trace('job', context, async () => callInTime(job, item))
+}
+
+/** After the timeout it rejects without waiting for the consumer, because that may never end. */
+function callInTime(
+  { consumer, timeoutMs }: Job,
+  item: QueueItem<Coordinator>,
+): Promise<void> | void {
+  if (timeoutMs === undefined) return consumer(item.data, item)
+  const { clock } = item.place.claim.session
+  return new Promise((resolve, reject) => {
+    const timer = clock.setTimer(timeoutMs, () => {
+      const error = timeoutError(timeoutMs)
+      reject(error)
+      item.interrupt(error)
+    })
+    // The timer must not keep a process alive that has closed its session.
+    item.onLost((reason) => {
+      if (codeOf(reason) === 'SESSION_CLOSED') clock.clearTimer(timer)
+    })
+    const call = async (): Promise<void> => consumer(item.data, item)
+    void call()
+      .then(resolve, reject)
+      .finally(() => clock.clearTimer(timer))
+  })
+}
+
+function timeoutError(timeoutMs: number): Error {
+  const error = new Error(`the consumer has not finished within its timeout of ${timeoutMs} ms`)
+  return Object.assign(error, { name: 'TimeoutError', code: 'ETIMEDOUT' })
+}

@@ -1,0 +1,94 @@
+/**
+ * The option `rate` of one consumer. A job gets its permit when its item is locked, right before it begins. So no permit is
+ * lost to a race, and none is used late. An item waits only briefly for that: before a longer wait it is given back.
+ */
+import { joinPath } from '../../core/protocol/path.js'
+import { onAbort } from '../../app/api/abort.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import type { TimerHandle } from '../../app/session/port.js'
+import { PermitQueue } from '../limits/permit-queue.js'
+import { RATE } from './queue-format.js'
+
+/** An item keeps its lock if a permit will be free within this time. */
+const WAIT_MS_MAX = 1000
+const LOOK_MS = 100
+/** A consumer tries again after this time, because an operator may have reset the limit. */
+const REST_MS_MAX = 30_000
+
+export interface JobRate {
+  /** The number of jobs that may begin within any interval, in all processes together. */
+  readonly limit: number
+  /** In ms. */
+  readonly interval: number
+}
+
+export class Pace {
+  /** The items that are being locked, or that wait for their permits. */
+  waiting = 0
+  readonly #session: Coordinator
+  readonly #permits: PermitQueue
+  /** Enough for the permits of a fifth of a second. */
+  readonly #waitingMax: number
+  readonly #onRoom: () => void
+  #restTimer: TimerHandle
+
+  constructor(
+    session: Coordinator,
+    queue: string,
+    { limit, interval }: JobRate,
+    onRoom: () => void,
+  ) {
+    const path = joinPath(queue, RATE)
+    this.#session = session
+    this.#permits = new PermitQueue(session, {
+      path,
+      limit,
+      intervalMs: interval,
+      usesReserve: true,
+    })
+    this.#waitingMax = Math.ceil((200 * limit) / interval)
+    this.#onRoom = onRoom
+  }
+
+  get room(): number {
+    return this.#restTimer === undefined ? this.#waitingMax - this.waiting : 0
+  }
+
+  /** @returns false if the item must be given back. */
+  async permit(signal: AbortSignal, isWanted: () => boolean): Promise<boolean> {
+    const { clock } = this.#session
+    const stopping = new AbortController()
+    const stop = onAbort(signal, () => stopping.abort())
+    const look = (): void => {
+      const restMs = this.#permits.fullUntil - clock.mono()
+      if (restMs > WAIT_MS_MAX) this.#rest(Math.min(restMs - LOOK_MS, REST_MS_MAX))
+      if (restMs > WAIT_MS_MAX || !isWanted() || signal.aborted) stopping.abort()
+      else timer = clock.setTimer(LOOK_MS, look)
+    }
+    let timer = clock.setTimer(LOOK_MS, look)
+    this.waiting += 1
+    try {
+      await this.#permits.acquire(stopping.signal)
+      return isWanted() && !signal.aborted
+    } catch (error) {
+      if (!stopping.signal.aborted) throw error
+      return false
+    } finally {
+      stop()
+      clock.clearTimer(timer)
+      this.waiting -= 1
+      this.#onRoom()
+    }
+  }
+
+  close(): void {
+    if (this.#restTimer !== undefined) this.#session.clock.clearTimer(this.#restTimer)
+  }
+
+  #rest(ms: number): void {
+    this.#restTimer ??= this.#session.clock.setTimer(Math.ceil(ms), () => {
+      this.#restTimer = undefined
+      this.#onRoom()
+    })
+  }
+}

@@ -1,0 +1,189 @@
+/** Tells the states of a queue's items, for counts and lists. */
+import { joinPath } from '../../core/protocol/path.js'
+import type { Coordinator } from '../../app/session/coordinator.js'
+import { fetchChildren, fetchListings, fetchStat } from '../common/reads.js'
+import { inSlices } from '../common/slices.js'
+import { forEachItem, forEachItemIn, withFacts } from './queue-folders.js'
+import {
+  DEAD_LETTERS,
+  ITEMS,
+  LOCKS,
+  RETRIES,
+  TEMPORARY_ITEMS,
+  RetryTimes,
+  itemOf,
+  itemPath,
+  parseDeadLetter,
+  rankOf,
+  pathIn,
+  stateOf,
+} from './queue-format.js'
+import type { Facts, ItemName, ItemState } from './queue-format.js'
+
+export interface QueueCounts {
+  /** The items that are due and not running, also those behind another of their key. */
+  readonly waiting: number
+  readonly running: number
+  /** The items whose `delay` is not over, and those that await a retry. */
+  readonly delayed: number
+  /** The dead letters. */
+  readonly dead: number
+}
+
+export type QueueState = keyof QueueCounts
+
+/** An item or a dead letter, without its data. */
+export interface Found {
+  readonly item: ItemName
+  readonly path: string
+  readonly state: QueueState
+  readonly version: number
+  readonly dueAt: number | undefined
+  /** Sorts the items of one state. For a dead letter it is its time. */
+  readonly order: number
+  readonly czxid: number
+}
+
+type Visit = (item: ItemName, state: ItemState, facts?: Facts, dueAt?: number) => void
+
+const FOLDERS = [LOCKS, DEAD_LETTERS, ITEMS, TEMPORARY_ITEMS]
+/** In a longer folder, a client takes only the items with a note or a wait for failed ones. */
+const READS_MAX = 3000
+
+/**
+ * Visits all items, and resolves with the number of dead letters. A client lists the names, and reads the stats that matter.
+ *
+ * @param detailed The items in this state get their facts.
+ */
+async function survey(
+  session: Coordinator,
+  queue: string,
+  visit: Visit,
+  detailed?: ItemState,
+): Promise<number> {
+  const folders = FOLDERS.map((folder) => joinPath(queue, folder))
+  const [[lockNames = [], dead = [], ...listings], retries] = await Promise.all([
+    fetchListings(session, folders),
+    fetchChildren(session, joinPath(queue, RETRIES)),
+  ])
+  const now = session.clock.wall()
+  const [locks, failed, times] = [
+    new Map<string, { version: number }>(),
+    new Set<string>(),
+    new RetryTimes(),
+  ]
+  // If a znode has gone since the listing, that lock's item was running, and that delay is over.
+  await inSlices(session, lockNames, (name) =>
+    withFacts(session, pathIn(queue, LOCKS, name), (lock) =>
+      locks.set(name, { version: lock?.version ?? 0 }),
+    ),
+  )
+  await inSlices(session, retries, (name) => {
+    times.add(name)
+    if (!session.hasWholeTree) failed.add(itemOf(name))
+  })
+  const readsAll = session.hasWholeTree || listings.every(({ length }) => length <= READS_MAX)
+  await forEachItemIn(session, listings, (item) => {
+    const lock = locks.get(item.name)
+    const mayWait = item.delayMs > 0 || (!times.isEmpty && (readsAll || failed.has(item.name)))
+    const state = stateOf(lock, undefined, now)
+    if (!mayWait && state !== detailed) return visit(item, state)
+    return withFacts(session, itemPath(queue, item), (facts) => {
+      const dueAt = facts && times.dueAtOf(item, facts)
+      visit(item, stateOf(lock, dueAt, now), facts, dueAt)
+    })
+  })
+  return dead.length
+}
+
+export async function fetchCounts(session: Coordinator, queue: string): Promise<QueueCounts> {
+  const counts = { waiting: 0, running: 0, delayed: 0, dead: 0 }
+  counts.dead = await survey(session, queue, (_, state) => (counts[state] += 1))
+  return counts
+}
+
+/** Returns the items of one state: delayed ones as they are due, dead ones from the oldest, and others by priority and age. */
+export async function fetchFound(
+  session: Coordinator,
+  queue: string,
+  wanted: QueueState,
+): Promise<Found[]> {
+  if (wanted === 'dead') return fetchLetters(session, queue)
+  const all: Found[] = []
+  const visit: Visit = (item, state, facts, dueAt) => {
+    if (state === wanted && facts !== undefined) all.push(foundOf(queue, item, state, facts, dueAt))
+  }
+  await survey(session, queue, visit, wanted)
+  return all.sort(compare)
+}
+
+/** @param idTag If given, only the dead letters with this id. */
+export async function fetchLetters(
+  session: Coordinator,
+  queue: string,
+  idTag?: string,
+): Promise<Found[]> {
+  const all: Found[] = []
+  await inSlices(session, await fetchChildren(session, joinPath(queue, DEAD_LETTERS)), (name) => {
+    const path = pathIn(queue, DEAD_LETTERS, name)
+    const item = name.includes(idTag ?? '') ? parseDeadLetter(path)?.item : undefined
+    if (item === undefined || item.idTag !== (idTag ?? item.idTag)) return undefined
+    return withFacts(session, path, (facts) => {
+      if (facts === undefined) return
+      const { version, ctime: order, czxid } = facts
+      all.push({ item, path, state: 'dead', version, dueAt: undefined, order, czxid })
+    })
+  })
+  return all.sort((left, right) => left.czxid - right.czxid)
+}
+
+/** Tells the state of one item. One that is gone counts as waiting. */
+export async function locate(session: Coordinator, queue: string, item: ItemName): Promise<Found> {
+  const paths = [itemPath(queue, item), pathIn(queue, LOCKS, item.name)]
+  const [stat, lock] = await Promise.all(paths.map((path) => fetchStat(session, path)))
+  const facts = stat ?? { czxid: 0, ctime: -Infinity, mtime: 0, version: 0 }
+  const times = new RetryTimes()
+  if (facts.version > 0 && item.delayMs === 0)
+    await inSlices(session, await fetchChildren(session, joinPath(queue, RETRIES)), (name) =>
+      times.add(name),
+    )
+  const dueAt = times.dueAtOf(item, facts)
+  return foundOf(queue, item, stateOf(lock ?? undefined, dueAt, session.clock.wall()), facts, dueAt)
+}
+
+function foundOf(
+  queue: string,
+  item: ItemName,
+  state: ItemState,
+  { version, czxid }: Facts,
+  dueAt: number | undefined,
+): Found {
+  const order = state === 'delayed' ? (dueAt ?? 0) : rankOf(item)
+  return { item, path: itemPath(queue, item), state, version, dueAt, order, czxid }
+}
+
+function compare(left: Found, right: Found): number {
+  return left.order - right.order || left.czxid - right.czxid
+}
+
+/** Returns the time since the oldest item became due; `undefined` if no item is due. */
+export async function fetchOldestAgeMs(
+  session: Coordinator,
+  queue: string,
+): Promise<number | undefined> {
+  // The number in a name tells the age only among the lasting items, and among the temporary ones with one zxid.
+  const oldest = new Map<string, { readonly item: ItemName; readonly number: number }>()
+  await forEachItem(session, queue, (item) => {
+    const [, zxid = '', count] = item.isTemporary ? /(\d+)\.(\d+)$/.exec(item.name)! : []
+    const [group, number] = [item.delayMs > 0 ? item.name : zxid, item.sequence ?? Number(count)]
+    if (number < (oldest.get(group)?.number ?? Infinity)) oldest.set(group, { item, number })
+  })
+  const now = session.clock.wall()
+  let ageMs = -Infinity
+  await inSlices(session, oldest.values(), ({ item }) =>
+    withFacts(session, itemPath(queue, item), (facts) => {
+      if (facts) ageMs = Math.max(ageMs, Math.max(now - facts.ctime, 0) - item.delayMs)
+    }),
+  )
+  return ageMs < 0 ? undefined : ageMs
+}

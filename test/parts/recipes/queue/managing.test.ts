@@ -1,0 +1,250 @@
+// `Queue`: what an operator needs in an incident, on a replica and on a client.
+import { tracingChannel } from 'node:diagnostics_channel'
+import test from 'ava'
+import type { ExecutionContext } from 'ava'
+import type { Coordinator, JobContext, Session } from '../../../../lib/index.js'
+import { Queue } from '../../../../lib/recipes/index.js'
+import type { QueueState } from '../../../../lib/recipes/index.js'
+import type { Ensemble } from '../../../../lib/testing/index.js'
+import { simulated } from '../../client/simulated.js'
+import { namesIn } from '../support.js'
+
+const HOUR_MS = 3_600_000
+const NONE = { waiting: 0, running: 0, delayed: 0, dead: 0 }
+
+interface Scene {
+  readonly world: Ensemble
+  readonly zk: Session
+  readonly queue: Queue<Coordinator>
+  /** The same queue in the other kind of session. */
+  readonly worker: Queue<Coordinator>
+}
+
+function inBoth(title: string, run: (t: ExecutionContext, scene: Scene) => Promise<void>): void {
+  for (const kind of ['replica', 'client']) {
+    test(`${title} (${kind})`, async (t) => {
+      const { world, client, other: zk } = await simulated(t)
+      const [one, two] = kind === 'client' ? [client, zk] : [zk, client]
+      const queue = new Queue<Coordinator>(one, '/jobs', { temporary: true })
+      await run(t, { world, zk, queue, worker: new Queue<Coordinator>(two, '/jobs') })
+    })
+  }
+}
+
+function callReceiver(): never {
+  throw new Error('the receiver is down')
+}
+
+async function valuesIn(queue: Queue<Coordinator>, state: QueueState, offset = 0) {
+  const values = []
+  for await (const { value } of queue.list(state, { offset })) values.push(String(value))
+  return values
+}
+
+inBoth(
+  'a paused queue finishes its running job, takes puts, and begins no other',
+  async (t, { world, queue, worker, zk }) => {
+    await Promise.all([queue.pause(), queue.resume(), queue.put('a'), queue.put('b')])
+    const begun: string[] = []
+    void worker.consume((data) => (begun.push(String(data)), world.advance(1000)))
+    await world.until(() => begun.length === 1)
+    await Promise.all([queue.pause(), queue.pause(), queue.put('c')])
+    await world.advance(5000)
+    t.deepEqual(
+      [begun, await worker.isPaused(), await queue.counts()],
+      [['a'], true, { ...NONE, waiting: 2 }],
+    )
+    await queue.resume()
+    await world.advance(20_000)
+    t.deepEqual(
+      [begun, await worker.isPaused(), namesIn(zk, '/jobs')],
+      [['a', 'b', 'c'], false, []],
+    )
+  },
+)
+
+inBoth('get, list and clear know each state', async (t, { world, queue, worker }) => {
+  const long = 'long '.repeat(100)
+  await queue.put('dead', { id: long, key: long, attempts: 1 })
+  for (const id of ['failed', 'running', 'second']) await queue.put(id, { id })
+  await queue.put('delayed', { id: 'delayed', delay: 2 * HOUR_MS })
+  const job = (data: Buffer) =>
+    String(data) === 'running' ? new Promise<void>(() => {}) : callReceiver()
+  void worker.consume(job, { attempts: 2, retryDelay: HOUR_MS })
+  await world.advance(1000)
+  await queue.put('first', { priority: 1, attempts: 3 })
+  const [dead, failed, running] = await Promise.all(
+    [long, 'failed', 'running'].map((id) => queue.get(id)),
+  )
+  t.like(dead, { id: long, key: long, state: 'dead', attempts: 1, error: 'the receiver is down' })
+  t.like(failed, { id: 'failed', state: 'delayed', attempts: 1, error: 'the receiver is down' })
+  for (const item of [dead, failed]) t.regex(item!.stack!, /callReceiver/)
+  t.is(Number(failed!.dueAt) - Number(failed!.failedAt), HOUR_MS)
+  t.true(running!.state === 'running' && running!.startedAt! >= running!.createdAt!)
+  t.is(await queue.get('unknown'), undefined)
+  t.like((await queue.list('waiting').next()).value, { id: undefined, priority: 1 })
+  t.deepEqual(await valuesIn(queue, 'waiting', 1), ['second'])
+  t.deepEqual(await valuesIn(queue, 'delayed'), ['failed', 'delayed'])
+  t.is(await queue.clear('waiting', { filter: ({ id }) => id === 'second' }), 1)
+  t.deepEqual(
+    [await queue.clear('waiting'), await queue.clear('delayed'), await queue.clear('dead')],
+    [1, 2, 1],
+  )
+  t.deepEqual(await queue.counts(), { ...NONE, running: 1 })
+  t.not(await queue.put('', { id: 'failed' }), undefined)
+})
+
+inBoth(
+  'retryAll passes repeated ids, and keeps the order and the options of the items',
+  async (t, { world, queue, worker }) => {
+    void worker.consume(callReceiver, { attempts: 9 })
+    for (const id of ['a', 'a', 'b', 'c'])
+      await queue.put(id, { id, key: 'k', attempts: 1 }).then(() => world.advance(300))
+    await queue.pause()
+    const progress: number[][] = []
+    t.is(await queue.retryAll({ onProgress: (...numbers) => progress.push(numbers) }), 3)
+    t.deepEqual([await valuesIn(queue, 'waiting'), progress], [['a', 'b', 'c'], [[4, 4]]])
+    await queue.resume()
+    await world.advance(900)
+    t.deepEqual(await valuesIn(queue, 'dead'), ['a', 'a', 'b', 'c'])
+  },
+)
+
+inBoth('runNow ends one delay or retry delay', async (t, { world, queue, worker }) => {
+  await queue.put('', { id: 'a', delay: HOUR_MS })
+  void worker.consume(callReceiver, { attempts: 9, retryDelay: HOUR_MS })
+  for (const attempts of [1, 2, 3]) {
+    t.true(await queue.runNow('a'))
+    await world.advance(2000)
+    t.like(await queue.get('a'), { state: 'delayed', attempts })
+  }
+  t.false(await queue.runNow('unknown'))
+})
+
+inBoth(
+  "an item's attempts and retry delay replace those of the consumer",
+  async (t, { world, queue, worker, zk }) => {
+    await queue.put('', { attempts: 3, retryDelay: 2000 })
+    const times: number[] = []
+    void worker.consume(() => (times.push(world.now), callReceiver()), {
+      attempts: 1,
+      retryDelay: HOUR_MS,
+    })
+    await world.advance(30_000)
+    t.deepEqual(
+      times.map((at) => Math.round((at - times[0]!) / 1000)),
+      [0, 2, 6],
+    )
+    t.deepEqual(namesIn(zk, '/jobs'), ['dead'])
+  },
+)
+
+inBoth(
+  'replace keeps the place of a waiting item, and the time of a delayed one',
+  async (t, { world, queue, worker }) => {
+    const puts = ['a1', 'b1', 'a2', 'a3'].map((data) =>
+      queue.put(data, { id: data[0], replace: true }),
+    )
+    await Promise.all([
+      ...puts,
+      queue.put('c1', { id: 'c', delay: 5000 }),
+      queue.put('d1', { id: 'd' }),
+    ])
+    await queue.put('c2', { id: 'c', replace: true })
+    await queue.put('d2', { id: 'd', replace: true, delay: 7000 })
+    const runs: string[] = []
+    void worker.consume((data, { attempt }) => void runs.push(`${String(data)} ${attempt}`), {
+      attempts: 2,
+      retryDelay: HOUR_MS,
+    })
+    await world.advance(3000)
+    t.deepEqual(runs, ['a3 1', 'b1 1'])
+    await world.advance(5000)
+    t.deepEqual(runs.slice(2), ['c2 1', 'd2 1'])
+  },
+)
+
+for (const end of ['success', 'failure', 'burial', 'requeue']) {
+  inBoth(
+    `an item that is replaced while it runs comes once more after its ${end}`,
+    async (t, { world, queue, worker, zk }) => {
+      await queue.put('1', { id: 'a' })
+      const runs: string[] = []
+      void worker.consume(
+        async (data, item) => {
+          if (runs.push(`${String(data)} ${item.attempt}`) > 1) return
+          for (const next of ['2', '3']) await queue.put(next, { id: 'a', replace: true })
+          if (end === 'failure') callReceiver()
+          if (end === 'burial') await item.bury('bad')
+          if (end === 'requeue') await item.requeue({ delay: HOUR_MS })
+        },
+        { attempts: 2, retryDelay: HOUR_MS, concurrency: 2 },
+      )
+      await world.advance(25_000)
+      t.deepEqual([runs, namesIn(zk, '/jobs')], [['1 1', '3 1'], []])
+    },
+  )
+}
+
+for (const interval of [1000, 20_000]) {
+  test(`a rate of 5 in ${interval} ms holds for all consumers, with their retries`, async (t) => {
+    const { world, client, other } = await simulated(t)
+    const queue = new Queue(other, '/jobs')
+    await Promise.all(Array.from({ length: 40 }, () => queue.put('')))
+    const times: number[] = []
+    const options = { attempts: 2, retryDelay: 0, concurrency: 10, rate: { limit: 5, interval } }
+    for (const session of [client, other])
+      void new Queue<Coordinator>(session, '/jobs').consume(
+        () => (times.push(world.now), callReceiver()),
+        options,
+      )
+    await world.advance(3.8 * interval)
+    t.is(times.length, 20)
+    for (const [at, time] of times.slice(5).entries()) t.true(time - times[at]! >= interval)
+    t.true((await queue.counts()).running <= (interval > 1000 ? 0 : 2))
+  })
+}
+
+inBoth(
+  'keepDead keeps the newest dead letters, for their time',
+  async (t, { world, queue, worker }) => {
+    await Promise.all(['a', 'b', 'c', 'd'].map((data) => queue.put(data)))
+    void worker.consume(callReceiver, { attempts: 1, keepDead: { count: 2, age: 6000 } })
+    await world.advance(3000)
+    t.deepEqual(await valuesIn(queue, 'dead'), ['c', 'd'])
+    await world.advance(6000)
+    t.deepEqual(await queue.counts(), NONE)
+  },
+)
+
+test.serial('a carrier travels from the channel of a put to that of its job', async (t) => {
+  const { world, other } = await simulated(t)
+  const failures: unknown[] = []
+  const onPut = (context: unknown) => ((context as JobContext).carrier['traceparent'] = '00-1')
+  const onFailure = (context: unknown) => failures.push(context)
+  const [puts, jobs] = [tracingChannel('vivarium:put').start, tracingChannel('vivarium:job').error]
+  puts.subscribe(onPut)
+  jobs.subscribe(onFailure)
+  t.teardown(() => void [puts.unsubscribe(onPut), jobs.unsubscribe(onFailure)])
+  const queue = new Queue(other, '/jobs')
+  await queue.put('', { delay: 100 })
+  void queue.consume(callReceiver, { attempts: 1 })
+  await world.advance(1000)
+  t.like(failures, [
+    { queue: '/jobs', id: undefined, attempt: 1, carrier: { traceparent: '00-1' } },
+  ])
+})
+
+test('wrong arguments of the managing calls are refused by name', async (t) => {
+  const queue = new Queue((await simulated(t)).other, '/jobs')
+  for (const [message, call] of [
+    [/'replace' needs/, () => queue.put('', { id: undefined, replace: true })],
+    [/'attempts'.*0/, () => queue.put('', { attempts: 0 })],
+    [/state.*running/, () => queue.clear('running' as never)],
+    [/state.*failed/, () => queue.list('failed' as never).next()],
+    [/'rate'.*5/, () => queue.consume(callReceiver, { rate: 5 as never })],
+    [/'interval'/, () => queue.consume(callReceiver, { rate: { limit: 1 } as never })],
+    [/keepDead.count.*-1/, () => queue.consume(callReceiver, { keepDead: { count: -1 } })],
+  ] as const)
+    await t.throwsAsync(call, { code: 'BAD_ARGUMENTS', message })
+})
