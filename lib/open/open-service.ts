@@ -56,7 +56,7 @@ export class OpenService implements Service {
     this.token = token
     this.#onError = onError ?? warnOf
     this.#context = { kind: 'session', name }
-    this.#bursts = new Bursts(session)
+    this.#bursts = new Bursts(session, timeout)
     this.#defaults = { timeout: this.timeoutMs, [EXTENSION]: this.extension }
     session.on('state', this.#onState)
     this.#onState(session.state)

@@ -35,6 +35,8 @@ export interface Retry extends Slotted {
   waitMs: number
   /** The version after the latest failure in this session; 0 for none. */
   ownVersion: number
+  /** The retry delay of that failure's consumer. */
+  ownDelayMs: number
 }
 
 export function compareEntries(left: Entry, right: Entry): number {

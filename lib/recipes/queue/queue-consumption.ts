@@ -36,8 +36,8 @@ const WANTED_MAX = 50
 const SPARE_MAX = 200
 /** The share of the spare items that the next batch still offers, if this one has needed none. */
 const SPARE_DECAY = 0.9
-/** The pause while the locks of other consumers fill the reserve of a full state. */
-const FULL_MS = 100
+/** The pause of a batch while other locks fill the reserve of a full state. */
+const FULL_MS = 500
 
 /** The checked arguments of `consume`. */
 export interface ConsumePlan extends Job {
@@ -76,11 +76,10 @@ export class ConsumeLoop {
   #writes: Part[] = []
   #leaving: Entry[] = []
   #ended = 0
+  readonly #unanswered = new Set<Part>()
   #isSendDue = false
   #batches = 0
   #spare = 0
-  /** Below `concurrency` after the state has had no room for further locks. */
-  #runningMax = Infinity
   /** The first error of an item. A consumer can throw `undefined`, so it is wrapped. */
   #failure: { readonly error: unknown } | undefined
 
@@ -99,7 +98,11 @@ export class ConsumeLoop {
   async run(): Promise<never> {
     const { queue, signals, rules, resumes, keepDead } = this.#plan
     const [session, index, ending] = [this.#session, this.#index, this.#ending]
-    const onClose = (): void => void sendBatch(session, this.#writes.splice(0))
+    // After `close`, the parts of a failed batch could not be sent again. A part that was applied fails at its second time.
+    const onClose = (): void => {
+      this.#writes = []
+      for (const part of this.#unanswered) void part.sendAlone()
+    }
     const stops = [
       ...signals.map((signal) => onAbort(signal, () => ending.abort(signal.reason))),
       ...(rules ? [index.retries.addConsumer(rules.delayMs)] : []),
@@ -107,6 +110,7 @@ export class ConsumeLoop {
       this.#admission.calls.add(),
       index.use(),
     ]
+    if (rules) void index.lookUpQuota()
     if (keepDead) trimLetters(session, queue, keepDead, ending.signal).catch(this.#waiter.onEnd)
     const counters = [this.#running, this.#admission]
     for (const { listeners } of counters) listeners.add(this.#wait)
@@ -125,7 +129,7 @@ export class ConsumeLoop {
   /** The number of further items that may begin. */
   get #room(): number {
     if (this.#ending.signal.aborted || this.#admission.isReserved) return 0
-    const room = Math.min(this.#plan.concurrency, this.#runningMax) - this.#running.count
+    const room = this.#plan.concurrency - this.#running.count
     return Math.min(room, this.#pace?.room ?? room)
   }
 
@@ -152,9 +156,19 @@ export class ConsumeLoop {
   /** Adds a write to the next batch. */
   readonly #write = (ops: readonly Op[]): Promise<Results> =>
     new Promise((resolve, reject) => {
-      const sendAlone = (): Promise<void> =>
-        multiInFolders(this.#session, ops, true).then(withoutChecks).then(resolve, reject)
-      this.#writes.push({ ops, onApplied: resolve, sendAlone })
+      const part: Part = {
+        ops,
+        onApplied: (results) => {
+          this.#unanswered.delete(part)
+          resolve(results)
+        },
+        sendAlone: async () => {
+          if (this.#unanswered.delete(part))
+            await multiInFolders(this.#session, ops, true).then(withoutChecks).then(resolve, reject)
+        },
+      }
+      this.#unanswered.add(part)
+      this.#writes.push(part)
       this.#sendSoon()
     })
 
@@ -173,7 +187,6 @@ export class ConsumeLoop {
   #send(): void {
     const [writes, leaving, ended] = [this.#writes.splice(0), this.#leaving.splice(0), this.#ended]
     this.#ended = 0
-    this.#runningMax += Math.sign(ended)
     if (ended > 0) this.#free(ended)
     this.#index.stopWaiting(this.#waiter)
     const room = Math.min(this.#room, this.#index.share, WANTED_MAX)
@@ -224,11 +237,8 @@ export class ConsumeLoop {
       items = await lockItems(claims, { wanted, writes, marking: rules && { isAlone }, signal })
     } catch (error) {
       // In a full state, the running items make room for further locks.
-      const others = this.#running.count - wanted
-      this.#runningMax = Math.max(others, 1)
-      if (codeOf(error) !== 'QUOTA_EXCEEDED' || (others === 0 && !this.#index.hasLocks))
-        this.#fail(error)
-      else if (others === 0) await sleep(this.#session, FULL_MS, signal).catch(() => undefined)
+      if (codeOf(error) !== 'QUOTA_EXCEEDED' || !this.#index.hasLocks) this.#fail(error)
+      else await sleep(this.#session, FULL_MS, signal).catch(() => undefined)
     }
     this.#batches -= 1
     if (this.#pace) this.#pace.waiting -= wanted
@@ -238,9 +248,7 @@ export class ConsumeLoop {
         Math.max(SPARE_DECAY * this.#spare, 1.5 * (needed - wanted)),
         SPARE_MAX,
       )
-    const kept = signal.aborted
-      ? 0
-      : items.length - (writes.length > 0 ? this.#overtaken(items) : 0)
+    const kept = signal.aborted ? 0 : items.length - this.#overtaken(items)
     for (const item of items.splice(kept)) this.#start(item.requeue())
     if (kept < wanted) this.#free(wanted - kept)
     for (const item of items) this.#start(this.#work(item, isAlone))
@@ -301,8 +309,9 @@ export class ConsumeLoop {
     const { rules } = this.#plan
     const attempts = item.place.rider.attempts ?? rules?.attempts
     if (attempts === undefined) return item.requeue()
-    if (item.attempt >= attempts) return item.bury(failure.error)
-    return storeFailure(item, failure.error, rules, this.#write)
+    if (item.attempt < attempts) return storeFailure(item, failure.error, rules, this.#write)
+    this.#leaving.push(item.place.claim.entry)
+    return item.bury(failure.error)
   }
 
   /** NO_NODE: another client has deleted the item. CONNECTION_LOSS: the replica has diverged, and refuses reads. */

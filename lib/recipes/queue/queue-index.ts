@@ -7,6 +7,7 @@
  */
 import { SlotHeap } from '../../core/base/slot-heap.js'
 import { SortedSet } from '../../core/base/sorted-set.js'
+import { parentOf } from '../../core/protocol/path.js'
 import { onAbort } from '../../app/api/abort.js'
 import type { Coordinator } from '../../app/session/coordinator.js'
 import { heapBudget } from '../common/budgets.js'
@@ -77,6 +78,8 @@ export class QueueIndex {
   readonly attachments: Attachments
   /** The estimate that the thread's budget has of this index. */
   heapBytes = 0
+  /** True if a quota covers the queue. Notes and stacks would take the room that its owner has meant for items. */
+  hasQuota = false
   readonly #entries = new Map<string, Entry>()
   readonly #locked = new Set<string>()
   readonly #free = new SlotHeap<Entry>(compareEntries)
@@ -254,6 +257,17 @@ export class QueueIndex {
     if (this.#waiters.size > 0) this.#following.update()
   }
 
+  /** Never rejects. */
+  async lookUpQuota(): Promise<void> {
+    const { whole, scope } = this.session
+    const paths = [scope.toTreePath(this.queue)]
+    while (parentOf(paths[0]!) !== '/') paths.unshift(parentOf(paths[0]!))
+    const quotas = await Promise.all(
+      paths.map((path) => whole.getQuota(path).catch(() => undefined)),
+    )
+    this.hasQuota = quotas.some((quota) => quota !== undefined)
+  }
+
   async nameOfId(idTag: string): Promise<string | undefined> {
     await this.#following.caughtUp()
     return this.tags.byName.get(idTag)?.entry?.name
@@ -290,7 +304,7 @@ export class QueueIndex {
       this.#entries.delete(name)
       this.#free.delete(entry)
       this.tags.unlink(entry)
-      this.retries.forget(entry)
+      this.retries.forget(entry, this.#locked.has(name))
     }
     // The holder of a lock removes its own mark.
     if (!this.#locked.has(name)) this.attachments.doubt(name)
@@ -389,6 +403,11 @@ export class Claim {
   get waitPaths(): string[] {
     const names = this.index.attachments.waits.get(this.entry.name) ?? []
     return names.map((name) => pathIn(this.queue, RETRIES, name))
+  }
+
+  /** The note and the waits, which go with the item. */
+  get retryPaths(): string[] {
+    return this.hasNote ? [this.notePath, ...this.waitPaths] : this.waitPaths
   }
 
   get notePath(): string {

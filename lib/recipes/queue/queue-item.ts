@@ -273,8 +273,7 @@ export function unreplacedCheck({ tag }: LockedPlace): Op[] {
 
 /** Deletes the item's znode, its note and its waits, if the lock is still there. */
 function removalOf({ claim, lock, token }: LockedPlace): Op[] {
-  const paths = [claim.path, ...claim.waitPaths]
-  if (claim.hasNote) paths.push(claim.notePath)
+  const paths = [claim.path, ...claim.retryPaths]
   return [checkSameZnode(lock, token), ...paths.map((path) => op.delete(path))]
 }
 
@@ -305,7 +304,7 @@ async function bury(place: LockedPlace, data: Buffer, error: unknown): Promise<v
   const isTight = session.scope.state.bytes > STACKS_STATE_SHARE * session.origin.stateLimitBytes()
   const failure = {
     ...failureOf(error, place.failures + 1),
-    ...(isTight && { stack: undefined }),
+    ...((isTight || place.claim.index.hasQuota) && { stack: undefined }),
     createdAt: (place.tag ?? place.stat).ctime,
     rider: riderText(rider) === '' ? undefined : rider,
   }

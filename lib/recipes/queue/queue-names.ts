@@ -161,7 +161,9 @@ class TreeFollowing extends Following {
       for (const folder of listener.folders) {
         const read = (name: string): void => this.#read(folder, name)
         await inSlices(session, listener.known(folder), read)
-        await inSlices(session, childrenOf(session, joinPath(queue, folder)), read)
+        const path = joinPath(queue, folder)
+        session.scope.checkReadable()
+        if (peekFacts(session, path)) await inSlices(session, childrenOf(session, path), read)
       }
       this.isLoading = false
       this.update()

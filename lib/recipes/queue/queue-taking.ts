@@ -46,7 +46,11 @@ export async function deleteItem(claim: Claim, signal: AbortSignal): Promise<Buf
           checkSameZnode(path, found.stat.czxid),
           op.delete(path, found.stat.version),
           ...tagDeletions(queue, item),
+          ...claim.retryPaths.map((one) => op.delete(one)),
         ])
+      // Another process may have locked the item meanwhile, and died.
+      index.attachments.doubt(item.name)
+      index.attachments.onUpdate()
       index.report(found !== undefined, begunAt)
       return found?.data
     })

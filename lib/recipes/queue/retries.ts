@@ -84,7 +84,8 @@ export function storeFailure(
   return item.settle(async () => {
     const folder = joinPath(queue, RETRIES)
     if (peekStat(session, folder) === null) tryTo(op.create(folder, '', { ttl: SCAFFOLD }))
-    if (index.has(entry)) index.retries.onOwnFailure(entry, stat.version + 1, write)
+    if (index.has(entry))
+      index.retries.onOwnFailure(entry, stat.version + 1, rules?.delayMs ?? 0, write)
     const note = noteWrite(place, error)
     if (note !== undefined) tryTo(...checks, note)
     // The version and the notices do not tell the time of such an item.
@@ -93,7 +94,8 @@ export function storeFailure(
       const wait = pathIn(queue, RETRIES, waitName(entry.name, stat.version + 1, waitMs))
       tryTo(...checks, ...claim.waitPaths.map((path) => op.delete(path)), op.create(wait, ''))
     }
-    const counting = op.setData(item.path, item.storedData())
+    // Apache ZooKeeper cannot check the lock's czxid. There the mark or the version lets a repetition fail.
+    const counting = op.setData(item.path, item.storedData(), place.mark ? -1 : stat.version)
     const [result] = await write([...checks, counting, ...unlockingOf(place)])
     if (result?.kind === 'setData') index.learn(entry, result.stat)
   })
@@ -102,7 +104,7 @@ export function storeFailure(
 function noteWrite({ claim, failures }: LockedPlace, error: unknown): Op | undefined {
   const { session, index, hasNote, notePath } = claim
   const isTight = session.scope.state.bytes > NOTES_STATE_SHARE * session.origin.stateLimitBytes()
-  if (isTight && !hasNote) return undefined
+  if ((isTight || index.hasQuota) && !hasNote) return undefined
   const failure = failureOf(error, failures + 1)
   const isBrief = isTight || index.attachments.notes.size > WHOLE_NOTES_MAX
   const data = JSON.stringify(isBrief ? briefly(failure) : failure)

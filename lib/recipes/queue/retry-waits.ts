@@ -78,14 +78,16 @@ export class RetryWaits {
   }
 
   /** @param write Adds the notice to the batch of the failure, which must not overtake it. */
-  onOwnFailure(entry: Entry, version: number, write: Write): void {
-    this.#retryOf(entry, write).ownVersion = version
+  onOwnFailure(entry: Entry, version: number, delayMs: number, write: Write): void {
+    const retry = this.#retryOf(entry, write)
+    retry.ownVersion = version
+    retry.ownDelayMs = delayMs
   }
 
-  forget(entry: Entry): void {
+  forget(entry: Entry, wasLocked: boolean): void {
     if (this.#failed > 0 && entry.claims > 0) this.#ownEndAt = this.#timer.now
     if (entry.retry === undefined) return
-    if (entry.claims === 0) this.#otherEndAt = this.#timer.now
+    if (entry.claims === 0 && wasLocked) this.#otherEndAt = this.#timer.now
     this.#waiting.delete(entry.retry)
     entry.retry = undefined
     this.#failed -= 1
@@ -115,11 +117,11 @@ export class RetryWaits {
     this.#dropNotice()
   }
 
-  #backoffMsOf({ entry, version, ownVersion }: Retry): number {
+  #backoffMsOf({ entry, version, ownVersion, ownDelayMs }: Retry): number {
     const waitMs = waitMsIn(this.#listener.waits.get(entry.name), version)
     if (waitMs !== undefined) return waitMs
-    const isOwn = ownVersion === version && this.#ownMs.length > 0
-    return backoffMs(isOwn ? Math.max(...this.#ownMs) : this.#delayMs, version)
+    const isOwn = ownVersion === version && this.#ownMs.includes(ownDelayMs)
+    return backoffMs(isOwn ? ownDelayMs : this.#delayMs, version)
   }
 
   /** The attempts go round, so that a broken process does not use them all up. */
@@ -139,7 +141,15 @@ export class RetryWaits {
     if (entry.retry !== undefined) return entry.retry
     this.#failed += 1
     this.#giveNotice(write)
-    return (entry.retry = { entry, version: 0, failedAt: 0, waitMs: 0, ownVersion: 0, slot: -1 })
+    return (entry.retry = {
+      entry,
+      version: 0,
+      failedAt: 0,
+      waitMs: 0,
+      ownVersion: 0,
+      ownDelayMs: 0,
+      slot: -1,
+    })
   }
 
   #schedule(): void {

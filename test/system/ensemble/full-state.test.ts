@@ -131,3 +131,20 @@ test('a full queue drains although all its jobs fail, with more consumers than t
   })
   t.is(await shared.lock('a', () => 'held'), 'held')
 })
+
+test('a queue can be paused, retried, paced and cleared in a full state', async (t) => {
+  const options = { maxStateBytes: 4 * LIMIT_BYTES, timeout: 60_000, onError: nothing }
+  await using shared = await open({ dir: temporaryDirectory(t), ...options })
+  const queue = shared.queue('mails')
+  for (let n = 0; n < 20; n++) await queue.put(n, { id: `${n}`, key: `${n % 3}` })
+  const burying = queue.work((_, item) => item.bury('no'))
+  await eventually('all are buried', async () => (await queue.counts()).dead === 20)
+  await burying.stop()
+  await queue.put('later', { id: 'later', delay: 3_600_000 })
+  await Promise.allSettled(Array.from({ length: 500 }, (_, n) => shared.zk.create(`/${n}`)))
+  await queue.pause()
+  t.deepEqual([await queue.retryAll(), await queue.runNow('later')], [20, true])
+  await queue.resume()
+  await runOnce((job) => queue.work(job, { rate: { limit: 1, interval: 3_600_000 } }))
+  t.is(await queue.clear('waiting'), 20)
+})

@@ -212,3 +212,16 @@ for (const builds of [
     t.deepEqual(runs.toSorted(), ['dead 1', 'delayed 1', 'failed 2', 'running 1', 'waiting 1'])
   })
 }
+
+test('a consumer of the last release runs items with their own options, and the replacement of its running one', async (t) => {
+  const [old, queue] = await withDeadLetter(t, LAST)
+  await queue.put('own options', { attempts: 9 })
+  await queue.put('first', { id: 'x' })
+  const runs: string[] = []
+  const job = async (data: Buffer): Promise<void> => {
+    if (runs.push(String(data)) === 2) await queue.put('second', { id: 'x', replace: true })
+  }
+  void old.consume(job, { attempts: 5, retryDelay: 1 })
+  await eventually('all have run', () => runs.length === 3, HANG_MS)
+  t.deepEqual(runs, ['own options', 'first', 'second'])
+})

@@ -7,6 +7,7 @@ import { KEY_PROPERTIES } from './keys.js'
 import { LIVE_PROPERTIES } from './live.js'
 import { LOCK_PROPERTIES } from './locks.js'
 import { nextSession } from './next-session.js'
+import { QUEUE_MANAGING_PROPERTIES } from './queue-managing.js'
 import { QUEUE_TAG_PROPERTIES } from './queue-tags.js'
 import { QUEUE_PROPERTIES } from './queues.js'
 import { rateLimiterProperty } from './rate-limiter.js'
@@ -20,6 +21,7 @@ export const PROPERTIES: readonly Property[] = [
   ...COORDINATION_PROPERTIES,
   ...QUEUE_PROPERTIES,
   ...QUEUE_TAG_PROPERTIES,
+  ...QUEUE_MANAGING_PROPERTIES,
   ...KEY_PROPERTIES,
   ...ANSWER_PROPERTIES,
   foundation,

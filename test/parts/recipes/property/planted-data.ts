@@ -163,7 +163,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-at-least-once',
     bug: 'finishing an item leaves its lock behind',
     file: 'queue/queue-item.js',
-    edits: [['...unlockingOf(own), ', '']],
+    edits: [[', ...unlockingOf(own)', '']],
   },
   {
     name: 'client-adds-again',
@@ -237,7 +237,7 @@ export const DATA_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-options',
     bug: '`consume` runs one item more than its concurrency',
     file: 'queue/queue-consumption.js',
-    edits: [['Math.min(this.#plan.concurrency,', 'Math.min(this.#plan.concurrency + 1,']],
+    edits: [['this.#plan.concurrency -', 'this.#plan.concurrency + 1 -']],
   },
   {
     name: 'results-shifted',

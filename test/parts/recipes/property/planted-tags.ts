@@ -1,4 +1,4 @@
-/** Bugs to plant in a queue's ids, in `cancel` and in keys (planted.ts). */
+/** Bugs to plant in a queue's ids, in keys, and in the calls that manage it (planted.ts). */
 import type { PlantedBug } from './planted-list.js'
 
 export const TAGS_PLANTED: readonly PlantedBug[] = [
@@ -29,7 +29,7 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-cancel',
     bug: '`cancel` takes every lock for that of an item that awaits a retry',
     file: 'queue/item-changes.js',
-    edits: [['isKept(stat) ?', 'true ?']],
+    edits: [['return isKept(stat) ?', 'return true ?']],
   },
   {
     name: 'cancel-spares-retry',
@@ -43,7 +43,7 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     recipe: 'queue-cancel',
     bug: '`cancel` does not notice a lock that is newer than its read',
     file: 'queue/item-changes.js',
-    edits: [['if (item.delayMs > 0)', 'if (true)']],
+    edits: [['[...deletions, ...unlockedCheck(queue, item)]', 'deletions']],
   },
   {
     name: 'put-overtakes-cancel',
@@ -79,5 +79,45 @@ export const TAGS_PLANTED: readonly PlantedBug[] = [
     edits: [
       ['all.ensure(session, queue, make)', 'all.ensure(session, queue, make, `${isTemporary}`)'],
     ],
+  },
+  {
+    name: 'pause-before-lock',
+    recipe: 'queue-pause',
+    bug: 'a taker looks for the pause only before its lock',
+    file: 'queue/queue-index.js',
+    edits: [['!this.index.isPaused && ', '']],
+  },
+  {
+    name: 'success-removes-replacement',
+    recipe: 'queue-replace',
+    bug: 'a job removes its item although that was replaced',
+    file: 'queue/queue-item.js',
+    edits: [
+      [
+        '...departureOf(own), ...unlockingOf(own)',
+        '...departureOf({ ...own, tag: undefined }), op.delete(own.lock)',
+      ],
+    ],
+  },
+  {
+    name: 'retry-without-permit',
+    recipe: 'queue-rate',
+    bug: 'only first attempts need a permit',
+    file: 'queue/queue-consumption.js',
+    edits: [['this.#pace && item.held', 'this.#pace && item.held && item.attempt === 1']],
+  },
+  {
+    name: 'retry-all-stops',
+    recipe: 'queue-retry-all',
+    bug: '`retryAll` ends at a repeated id',
+    file: 'queue/bulk-changes.js',
+    edits: [['batch.unshift(...refused);', "if (results.includes('skipped')) break;"]],
+  },
+  {
+    name: 'revived-and-dead',
+    recipe: 'queue-retry-all',
+    bug: 'a revived item stays a dead letter',
+    file: 'queue/dead-letter.js',
+    edits: [['...letterDeletion(path, child !== undefined),', '']],
   },
 ]

@@ -1,6 +1,7 @@
 /** Properties of queues: no item is lost, and none is returned twice. */
 import { Queue } from '../../../../lib/recipes/index.js'
 import type { Consumer, QueueItem } from '../../../../lib/recipes/index.js'
+import { epochOf } from '../../../../lib/core/protocol/zxid.js'
 import { childrenOf } from '../../../../lib/recipes/common/reads.js'
 import type { Session } from '../../../../lib/index.js'
 import type { Coordinator } from '../../../../lib/app/session/coordinator.js'
@@ -182,15 +183,22 @@ const retries: Property = {
   start: (trial) => {
     const put = new Set<string>()
     const processed = new Set<string>()
+    const failedAt = new Map<string, number>()
     let made = 0
     return {
       use: async (user) => {
         const queue = new Queue(user.session, '/tries')
         const ending = new AbortController()
-        const consumer = async (data: Buffer, { attempt }: Item): Promise<void> => {
+        const consumer = async (data: Buffer, { attempt, token }: Item): Promise<void> => {
           if (attempt > 3) trial.fail(`attempt ${attempt} of 3`)
+          const waitedMs =
+            trial.now() - (failedAt.get(`${String(data)} ${attempt - 1}`) ?? -Infinity)
+          // Two leaders have different clocks, so only the time before the first change of the leader counts.
+          if (waitedMs < 48 && epochOf(token) === 1) trial.fail(`a retry came after ${waitedMs} ms`)
           await user.sleep(user.dice.integer(100))
           user.achieved += 1
+          const name = `${String(data)} ${attempt}`
+          failedAt.set(name, failedAt.get(name) ?? trial.now())
           if (user.dice.integer(2) === 0) throw new Error('bad luck')
           processed.add(String(data))
         }

@@ -153,3 +153,40 @@ test('delays and retries end soon after the clocks have stepped past their time'
   await world.advance(31_000)
   t.deepEqual(await queue.counts(), NONE)
 })
+
+test('one consumer keeps the order of the puts although the items become dead letters', async (t) => {
+  const { world, sessions } = await scene(t)
+  await putMany(new Queue(sessions[0], '/jobs'), 6, (at) => ({ key: `${Math.floor(at / 3)}` }))
+  let order = ''
+  consume(sessions[0], (data) => ((order += String(data)), fail()), { attempts: 1 })
+  await world.advance(1000)
+  t.is(order, '012345')
+})
+
+test('close keeps the results of a batch of which one part fails', async (t) => {
+  const { world, client, other } = await simulated(t)
+  const paths = await putMany(new Queue(other, '/jobs'), 4)
+  let ended = 0
+  const job = async () => {
+    await world.until(() => other.existsSync(paths[0]!) === null)
+    ended += 1
+  }
+  consume(client, job, { attempts: 2, concurrency: 4 })
+  await world.advance(500)
+  await other.delete(paths[0]!)
+  await world.until(() => ended === 4)
+  await world.advance(0.001)
+  await client.close()
+  await other.sync()
+  t.deepEqual(namesIn(other, '/jobs/items'), [])
+})
+
+test('the errors of failed items take no room below a quota', async (t) => {
+  const { world, sessions } = await scene(t)
+  const queue = new Queue(sessions[0], '/jobs')
+  await putMany(queue, 30)
+  await sessions[0].setQuota('/jobs', { hardBytes: 5000 })
+  consume(sessions[0], fail, { attempts: 2, retryDelay: HOUR_MS, concurrency: 10 })
+  await world.advance(1000)
+  await t.notThrowsAsync(queue.put('x'.repeat(4000)))
+})
