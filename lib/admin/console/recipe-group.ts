@@ -1,5 +1,5 @@
 /** Collects the znodes (contenders) of one recipe, such as a lock, and splits them into holders and waiters. */
-import type { ZnodeEntry } from '../../app/view/whole-state.js'
+import type { WholeState } from '../../app/view/whole-state.js'
 import { Smallest } from './smallest.js'
 import type { Contender, RecipeZnode, RecipeKind } from './recipe-znodes.js'
 
@@ -69,7 +69,7 @@ export class RecipeGroup {
    * @param round The names of the members that are inside a double barrier.
    */
   contention(
-    znodes: ReadonlyMap<string, ZnodeEntry>,
+    znodes: WholeState['znodes'],
     data: string,
     round: readonly string[],
   ): Contention {

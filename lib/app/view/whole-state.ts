@@ -7,6 +7,7 @@ import type { SessionId, SessionOrigin } from '../../core/protocol/request.js'
 import type { Stat } from '../../core/protocol/stat.js'
 import type { Zxid } from '../../core/protocol/zxid.js'
 import type { MemberRecord } from '../../core/tree/record.js'
+import type { Znodes } from '../../core/tree/znode-map.js'
 import { retentionOf } from '../../core/tree/leader/expired.js'
 import { badArguments } from '../api/arguments.js'
 import type { ReplicaHandle } from '../session/session.js'
@@ -23,6 +24,7 @@ export interface SessionEntry {
   readonly ephemerals: ReadonlySet<string>
 }
 
+/** It is valid only until the next txn. */
 export interface ZnodeEntry {
   /** Id of the session that owns the ephemeral; 0 for a persistent znode. */
   readonly owner: SessionId
@@ -43,7 +45,7 @@ export interface WholeState {
   /** The newest incarnation of each member that a leader has served, by id. */
   readonly members: ReadonlyMap<number, MemberRecord>
   /** The znodes by path, parents before their children. */
-  readonly znodes: ReadonlyMap<string, ZnodeEntry>
+  readonly znodes: Znodes<ZnodeEntry>
 }
 
 /** Returns when the leader deletes the znode by itself; `undefined` if there is no such znode. */

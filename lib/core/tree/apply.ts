@@ -167,7 +167,7 @@ function applyCreate(store: Store, zxid: Zxid, time: number, txn: CreateTxn): Zn
   assert(owner === 0 || store.hasSession(owner), 'the session that owns an ephemeral must exist')
 
   const rest = subtractDigest(store.digest, parent.hash)
-  const znode = createZnode(txn, zxid, time)
+  const znode = createZnode(store.rows, txn, zxid, time)
   parent.childrenChanged(txn.parentCreated, zxid)
   store.insert(path, znode, parentPath, parent)
   store.digest = addDigest(addDigest(rest, parent.hash), znode.hash)

@@ -37,6 +37,7 @@ export function checkTree(tree: Tree): void {
     if (znode.owner !== 0) ephemerals++
   }
   assert(children === tree.size - 1, 'each znode except the root must have exactly one parent')
+  assert(tree.rows.size === tree.size, 'each row in use must belong to a znode')
   checkRetained(tree)
   checkAcls(tree)
   checkQuotas(tree)

@@ -16,19 +16,18 @@ const EMPTY = new Uint8Array(0)
 /** The part of a znode that this class uses. It may replace the data by an equal copy at any change of the tree. */
 export interface DataOwner {
   peekData(): Uint8Array | undefined
-  /** Replaces the data by equal bytes, and sets `sharing`. */
-  placeData(data: Uint8Array | undefined, sharing: Sharing | undefined): void
-  /** Set if the data shares its buffer with other bytes. */
-  readonly sharing: Sharing | undefined
-  /** The index of this znode in `sharing.owners`. */
-  sharingIndex: number
+  /** Replaces the data by equal bytes. With `sharing`, the znode joins its owners. */
+  placeData(data: Uint8Array, sharing: Sharing | undefined): void
+  /** Leaves the owners of the buffer that it shares, and returns that. */
+  leaveSharing(): Sharing | undefined
 }
 
 /** A buffer, and the znodes whose data is in it. */
 export interface Sharing {
   readonly buffer: ArrayBufferLike
   readonly sizeBytes: number
-  readonly owners: (DataOwner | undefined)[]
+  /** Their rows; −1 for one that has left. */
+  readonly owners: number[]
   usedBytes: number
   /** `filling`: more values may come. `sparse`: less than half is used. */
   state: 'filling' | 'full' | 'sparse'
@@ -43,6 +42,11 @@ export class DataBuffers {
   /** The sparse buffers, oldest first. */
   readonly #sparse = new Set<Sharing>()
   #sparseBytes = 0
+  readonly #ownerAt: (row: number) => DataOwner
+
+  constructor(ownerAt: (row: number) => DataOwner) {
+    this.#ownerAt = ownerAt
+  }
 
   /** Must be called when a znode of the tree has got its data. */
   add(owner: DataOwner): void {
@@ -61,11 +65,8 @@ export class DataBuffers {
 
   /** Must be called when a znode has lost its data, which had this length. */
   remove(owner: DataOwner, length: number): void {
-    const { sharing } = owner
+    const sharing = owner.leaveSharing()
     if (sharing === undefined) return
-    // A deleted znode still has its data, for a caller that holds the znode.
-    owner.placeData(owner.peekData(), undefined)
-    sharing.owners[owner.sharingIndex] = undefined
     sharing.usedBytes -= length
     if (sharing.state === 'full') this.#close(sharing)
     else if (sharing.state === 'sparse' && sharing.usedBytes === 0) this.#drop(sharing)
@@ -90,7 +91,7 @@ export class DataBuffers {
     if (this.#sparseBytes <= SPARSE_BYTES_MAX) return
     for (const sharing of this.#sparse) {
       this.#drop(sharing)
-      for (const owner of sharing.owners) if (owner !== undefined) this.#move(owner)
+      for (const row of sharing.owners) if (row >= 0) this.#move(this.#ownerAt(row))
       if (this.#sparseBytes <= SPARSE_BYTES_MAX) return
     }
   }
@@ -117,6 +118,5 @@ function sharingOf(buffer: ArrayBufferLike): Sharing {
 
 function enter(sharing: Sharing, owner: DataOwner, data: Uint8Array): void {
   owner.placeData(data, sharing)
-  owner.sharingIndex = sharing.owners.push(owner) - 1
   sharing.usedBytes += data.length
 }

@@ -86,7 +86,7 @@ function replayCreate(tree: Tree, zxid: Zxid, time: number, txn: CreateTxn): voi
   const old = tree.get(txn.path)
   if (old !== undefined) removeHashed(tree, txn.path, old, parentPath, parent)
 
-  const znode = createZnode(txn, zxid, time)
+  const znode = createZnode(tree.rows, txn, zxid, time)
   tree.insert(txn.path, znode, parentPath, parent)
   tree.digest = addDigest(tree.digest, znode.hash)
   // If the parent is missing, it was deleted before the snapshot reached it. A later txn then deletes this child too.

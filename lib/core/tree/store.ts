@@ -6,6 +6,7 @@ import type { Acl } from '../protocol/acl.js'
 import type { Outcome, SessionId, SessionOrigin } from '../protocol/request.js'
 import type { Zxid } from '../protocol/zxid.js'
 import type { MemberRecord } from './record.js'
+import type { Rows } from './rows.js'
 import type { Digest } from './txn.js'
 import type { Znode } from './znode.js'
 
@@ -38,6 +39,9 @@ export interface Store {
    */
   readonly sharesStats?: boolean
 
+  /** The memory for the znodes that `insert` gets. */
+  readonly rows: Rows
+
   /** The znode at `path`. It must not be changed. */
   get(path: string): Znode | undefined
   /** The znode at `path`, which the current txn may change in place. */
@@ -49,7 +53,7 @@ export interface Store {
   insert(path: string, znode: Znode, parentPath: string, parent: Znode): void
   /**
    * Deletes a znode. The caller must get `parent` by calling `change()` in the same txn, and `znode` by calling
-   * `get()`.
+   * `get()`. It must not use `znode` afterwards.
    */
   remove(path: string, znode: Znode, parentPath: string, parent: Znode): void
   /** Reports that the data of `znode` has grown by `bytes`. `change()` must have returned `znode` in the same txn. */

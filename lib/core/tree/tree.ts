@@ -20,14 +20,16 @@ import { Quotas, countQuotas, countUsage, setsQuota } from './quotas.js'
 import type { Usage } from './quotas.js'
 import type { MemberRecord, SnapshotTail, ZnodeRecord } from './record.js'
 import { replayTxn } from './replay.js'
+import type { Rows } from './rows.js'
 import { SessionState, originKey, sessionFromRecord } from './session-state.js'
 import { ZNODE_BYTES } from './size.js'
 import type { Store } from './store.js'
 import { SYSTEM_RECORDS, isSystemPath } from './system-nodes.js'
 import type { Digest, Txn, TxnBody } from './txn.js'
 import { Walk } from './walk.js'
-import { znodeFromRecord } from './znode.js'
-import type { Znode } from './znode.js'
+import { ZnodeMap } from './znode-map.js'
+import type { Znodes } from './znode-map.js'
+import { Znode } from './znode.js'
 
 /**
  * How to apply a txn. `fuzzy`: up to the end of the snapshot that was loaded (replay.ts). `strict`: after that, and if
@@ -56,12 +58,13 @@ export class Tree implements Store {
   sharesStats = false
   /** The sum of the hashes of everything in the tree. The applying code updates it. */
   digest: Digest = 0
-  readonly #znodes: Map<string, Znode> = new Map()
+  readonly #znodes: ZnodeMap = new ZnodeMap()
+  readonly rows: Rows = this.#znodes.rows
   readonly #sessions: Map<SessionId, SessionState> = new Map()
   readonly #sessionsByOrigin: Map<string, SessionState> = new Map()
   readonly #members: Map<number, MemberRecord> = new Map()
   readonly #acls: AclTable = new AclTable()
-  readonly #buffers: DataBuffers = new DataBuffers()
+  readonly #buffers: DataBuffers = new DataBuffers((row) => new Znode(this.rows, row))
   /** Containers and znodes with a time to live. */
   readonly #retained: Set<string> = new Set()
   #quotas: Quotas = new Quotas()
@@ -125,7 +128,7 @@ export class Tree implements Store {
   }
 
   /** All znodes by path, in order of creation: parents before their children. */
-  get znodes(): ReadonlyMap<string, Znode> {
+  get znodes(): Znodes {
     return this.#znodes
   }
 
@@ -161,7 +164,9 @@ export class Tree implements Store {
    * the snapshot.
    */
   apply(entry: Positioned, mode: ApplyMode): Applied {
-    return mode === 'strict' ? this.#applyStrictly(entry) : this.#replay(entry)
+    const applied = mode === 'strict' ? this.#applyStrictly(entry) : this.#replay(entry)
+    this.#znodes.compact()
+    return applied
   }
 
   #applyStrictly({ zxid, txn }: Positioned): Applied {
@@ -214,11 +219,12 @@ export class Tree implements Store {
 
   #clear(): void {
     assert(this.#znodes.size === SYSTEM_RECORDS.length, 'the root must be a snapshot’s first znode')
-    for (const [path, { acl }] of this.#znodes) {
+    for (const [path, znode] of this.#znodes) {
       assert(isSystemPath(path), 'a snapshot must be loaded into a new tree')
-      this.#acls.release(acl)
+      this.#acls.release(znode.acl)
+      this.#buffers.remove(znode, znode.dataLength)
+      this.#znodes.delete(znode)
     }
-    this.#znodes.clear()
     this.#loadedParent = NO_PARENT
     this.digest = 0
     this.#bytes = 0
@@ -226,7 +232,7 @@ export class Tree implements Store {
   }
 
   #loadZnode(record: ZnodeRecord): void {
-    const znode = znodeFromRecord(record)
+    const znode = Znode.add(this.rows, record)
     const { path } = record
     const { size } = this.#znodes
     if (!isChild(path, this.#loadedParent.path)) {
@@ -263,8 +269,8 @@ export class Tree implements Store {
       this.digest = addDigest(this.digest, session.hash)
     }
     // Link each ephemeral to its session. If the session is missing, the replay will delete the ephemeral.
-    for (const [path, znode] of this.#znodes) {
-      if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
+    for (const znode of this.#znodes.values()) {
+      if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(znode.path)
     }
     this.#tail = tail
     this.#lastZxid = tail.start
@@ -311,11 +317,12 @@ export class Tree implements Store {
 
   /** `parent` is missing only for the root and in fuzzy replay. */
   insert(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void {
-    znode.acl = this.#acls.retain(znode.acl)
-    this.#znodes.set(path, znode)
+    const acl = this.#acls.retain(znode.acl)
+    if (acl !== znode.acl) znode.setAcl(acl, znode.aversion)
+    this.#znodes.add(znode)
     this.#buffers.add(znode)
     if (znode.retention !== KEPT) this.#retained.add(path)
-    parent?.addChild(path, znode)
+    parent?.addChild(znode)
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.add(path)
     this.#bytes += ZNODE_BYTES + path.length + znode.dataLength
     this.#dataBytes += znode.dataLength
@@ -326,10 +333,9 @@ export class Tree implements Store {
 
   /** `parent` is missing only in fuzzy replay. */
   remove(path: string, znode: Znode, parentPath: string, parent: Znode | undefined): void {
-    this.#znodes.delete(path)
     this.#buffers.remove(znode, znode.dataLength)
     if (znode.retention !== KEPT) this.#retained.delete(path)
-    znode.leaveParent()
+    znode.leaveParent(parent)
     if (znode.owner !== 0) this.#sessions.get(znode.owner)?.ephemerals.delete(path)
     this.#bytes -= ZNODE_BYTES + path.length + znode.dataLength
     this.#dataBytes -= znode.dataLength
@@ -337,6 +343,7 @@ export class Tree implements Store {
     this.#quotas.unlimit(path)
     this.#acls.release(znode.acl)
     this.#changes.push(changeOf('deleted', path, znode, parentPath, parent))
+    this.#znodes.delete(znode)
   }
 
   dataChanged(path: string, znode: Znode, bytes: number): void {

@@ -20,9 +20,9 @@ export class Walk {
   #done: boolean = false
 
   /** @param znodes The tree's own map, in order of creation. */
-  constructor(start: Zxid, znodes: ReadonlyMap<string, Znode>) {
+  constructor(start: Zxid, znodes: Iterable<[string, Znode]>) {
     this.start = start
-    this.#znodes = znodes.entries()
+    this.#znodes = znodes[Symbol.iterator]()
   }
 
   /** True once every znode of the snapshot was returned. */

@@ -2,8 +2,8 @@
  * One znode in memory. It caches partial hashes, so that its part of the digest is quick to update. It does not know
  * its watchers. In an overlay it is a copy that has only the number of its children, not their names.
  *
- * Most znodes are persistent leaves with the open ACL, and each thread has its own copy of them. So a znode has fields
- * only for such a leaf. The rest is in `Family` and `Traits`.
+ * The object only points at a row (rows.ts), and rows are reused and moved. So **keep no `Znode` of a tree beyond the next
+ * txn**. Its stats, data and records never change, and may be kept.
  */
 import { OPEN_ACL } from '../protocol/acl.js'
 import type { Acl } from '../protocol/acl.js'
@@ -17,9 +17,11 @@ import type { DataOwner, Sharing } from './data-buffers.js'
 import { addDigest, hashAccess, hashContent, hashIdentity, hashZnode } from './digest.js'
 import { DivergenceError } from './divergence-error.js'
 import type { ZnodeRecord } from './record.js'
+import { FLOATS, INTEGERS, PAGE_ROWS, withValue } from './rows.js'
+import type { Family, Page, Rows, Traits } from './rows.js'
 import type { CreateTxn, Digest } from './txn.js'
 
-// The indexes in `Znode.#numbers`.
+// The places among a row's floats.
 const CZXID = 0
 const CTIME = 1
 const MZXID = 2
@@ -27,165 +29,222 @@ const MTIME = 3
 const IDENTITY = 4
 const CONTENT = 5
 const HASH = 6
+// The places among its integers.
+const VERSION = 0
+const DATA_LENGTH = 1
+const DATA_OFFSET = 2
+const SHARING_INDEX = 3
+const NEXT = 4
+const PREVIOUS = 5
 
 const NO_NAMES: readonly string[] = Object.freeze([])
 
-/** The fields of a znode that has or had children. */
-interface Family {
-  created: number
-  count: number
-  pzxid: Zxid
-  /**
-   * The children form a ring in the order of their creation. With a `Set` of their names, loading a large tree takes a
-   * third longer.
-   */
-  first: Znode | undefined
-  /** The cache of `childNames`. */
-  names: string[] | undefined
-  /** True if the children have their names. Until the first `childNames` they have their paths, which cost nothing. */
-  isNamed: boolean
-}
+const USUAL: Traits = { acl: OPEN_ACL, owner: 0, retention: KEPT, aversion: 0, access: 0 }
 
-/** The fields that most znodes leave at their defaults. */
-interface Traits {
-  readonly owner: SessionId
-  readonly retention: Retention
-  readonly aversion: number
-  /** Hash of ACL, ACL version and retention; 0 for the defaults. */
-  readonly access: Digest
-}
-
-const USUAL: Traits = { owner: 0, retention: KEPT, aversion: 0, access: 0 }
-
+// Declared fields and plain methods make the object cheaper than private ones, and each read makes such an object.
 export class Znode implements DataOwner {
-  // The fields that reads use come first. So they are close together in memory, which makes reads among a million
-  // znodes faster.
-  /** The access control list. The default is the object {@link OPEN_ACL} itself. */
-  acl: readonly Acl[]
-  #stat: Stat | undefined = undefined
-  /** `data` as a JSON value and as text. Each is `undefined` until a read has decoded it. */
-  json: unknown = undefined
-  text: string | undefined = undefined
-  /** Data in a shared buffer has no view until it is read, because a view takes 100 bytes. */
-  #data: Uint8Array | undefined
-  #traits: Traits
-  sharing: Sharing | undefined = undefined
-  sharingIndex: number = 0
-  #dataOffset = 0
-  dataLength: number
-  version: number
-  #family: Family | undefined = undefined
-  #next: Znode = this
-  #previous: Znode = this
-  /** The znode in whose ring this one is. */
-  #parent: Znode | undefined = undefined
-  /** The name or the path of this znode; see `Family.isNamed`. */
-  #name = ''
-  /** The zxids, times and hashes. As fields, each would be an object of its own for the garbage collector. */
-  readonly #numbers: number[]
+  declare readonly row: number
+  declare private readonly rows: Rows
+  declare private readonly page: Page
+  /** The row's place in its page. */
+  declare private readonly at: number
 
-  /**
-   * Use {@link createZnode} or {@link znodeFromRecord}.
-   *
-   * @param from  A record, or the znode to copy.
-   */
-  constructor(
-    from: Omit<ZnodeRecord, 'path' | 'data'>,
-    data: Uint8Array | undefined,
-    identity: Digest,
-    content: Digest,
-  ) {
-    const { acl = OPEN_ACL, aversion = 0, retention = KEPT, owner } = from
-    this.acl = acl
-    this.#data = data
-    this.dataLength = data?.length ?? 0
-    this.version = from.version
-    const { czxid, ctime, mzxid, mtime, pzxid, created } = from
-    this.#numbers = [czxid, ctime, mzxid, mtime, identity, content, Number.NaN]
-    if (created !== 0 || pzxid !== czxid) this.#family = familyOf(created, pzxid)
-    const access = hashAccess(identity, { acl, aversion, retention })
-    const isUsual = owner === 0 && retention === KEPT && aversion === 0 && access === 0
-    this.#traits = isUsual ? USUAL : { owner, retention, aversion, access }
-    this.#numbers[HASH] = this.#count()
+  constructor(rows: Rows, row: number) {
+    this.row = row
+    this.rows = rows
+    this.page = rows.pageOf(row)
+    this.at = row & (PAGE_ROWS - 1)
+  }
+
+  /** Stores a znode in a new row, without children. It keeps `data` and `acl`, which must not be changed afterwards. */
+  static add(rows: Rows, record: ZnodeRecord): Znode {
+    const { path, data, czxid, ctime, mzxid, mtime, pzxid, created, version, owner } = record
+    const { acl = OPEN_ACL, aversion = 0, retention = KEPT } = record
+    const znode = new Znode(rows, rows.add(path))
+    const { page, at } = znode
+    znode.setFloat(CZXID, czxid)
+    znode.setFloat(CTIME, ctime)
+    znode.setFloat(IDENTITY, hashIdentity(path, czxid, ctime, owner))
+    if (created !== 0 || pzxid !== czxid)
+      page.families = withValue(page.families, at, familyOf(created, pzxid))
+    znode.setTraits(acl, owner, retention, aversion)
+    znode.setData(data, version, mzxid, mtime)
+    return znode
+  }
+
+  private float(place: number): number {
+    return this.page.floats[this.at * FLOATS + place]!
+  }
+
+  private setFloat(place: number, value: number): void {
+    this.page.floats[this.at * FLOATS + place] = value
+  }
+
+  private integer(place: number): number {
+    return this.page.integers[this.at * INTEGERS + place]!
+  }
+
+  private setInteger(place: number, value: number): void {
+    this.page.integers[this.at * INTEGERS + place] = value
+  }
+
+  private get traits(): Traits {
+    return this.page.traits[this.at] ?? USUAL
+  }
+
+  private setTraits(
+    acl: readonly Acl[],
+    owner: SessionId,
+    retention: Retention,
+    aversion: number,
+  ): void {
+    const { page } = this
+    let traits: Traits | undefined
+    if (acl !== OPEN_ACL || owner !== 0 || retention !== KEPT || aversion !== 0) {
+      const access = hashAccess(this.float(IDENTITY), { acl, aversion, retention })
+      traits = { acl, owner, retention, aversion, access }
+    }
+    page.traits = withValue(page.traits, this.at, traits)
+  }
+
+  private get family(): Family | undefined {
+    return this.page.families[this.at]
+  }
+
+  get path(): string {
+    return this.page.paths[this.at]!
+  }
+
+  /** The access control list. The default is the object {@link OPEN_ACL} itself. */
+  get acl(): readonly Acl[] {
+    return this.traits.acl
+  }
+
+  get version(): number {
+    return this.integer(VERSION)
+  }
+
+  get dataLength(): number {
+    return this.integer(DATA_LENGTH)
   }
 
   /** The session that owns the ephemeral; 0 for a persistent znode. */
   get owner(): SessionId {
-    return this.#traits.owner
+    return this.traits.owner
   }
 
   /** `CONTAINER`, a time to live in ms, or `KEPT` for any other znode, including an ephemeral. */
   get retention(): Retention {
-    return this.#traits.retention
+    return this.traits.retention
   }
 
   /** Version of `acl`. */
   get aversion(): number {
-    return this.#traits.aversion
+    return this.traits.aversion
   }
 
   /** Number of children ever created. This is also the sequence number of the next sequential child. */
   get created(): number {
-    return this.#family?.created ?? 0
+    return this.family?.created ?? 0
   }
 
   get numChildren(): number {
-    return this.#family?.count ?? 0
+    return this.family?.count ?? 0
   }
 
   get czxid(): Zxid {
-    return this.#numbers[CZXID]!
+    return this.float(CZXID)
   }
 
   get ctime(): number {
-    return this.#numbers[CTIME]!
+    return this.float(CTIME)
   }
 
   get mzxid(): Zxid {
-    return this.#numbers[MZXID]!
+    return this.float(MZXID)
   }
 
   get mtime(): number {
-    return this.#numbers[MTIME]!
+    return this.float(MTIME)
   }
 
   get pzxid(): Zxid {
-    return this.#family === undefined ? this.czxid : this.#family.pzxid
+    return this.family === undefined ? this.czxid : this.family.pzxid
   }
 
-  get #identity(): Digest {
-    return this.#numbers[IDENTITY]!
+  /** `data` as a JSON value and as text. Each is `undefined` until a read has decoded it. */
+  get json(): unknown {
+    return this.page.jsons[this.at]
   }
 
-  get #content(): Digest {
-    return this.#numbers[CONTENT]!
+  set json(json: unknown) {
+    this.page.jsons = withValue(this.page.jsons, this.at, json)
+    this.dropView()
+  }
+
+  get text(): string | undefined {
+    return this.page.texts[this.at]
+  }
+
+  set text(text: string | undefined) {
+    this.page.texts = withValue(this.page.texts, this.at, text)
+    this.dropView()
+  }
+
+  private dropView(): void {
+    if (this.sharing !== undefined) this.page.views[this.at] = undefined
   }
 
   /** The data, in a view that the znode keeps for further reads. */
   get data(): Uint8Array | undefined {
-    if (this.#data === undefined) this.#data = this.peekData()
-    return this.#data
+    return (this.page.views[this.at] ??= this.peekData())
   }
 
   /** The data, in a view that the znode does not keep. Use it for a walk over many znodes. */
   peekData(): Uint8Array | undefined {
+    const view = this.page.views[this.at]
+    const { sharing, dataLength } = this
     // Between `setData` and `Store.dataChanged`, `sharing` is still the buffer of the old data.
-    if (this.#data !== undefined || this.dataLength === 0 || this.sharing === undefined)
-      return this.#data
-    return new Uint8Array(this.sharing.buffer, this.#dataOffset, this.dataLength)
+    if (view !== undefined || dataLength === 0 || sharing === undefined) return view
+    return new Uint8Array(sharing.buffer, this.integer(DATA_OFFSET), dataLength)
   }
 
-  placeData(data: Uint8Array | undefined, sharing: Sharing | undefined): void {
-    this.sharing = sharing
-    this.#data = sharing === undefined ? data : undefined
-    if (sharing !== undefined) this.#dataOffset = data?.byteOffset ?? 0
+  get sharing(): Sharing | undefined {
+    return this.page.sharings[this.at]
+  }
+
+  placeData(data: Uint8Array, sharing: Sharing | undefined): void {
+    const { page, at } = this
+    page.sharings = withValue(page.sharings, at, sharing)
+    page.views[at] = sharing === undefined ? data : undefined
+    if (sharing === undefined) return
+    this.setInteger(DATA_OFFSET, data.byteOffset)
+    this.setInteger(SHARING_INDEX, sharing.owners.push(this.row) - 1)
+  }
+
+  leaveSharing(): Sharing | undefined {
+    const { sharing } = this
+    if (sharing === undefined) return undefined
+    sharing.owners[this.integer(SHARING_INDEX)] = -1
+    this.page.sharings[this.at] = undefined
+    return sharing
   }
 
   /** The stat as ZooKeeper shows it. The object is frozen, built on first use and cached until the znode changes. */
   get stat(): Stat {
-    // `??=` would look into the stat object, which costs a cache miss in a large tree.
-    if (this.#stat === undefined) this.#stat = Object.freeze(this.toStat())
-    return this.#stat
+    // `??` would look into the stat object, which costs a cache miss in a large tree.
+    const stat = this.page.stats[this.at]
+    return stat === undefined ? this.cacheStat() : stat
+  }
+
+  private cacheStat(): Stat {
+    const stat = Object.freeze(this.toStat())
+    this.page.stats = withValue(this.page.stats, this.at, stat)
+    return stat
+  }
+
+  private dropStat(): void {
+    this.page.stats[this.at] = undefined
   }
 
   /** Builds a new `Stat`. Unlike `stat`, the result is neither frozen nor cached. */
@@ -208,7 +267,7 @@ export class Znode implements DataOwner {
 
   /** This znode's part of the digest. */
   get hash(): Digest {
-    return this.#numbers[HASH]!
+    return this.float(HASH)
   }
 
   /**
@@ -219,132 +278,177 @@ export class Znode implements DataOwner {
    */
   prove(path: string, zxid: Zxid): void {
     const isIntact =
-      this.hash === this.#count() &&
-      this.#traits.access === hashAccess(this.#identity, this) &&
-      this.#identity === hashIdentity(path, this.czxid, this.ctime, this.owner) &&
-      this.#content === hashContent(this.peekData(), this.mzxid, this.mtime, this.version)
+      this.hash === this.count() &&
+      this.traits.access === hashAccess(this.float(IDENTITY), this) &&
+      this.float(IDENTITY) === hashIdentity(path, this.czxid, this.ctime, this.owner) &&
+      this.float(CONTENT) === hashContent(this.peekData(), this.mzxid, this.mtime, this.version)
     if (isIntact) return
     throw new DivergenceError(
       zxid,
       this.hash,
-      this.#count(),
+      this.count(),
       `znode ${path} has changed in memory without a txn: it no longer matches its hash`,
     )
   }
 
-  #count(): Digest {
-    const hash = hashZnode(this.#identity, this.#content, this.pzxid, this.created)
-    const { access } = this.#traits
+  private count(): Digest {
+    const hash = hashZnode(this.float(IDENTITY), this.float(CONTENT), this.pzxid, this.created)
+    const { access } = this.traits
     return access === 0 ? hash : addDigest(hash, access)
   }
 
   /** `acl` must come from `Store.replaceAcl`, so that znodes with equal lists share one object. */
   setAcl(acl: readonly Acl[], aversion: number): void {
-    this.acl = acl
-    const { owner, retention } = this.#traits
-    const access = hashAccess(this.#identity, { acl, aversion, retention })
-    this.#traits = { owner, retention, aversion, access }
-    this.#numbers[HASH] = this.#count()
-    this.#stat = undefined
+    this.setTraits(acl, this.owner, this.retention, aversion)
+    this.setFloat(HASH, this.count())
+    this.dropStat()
   }
 
   /** In a tree, `Store.dataChanged` must follow. */
   setData(data: Uint8Array | undefined, version: number, zxid: Zxid, time: number): void {
-    this.#data = data
-    this.dataLength = data?.length ?? 0
-    this.json = undefined
-    this.text = undefined
-    this.version = version
-    this.#numbers[MZXID] = zxid
-    this.#numbers[MTIME] = time
-    this.#numbers[CONTENT] = hashContent(data, zxid, time, version)
-    this.#numbers[HASH] = this.#count()
-    this.#stat = undefined
+    const { page, at } = this
+    page.views[at] = data
+    page.jsons[at] = undefined
+    page.texts[at] = undefined
+    this.setInteger(DATA_LENGTH, data?.length ?? 0)
+    this.setInteger(VERSION, version)
+    this.setFloat(MZXID, zxid)
+    this.setFloat(MTIME, time)
+    this.setFloat(CONTENT, hashContent(data, zxid, time, version))
+    this.setFloat(HASH, this.count())
+    this.dropStat()
   }
 
   /** Records that the txn at `zxid` created or deleted a child. `created` counts all children ever created. */
   childrenChanged(created: number, zxid: Zxid): void {
-    const family = this.#ownFamily()
+    const family = this.ownFamily()
     family.created = created
     family.pzxid = zxid
-    this.#numbers[HASH] = this.#count()
-    this.#stat = undefined
+    this.setFloat(HASH, this.count())
+    this.dropStat()
   }
 
-  #ownFamily(): Family {
-    return (this.#family ??= familyOf(0, this.czxid))
+  private ownFamily(): Family {
+    const { page, at } = this
+    if (this.family === undefined)
+      page.families = withValue(page.families, at, familyOf(0, this.czxid))
+    return this.family!
   }
 
   /** The names of the children, oldest first. Do not change the array, and do not keep it beyond the next txn. */
   get childNames(): readonly string[] {
-    const family = this.#family
-    if (family?.first === undefined) return NO_NAMES
+    const { family } = this
+    if (family === undefined || family.first < 0) return NO_NAMES
     if (family.names !== undefined) return family.names
     const names: string[] = []
-    for (let child = family.first; names.length < family.count; child = child.#next) {
-      if (!family.isNamed) child.#name = nameOf(child.#name)
-      names.push(child.#name)
+    for (let row = family.first; names.length < family.count;) {
+      const child = new Znode(this.rows, row)
+      names.push(child.keptName())
+      row = child.integer(NEXT)
     }
-    family.isNamed = true
     family.names = names
     return names
   }
 
+  private keptName(): string {
+    const { page, at } = this
+    if (page.names[at] === undefined) page.names = withValue(page.names, at, nameOf(this.path))
+    return page.names[at]!
+  }
+
   /** Yields the same names as `childNames`, without making an array. The tree must not change meanwhile. */
   *children(): Generator<string, undefined> {
-    let child = this.#family?.first
-    for (let left = this.numChildren; left > 0 && child !== undefined; left--) {
-      yield nameOf(child.#name)
-      child = child.#next
+    let row = this.family?.first ?? -1
+    for (let left = this.numChildren; left > 0 && row >= 0; left--) {
+      const child = new Znode(this.rows, row)
+      yield nameOf(child.path)
+      row = child.integer(NEXT)
     }
   }
 
   hasChild(name: string, child: Znode): boolean {
-    return child.#parent === this && nameOf(child.#name) === name
+    return child.page.parents[child.at] === (this.family ?? null) && nameOf(child.path) === name
   }
 
   /** `child` must not have a parent yet. */
-  addChild(path: string, child: Znode): void {
-    const family = this.#ownFamily()
-    const first = (family.first ??= child)
-    child.#parent = this
-    child.#name = family.isNamed ? nameOf(path) : path
-    child.#next = first
-    child.#previous = first.#previous
-    first.#previous.#next = child
-    first.#previous = child
-    family.names?.push(child.#name)
+  addChild(child: Znode): void {
+    const family = this.ownFamily()
+    child.page.parents = withValue(child.page.parents, child.at, family)
+    if (family.first < 0) family.first = child.row
+    else this.link(new Znode(this.rows, family.first).integer(PREVIOUS), child.row)
+    this.link(child.row, family.first)
+    family.names?.push(child.keptName())
     this.countChildren(1)
   }
 
-  /** Takes this znode from the children of its parent, if it has one. */
-  leaveParent(): void {
-    const parent = this.#parent
-    if (parent === undefined) return
-    const family = parent.#ownFamily()
-    if (family.first === this) family.first = this.#next === this ? undefined : this.#next
-    this.#previous.#next = this.#next
-    this.#next.#previous = this.#previous
-    this.#parent = undefined
-    this.#next = this
-    this.#previous = this
+  /**
+   * Takes this znode from the children of its parent, if it has one.
+   *
+   * @param parent In fuzzy replay, it may be missing, or be a later znode at the parent's path.
+   */
+  leaveParent(parent: Znode | undefined): void {
+    const family = this.page.parents[this.at]
+    if (family === undefined) return
+    const next = this.integer(NEXT)
+    if (family.first === this.row) family.first = next === this.row ? -1 : next
+    this.link(this.integer(PREVIOUS), next)
     family.names = undefined
-    parent.countChildren(-1)
+    family.count -= 1
+    parent?.dropStat()
+  }
+
+  private link(previous: number, next: number): void {
+    this.rows.pageOf(previous).integers[(previous % PAGE_ROWS) * INTEGERS + NEXT] = next
+    this.rows.pageOf(next).integers[(next % PAGE_ROWS) * INTEGERS + PREVIOUS] = previous
   }
 
   /** Changes only the number of children. An overlay calls it for its copies, which have no ring. */
   countChildren(change: 1 | -1): void {
-    this.#ownFamily().count += change
-    this.#stat = undefined
+    this.ownFamily().count += change
+    this.dropStat()
   }
 
-  /**
-   * A copy for an overlay: the same state and hashes, the number of children but not their names.
-   */
-  copy(): Znode {
-    const copy = new Znode(this, this.peekData(), this.#identity, this.#content)
-    if (this.numChildren !== 0) copy.#ownFamily().count = this.numChildren
+  /** A copy for an overlay: the same state and hashes, the number of children but not their names. */
+  copy(rows: Rows): Znode {
+    const copy = this.copyNumbers(rows)
+    const { page, at } = copy
+    const { family } = this
+    page.views[at] = this.peekData()
+    page.traits = withValue(page.traits, at, this.page.traits[this.at])
+    page.families = withValue(
+      page.families,
+      at,
+      family && familyOf(family.created, family.pzxid, family.count),
+    )
     return copy
+  }
+
+  /** Moves the znode into a free row, and returns it there. */
+  move(): Znode {
+    const { page, at, row, sharing } = this
+    const moved = this.copyNumbers(this.rows)
+    moved.page.setReferences(moved.at, page, at)
+    if (sharing !== undefined) sharing.owners[this.integer(SHARING_INDEX)] = moved.row
+    const family = page.parents[at]
+    if (family !== undefined) {
+      if (family.first === row) family.first = moved.row
+      // For an only child, the first link changes what the second reads.
+      this.link(this.integer(PREVIOUS), moved.row)
+      this.link(moved.row, this.integer(NEXT))
+    }
+    this.free()
+    return moved
+  }
+
+  private copyNumbers(rows: Rows): Znode {
+    const copy = new Znode(rows, rows.add(this.path))
+    for (let place = 0; place < FLOATS; place++) copy.setFloat(place, this.float(place))
+    for (let place = 0; place < INTEGERS; place++) copy.setInteger(place, this.integer(place))
+    return copy
+  }
+
+  free(): void {
+    this.rows.delete(this.row)
   }
 
   toRecord(path: string): ZnodeRecord {
@@ -366,13 +470,13 @@ export class Znode implements DataOwner {
   }
 }
 
-function familyOf(created: number, pzxid: Zxid): Family {
-  return { created, count: 0, pzxid, first: undefined, names: undefined, isNamed: false }
+function familyOf(created: number, pzxid: Zxid, count = 0): Family {
+  return { created, count, pzxid, first: -1, names: undefined }
 }
 
-/** The znode that the txn at `zxid` creates. It keeps `data` and `acl`, which must not be changed afterwards. */
-export function createZnode(txn: CreateTxn, zxid: Zxid, time: number): Znode {
-  return znodeFromRecord({
+/** The znode that the txn at `zxid` creates. */
+export function createZnode(rows: Rows, txn: CreateTxn, zxid: Zxid, time: number): Znode {
+  return Znode.add(rows, {
     path: txn.path,
     data: txn.data,
     czxid: zxid,
@@ -386,11 +490,4 @@ export function createZnode(txn: CreateTxn, zxid: Zxid, time: number): Znode {
     acl: txn.acl,
     retention: txn.retention,
   })
-}
-
-/** A znode from a snapshot, without children: they have their own rows. */
-export function znodeFromRecord(record: ZnodeRecord): Znode {
-  const { path, data, czxid, ctime, mzxid, mtime, version, owner } = record
-  const identity = hashIdentity(path, czxid, ctime, owner)
-  return new Znode(record, data, identity, hashContent(data, mzxid, mtime, version))
 }

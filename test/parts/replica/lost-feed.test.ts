@@ -4,6 +4,7 @@
  */
 import test from 'ava'
 import { Cluster, WALL } from './cluster.js'
+import { flipVersion } from '../tree/flips.js'
 
 test('a View gets its answer although the snapshot for another View finds a flipped bit', (t) => {
   const cluster = new Cluster(3)
@@ -17,7 +18,7 @@ test('a View gets its answer although the snapshot for another View finds a flip
   cluster.write(node.id, session, 2, { ...create, path: '/b' })
   const { history, tree } = node.replica!.loaded!
   t.true(cluster.releaseUntil(node.id, () => history.lastZxid > history.committed))
-  tree.get('/a')!.version += 1
+  flipVersion(tree, '/a')
   const now = { mono: cluster.now, wall: WALL + cluster.now }
   // The second View is attached in the turn in which the commit arrives.
   node.replica!.accept(now, { kind: 'viewAttached', view: 2 })

@@ -12,6 +12,7 @@ import {
 import { Tree } from '../../../lib/core/tree/tree.js'
 import { quotaUsage } from './quota-usage.js'
 import { Leader, randomStep } from './leader.js'
+import { flipAcl } from './flips.js'
 
 test('adding and subtracting digests is exact and stays below 2^52', (t) => {
   const random = new Random(1)
@@ -122,6 +123,6 @@ test('data of any length has the hash that stored digests contain', (t) => {
 
 test('permissions that have changed in memory do not get into a snapshot', (t) => {
   const tree = new Tree()
-  tree.get('/')!.acl = [{ perms: 30, scheme: 'world', id: 'anyone' }]
+  flipAcl(tree, '/', [{ perms: 30, scheme: 'world', id: 'anyone' }])
   t.throws(() => tree.walk(0).next(Infinity), { message: /has changed in memory/ })
 })

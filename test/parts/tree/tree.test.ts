@@ -242,8 +242,8 @@ test('Tree.check finds every inconsistency', (t) => {
   const damage: readonly ((tree: Tree) => unknown)[] = [
     (tree) => (tree.digest += 1),
     (tree) => tree.get('/a')!.childrenChanged(7, tree.get('/a')!.pzxid),
-    (tree) => tree.get('/a/b')!.leaveParent(),
-    (tree) => tree.get('/')!.addChild('ghost', tree.get('/a/b')!.copy()),
+    (tree) => tree.get('/a/b')!.leaveParent(tree.get('/a')),
+    (tree) => tree.get('/')!.addChild(tree.get('/a/b')!.copy(tree.rows)),
     (tree) => [...tree.sessions.values()][0]!.ephemerals.clear(),
     (tree) => ([...tree.sessions.values()][0]!.lastCxid += 1),
   ]

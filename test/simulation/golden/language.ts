@@ -12,6 +12,7 @@ import { forge } from './forge.js'
 import type { Lane } from './link.js'
 import { tellLinks, tellLog, tellState } from './tables.js'
 import { Words } from './words.js'
+import { flipVersion } from '../../parts/tree/flips.js'
 
 /** Sessions of a script live for ever, unless it says otherwise. */
 const SESSION_TIMEOUT_MS = 3_600_000
@@ -92,7 +93,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     }
     const znode = loaded.tree.get(words.next('a path'))
     if (znode === undefined) throw new Error('there is no such znode')
-    znode.version += 1
+    flipVersion(loaded.tree, znode.path)
   },
   /** `fail disk 2`: its next write fails, and the replica stops. */
   fail: (ensemble, words) => {

@@ -14,6 +14,7 @@ import { applyTxn } from '../apply.js'
 import { DivergenceError } from '../divergence-error.js'
 import { OverlaySession } from './overlay-session.js'
 import type { MemberRecord } from '../record.js'
+import { Rows } from '../rows.js'
 import { originKey } from '../session-state.js'
 import type { StateLimit } from '../size.js'
 import { ProposedSize } from '../state-size.js'
@@ -50,6 +51,8 @@ interface Undo {
 export class Overlay implements Store {
   readonly keepsResults = false
   readonly tree: Tree
+  /** These rows never move, so the overlay can keep its `Znode`s. It frees each one that it drops. */
+  readonly rows: Rows = new Rows()
   /** The digest that the tree will have after all proposed txns. */
   digest: Digest
   /** The usage of all quotas after all proposed txns. */
@@ -144,6 +147,7 @@ export class Overlay implements Store {
 
   releaseSavepoint(): void {
     assert(this.#undo !== undefined, 'a savepoint must be set before it is released')
+    for (const { before } of this.#undo) before?.znode?.free()
     this.#undo = undefined
     this.quotas.releaseSavepoint()
   }
@@ -159,6 +163,7 @@ export class Overlay implements Store {
       else this.#ephemeralBytes.set(owner, bytes)
     }
     for (const { path, before } of undo) {
+      this.#znodes.get(path)?.znode?.free()
       if (before === undefined) this.#znodes.delete(path)
       else this.#znodes.set(path, before)
     }
@@ -174,7 +179,11 @@ export class Overlay implements Store {
     while ((this.#touched.first?.zxid ?? Infinity) <= applied) {
       const { item } = this.#touched.shift()!
       if (typeof item === 'string') {
-        if ((this.#znodes.get(item)?.zxid ?? Infinity) <= applied) this.#znodes.delete(item)
+        const proposed = this.#znodes.get(item)
+        if (proposed !== undefined && proposed.zxid <= applied) {
+          this.#znodes.delete(item)
+          proposed.znode?.free()
+        }
         this.#pruned += 1
       } else if (item.zxid <= applied) this.#dropSession(item)
       else item.prune(applied, this.#isProposed)
@@ -217,11 +226,11 @@ export class Overlay implements Store {
       // Verify the znode against its hash before copying it. Without this check, a bit that has flipped in this
       // leader's memory would get into the txn, and so into every replica.
       committed.prove(path, this.tree.lastZxid)
-      return this.#propose(path, committed.copy(), undefined)
+      return this.#propose(path, committed.copy(this.rows), undefined)
     }
     if (proposed.znode === undefined) return undefined
     if (this.#undo !== undefined && proposed.savepoint !== this.#savepoint) {
-      return this.#propose(path, proposed.znode.copy(), proposed)
+      return this.#propose(path, proposed.znode.copy(this.rows), proposed)
     }
     this.#touch(path, proposed)
     return proposed.znode
@@ -241,11 +250,11 @@ export class Overlay implements Store {
 
   remove(path: string, znode: Znode, _parentPath: string, parent: Znode): void {
     if (!this.#znodes.has(path)) znode.prove(path, this.tree.lastZxid)
-    this.#set(path, undefined)
     parent.countChildren(-1)
     this.quotas.count(path, -1, -znode.dataLength)
     this.quotas.unlimit(path)
     this.#countEphemeral(znode.owner, -path.length)
+    this.#set(path, undefined)
   }
 
   /** Total length of the paths of the session's ephemerals. The txn that closes the session lists them all. */
@@ -297,6 +306,7 @@ export class Overlay implements Store {
       this.#propose(path, znode, proposed)
       return
     }
+    proposed.znode?.free()
     proposed.znode = znode
     this.#touch(path, proposed)
   }

@@ -1,0 +1,61 @@
+/** The znodes of a tree by their paths, in the order of their creation. */
+import { Rows } from './rows.js'
+import { Znode } from './znode.js'
+
+/** Like those of a `Map`, its iterators go on while znodes come and go. */
+export interface Znodes<Entry = Znode> extends Iterable<[string, Entry]> {
+  readonly size: number
+  get(path: string): Entry | undefined
+  has(path: string): boolean
+  keys(): IterableIterator<string>
+  values(): Iterable<Entry>
+}
+
+export class ZnodeMap implements Znodes {
+  readonly rows: Rows = new Rows()
+  readonly #byPath = new Map<string, number>()
+
+  get size(): number {
+    return this.#byPath.size
+  }
+
+  get(path: string): Znode | undefined {
+    const row = this.#byPath.get(path)
+    return row === undefined ? undefined : new Znode(this.rows, row)
+  }
+
+  has(path: string): boolean {
+    return this.#byPath.has(path)
+  }
+
+  keys(): IterableIterator<string> {
+    return this.#byPath.keys()
+  }
+
+  *values(): Generator<Znode> {
+    for (const row of this.#byPath.values()) yield new Znode(this.rows, row)
+  }
+
+  *[Symbol.iterator](): Generator<[string, Znode]> {
+    for (const row of this.#byPath.values()) {
+      const znode = new Znode(this.rows, row)
+      yield [znode.path, znode]
+    }
+  }
+
+  /** The znode must lie in `rows`. */
+  add(znode: Znode): void {
+    this.#byPath.set(znode.path, znode.row)
+  }
+
+  delete(znode: Znode): void {
+    this.#byPath.delete(znode.path)
+    znode.free()
+  }
+
+  /** Moves znodes from the last rows into free ones. Call it only between txns, when nobody has a `Znode`. */
+  compact(): void {
+    const { rows } = this
+    while (rows.isSparse) this.add(new Znode(rows, rows.end - 1).move())
+  }
+}
